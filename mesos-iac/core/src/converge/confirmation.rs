@@ -57,11 +57,11 @@ impl Run<'_, '_> {
         self.system.sync()?;
         self.exchange
             .test_connection()
-            .map_err(|why| Error::message(format!("cannot confirm the turn over a new connection: {why}")))?;
+            .map_err(|reason| Error::message(format!("cannot confirm the turn over a new connection: {reason}")))?;
         let state_error = |error: StateError| Error::message(error.to_string());
         let (mut steps, unreadable) = log.steps().map_err(state_error)?;
-        if let Some(why) = unreadable.first() {
-            return Err(Error::message(format!("cannot read the undo log: {why}")));
+        if let Some(reason) = unreadable.first() {
+            return Err(Error::message(format!("cannot read the undo log: {reason}")));
         }
         let ledger = self.retain_untested_changes(catalog);
         steps.retain(|step| self.undo_index.contains_object_of(step));

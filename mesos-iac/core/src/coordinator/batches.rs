@@ -147,17 +147,19 @@ impl UpdateState {
             options,
             ..Self::default()
         };
-        // `add_host` fills `firsts` with one entry per group: the `RoleUpdate` of the group's first member.
-        let mut firsts: Vec<&RoleUpdate> = Vec::new();
+        // `add_host` fills `first_updates` with one entry per group: the `RoleUpdate` of the group's first member.
+        let mut first_updates: Vec<&RoleUpdate> = Vec::new();
         for (name, updates) in hosts {
-            state.add_host(name, updates, &mut firsts);
+            state.add_host(name, updates, &mut first_updates);
         }
-        for (group, later) in state.groups.iter_mut().zip(&firsts) {
+        for (group, later) in state.groups.iter_mut().zip(&first_updates) {
             let precedes = |earlier: &RoleUpdate| {
                 let environments = earlier.environment.as_ref().zip(later.environment.as_ref());
                 later.after.contains(&earlier.role) && environments.is_none_or(|(one, other)| one == other)
             };
-            group.predecessors = (0..firsts.len()).filter(|index| precedes(firsts[*index])).collect();
+            group.predecessors = (0..first_updates.len())
+                .filter(|index| precedes(first_updates[*index]))
+                .collect();
         }
         for (host, (_, updates)) in hosts.iter().enumerate() {
             state.record_drains_and_neighbors(host, updates);
@@ -165,16 +167,16 @@ impl UpdateState {
         state
     }
 
-    fn add_host<'u>(&mut self, name: &HostName, updates: &'u HostUpdates, firsts: &mut Vec<&'u RoleUpdate>) {
+    fn add_host<'u>(&mut self, name: &HostName, updates: &'u HostUpdates, first_updates: &mut Vec<&'u RoleUpdate>) {
         let (host, mut roles) = (self.hosts.len(), Vec::new());
         let key = |update: &'u RoleUpdate| (&update.role, &update.environment, &update.group);
         for (role, update) in updates.roles.iter().enumerate() {
-            let index = firsts
+            let index = first_updates
                 .iter()
                 .position(|first| key(first) == key(update))
-                .unwrap_or(firsts.len());
-            if index == firsts.len() {
-                firsts.push(update);
+                .unwrap_or(first_updates.len());
+            if index == first_updates.len() {
+                first_updates.push(update);
                 let name = short_role_name(&update.role).to_owned();
                 self.groups.push(UpdateGroup {
                     name,
@@ -459,12 +461,12 @@ impl UpdateState {
                 .then(|| format!("the update of {} failed on {}", group.name, fold_names(failed)))
         };
         let gap = |group: &UpdateGroup| {
-            let left_out = self.matching_host_names(group, |member| {
+            let excluded = self.matching_host_names(group, |member| {
                 let host = &self.hosts[member.host];
                 self.status(member).progress == RoleProgress::Skipped || (host.is_selected && !host.is_present)
             });
-            (!left_out.is_empty()).then(|| {
-                let (name, hosts) = (&group.name, fold_names(left_out));
+            (!excluded.is_empty()).then(|| {
+                let (name, hosts) = (&group.name, fold_names(excluded));
                 format!(
                     "the update of {name} is incomplete on {hosts}; complete it, or omit these hosts with `--limit`"
                 )

@@ -49,9 +49,9 @@ impl Plan {
     /// postponed, because approving the plan did not approve them.
     #[must_use]
     pub fn bounds(&self, catalog: &Catalog) -> Bounds {
-        let orphans = |is_meant: fn(&Planned) -> bool| {
-            let meant = self.orphans.iter().filter(|orphan| is_meant(&orphan.removal));
-            meant.map(|orphan| orphan.id.clone()).collect()
+        let orphans = |is_selected: fn(&Planned) -> bool| {
+            let selected = self.orphans.iter().filter(|orphan| is_selected(&orphan.removal));
+            selected.map(|orphan| orphan.id.clone()).collect()
         };
         Bounds {
             changes: self.changing_resources(),
@@ -67,10 +67,10 @@ impl Plan {
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
-        is_meant: fn(&PlannedRefresh) -> bool,
+        is_selected: fn(&PlannedRefresh) -> bool,
     ) -> BTreeMap<ResourceId, RefreshAction> {
         let entries: HashMap<&ResourceId, &Entry> = catalog.entries.iter().map(|entry| (&entry.id, entry)).collect();
-        let mut foreseen = BTreeMap::new();
+        let mut allowed = BTreeMap::new();
         for resource in &self.resources {
             let (Planned::WouldChange(diff)
             | Planned::Unknown {
@@ -89,13 +89,13 @@ impl Plan {
                 .into_iter()
                 .filter(|action| behavior.satisfies(diff, *action))
                 .max();
-            foreseen.extend(done.map(|action| (resource.id.clone(), action)));
+            allowed.extend(done.map(|action| (resource.id.clone(), action)));
         }
-        for refresh in self.refreshes.iter().filter(|refresh| is_meant(refresh)) {
-            let strongest = foreseen.entry(refresh.target.clone()).or_insert(refresh.action);
+        for refresh in self.refreshes.iter().filter(|refresh| is_selected(refresh)) {
+            let strongest = allowed.entry(refresh.target.clone()).or_insert(refresh.action);
             *strongest = (*strongest).max(refresh.action);
         }
-        foreseen
+        allowed
     }
 
     /// Returns the digests of the observed values that must not change between plan and run: the values that planned
@@ -147,7 +147,7 @@ impl Plan {
 /// `earlier` changes or refreshes, and their dependencies.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
-    let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier
+    let earlier_by_id: BTreeMap<&ResourceId, &PlannedResource> = earlier
         .resources
         .iter()
         .map(|resource| (&resource.id, resource))
@@ -156,7 +156,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
     let values = earlier.pinned_value_digests(catalog);
     let mut differences = Vec::new();
     for resource in &now.resources {
-        let Some(known) = earlier_of.get(&resource.id) else {
+        let Some(known) = earlier_by_id.get(&resource.id) else {
             continue;
         };
         let planned = &known.planned;
@@ -201,14 +201,14 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
     differences.extend(undeclared_package_differences(earlier, now));
     // Report each refresh that goes beyond the saved plan. A reload is acceptable where the saved plan has a restart,
     // but not the other way around.
-    let foreseen = earlier.planned_refreshes(catalog, |_| true);
-    let is_beyond = |refresh: &&PlannedRefresh| {
-        let known = foreseen.get(&refresh.target);
+    let allowed = earlier.planned_refreshes(catalog, |_| true);
+    let exceeds_plan = |refresh: &&PlannedRefresh| {
+        let known = allowed.get(&refresh.target);
         refresh.held.is_none() && read.contains(&refresh.target) && known.is_none_or(|known| *known < refresh.action)
     };
-    differences.extend(now.refreshes.iter().filter(is_beyond).map(|refresh| Difference {
+    differences.extend(now.refreshes.iter().filter(exceeds_plan).map(|refresh| Difference {
         id: refresh.target.clone(),
-        planned: vec![match foreseen.get(&refresh.target) {
+        planned: vec![match allowed.get(&refresh.target) {
             Some(known) => known.to_string(),
             None => "no refresh".to_owned(),
         }],

@@ -37,6 +37,6 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
 /// Describes the changes that cannot be reverted. Returns `None` if all changes can be reverted.
 #[must_use]
 pub fn lasting_text(catalog: &Catalog, plan: &Plan) -> Option<String> {
-    let lasting: Vec<String> = lasting(catalog, plan).iter().map(ToString::to_string).collect();
-    (!lasting.is_empty()).then(|| format!("`--confirm` cannot revert these changes: {}", lasting.join(", ")))
+    let ids: Vec<String> = lasting(catalog, plan).iter().map(ToString::to_string).collect();
+    (!ids.is_empty()).then(|| format!("`--confirm` cannot revert these changes: {}", ids.join(", ")))
 }

@@ -56,10 +56,10 @@ fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -
     };
     // If `entry` manages a user's SSH keys, it edits a key file that `effects` does not list, because the file's path
     // depends on the user's home directory. So look up that file separately.
-    let has_keys_there = authorized_keys_file(&*entry.resource, system).is_some_and(|file| {
+    let edits_key_file = authorized_keys_file(&*entry.resource, system).is_some_and(|file| {
         resolves_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system)
     });
-    !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
+    !effects.removes && (edits_key_file || effects.writes.iter().any(is_same))
 }
 
 fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
@@ -142,9 +142,9 @@ fn writes_within(entry: &Entry, top: &AbsPath, system: &dyn ReadSystem) -> bool 
         Effect::Path(path) | Effect::FilePart(path, _) => is_within(path, top, system),
         _ => false,
     };
-    let has_keys_there =
+    let edits_key_file =
         authorized_keys_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
-    !effects.removes && (has_keys_there || effects.writes.iter().any(is_in_tree))
+    !effects.removes && (edits_key_file || effects.writes.iter().any(is_in_tree))
 }
 
 fn managed_tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {

@@ -24,7 +24,7 @@ pub(super) enum PackagePrediction<'c> {
 /// Predicted results of all package transactions in a plan.
 #[derive(Default)]
 pub(super) struct TransactionForecast<'c> {
-    foreseen: HashMap<&'c ResourceId, PackagePrediction<'c>>,
+    predicted: HashMap<&'c ResourceId, PackagePrediction<'c>>,
     members: HashSet<&'c ResourceId>,
     pub(super) transactions: Vec<PlannedTransaction>,
 }
@@ -40,13 +40,13 @@ struct TransactionPackages<'c> {
 impl<'c> TransactionForecast<'c> {
     /// Predicts all transactions. Queries the package manager once per transaction, and not at all if no package would
     /// change.
-    pub(super) fn predict(catalog: &'c Catalog, system: &dyn ReadSystem, left_out: &HashSet<ResourceId>) -> Self {
+    pub(super) fn predict(catalog: &'c Catalog, system: &dyn ReadSystem, excluded: &HashSet<ResourceId>) -> Self {
         let mut forecast = Self::default();
         let mut known = Vec::<PackageChange>::new();
         let mut install = Vec::<PackageRequest>::new();
         let mut before = None;
         let options = Package::collect_options(&catalog.entries);
-        for members in group_into_transactions(catalog, system, left_out).into_values() {
+        for members in group_into_transactions(catalog, system, excluded).into_values() {
             // The earlier transactions are only simulated, so their packages are not on the host. Keep those packages
             // in `install`, so that this simulation takes them into account.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
@@ -58,9 +58,9 @@ impl<'c> TransactionForecast<'c> {
             match system.foresee_packages_with(&install, &remove, &options) {
                 Ok(prediction) => {
                     for (id, request) in &members.install {
-                        let came_along = known.iter().any(|change| change.name == request.name);
-                        let foreseen = match (prediction.refused.get(&request.name), before) {
-                            (_, Some(before)) if came_along => PackagePrediction::InstalledAsDependency(before),
+                        let is_dependency = known.iter().any(|change| change.name == request.name);
+                        let predicted = match (prediction.refused.get(&request.name), before) {
+                            (_, Some(before)) if is_dependency => PackagePrediction::InstalledAsDependency(before),
                             (Some(_), _) if !prediction.has_lists => PackagePrediction::NoLists,
                             (Some(error), _) => PackagePrediction::Refused(error.clone()),
                             (None, _) => match prediction.version(&request.name) {
@@ -68,11 +68,11 @@ impl<'c> TransactionForecast<'c> {
                                 None => continue,
                             },
                         };
-                        forecast.foreseen.insert(id, foreseen);
+                        forecast.predicted.insert(id, predicted);
                     }
                     for (id, name) in &members.remove {
                         if let Some(error) = prediction.refused.get(name) {
-                            forecast.foreseen.insert(id, PackagePrediction::Refused(error.clone()));
+                            forecast.predicted.insert(id, PackagePrediction::Refused(error.clone()));
                         }
                     }
                     let is_asked = |change: &PackageChange| {
@@ -94,7 +94,7 @@ impl<'c> TransactionForecast<'c> {
     }
 
     pub(super) fn prediction_for(&self, id: &ResourceId) -> Option<&PackagePrediction<'c>> {
-        self.foreseen.get(id)
+        self.predicted.get(id)
     }
 
     /// Returns the name of the package `id`, and the names of the undeclared packages that change in the same
@@ -118,7 +118,7 @@ impl<'c> TransactionForecast<'c> {
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,
-    left_out: &HashSet<ResourceId>,
+    excluded: &HashSet<ResourceId>,
 ) -> BTreeMap<usize, TransactionPackages<'c>> {
     let mut transactions = BTreeMap::<usize, TransactionPackages<'c>>::new();
     if !catalog.entries.iter().any(may_be_package) {
@@ -128,13 +128,13 @@ fn group_into_transactions<'c>(
     for entry in &catalog.entries {
         let passed = |edge: &Edge| after.get(&edge.on).copied().unwrap_or_default();
         let number = entry.after.iter().map(passed).max().unwrap_or_default();
-        let work = if may_be_package(entry) && !left_out.contains(&entry.id) {
+        let work = if may_be_package(entry) && !excluded.contains(&entry.id) {
             find_needed_change(entry, system)
         } else {
             None
         };
-        let takes_one = matches!(work, Some(Work::Install(_) | Work::Remove(_)));
-        if takes_one {
+        let needs_transaction = matches!(work, Some(Work::Install(_) | Work::Remove(_)));
+        if needs_transaction {
             let members = transactions.entry(number).or_default();
             members.ids.push(&entry.id);
             match work {
@@ -143,7 +143,7 @@ fn group_into_transactions<'c>(
                 _ => {}
             }
         }
-        after.insert(&entry.id, number + usize::from(takes_one));
+        after.insert(&entry.id, number + usize::from(needs_transaction));
     }
     transactions
 }

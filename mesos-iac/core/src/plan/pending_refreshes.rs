@@ -27,10 +27,10 @@ pub(crate) fn reevaluate_pending_refreshes(
 ) -> RefreshEvaluation {
     let entries: HashMap<&ResourceId, &Entry> = catalog.entries.iter().map(|entry| (&entry.id, entry)).collect();
     let mut result = RefreshEvaluation::default();
-    for (target, owed) in &ledger.owed {
+    for (target, pending) in &ledger.owed {
         let cleared = LedgerRecord::Cleared { target: target.clone() };
         let Some(entry) = entries.get(target) else {
-            let (action, causes) = (owed.action, join_list(owed.because.keys()));
+            let (action, causes) = (pending.action, join_list(pending.because.keys()));
             result.notes.push(format!(
                 "{target} was removed from the definition, so the pending {action} that {causes} had caused was \
                  cancelled"
@@ -42,19 +42,19 @@ pub(crate) fn reevaluate_pending_refreshes(
             result.records.extend(records_for_all_refreshes(entry, boot));
             continue;
         }
-        let has_booted = matches!((&owed.boot, boot), (Some(then), Some(now)) if then != now);
-        if has_booted && entry.resource.behavior().is_refreshed_by_boot(owed.action) {
-            result.satisfied.push((target.clone(), owed.clone()));
+        let has_booted = matches!((&pending.boot, boot), (Some(then), Some(now)) if then != now);
+        if has_booted && entry.resource.behavior().is_refreshed_by_boot(pending.action) {
+            result.satisfied.push((target.clone(), pending.clone()));
             result.records.push(cleared);
             continue;
         }
-        for (cause, before) in &owed.because {
-            let image = |entry: &&Entry| {
+        for (cause, before) in &pending.because {
+            let state_digest = |entry: &&Entry| {
                 call_kind_catching_panics("check", || entry.resource.behavior().image(system))
                     .ok()
                     .flatten()
             };
-            let now = entries.get(cause).and_then(image);
+            let now = entries.get(cause).and_then(state_digest);
             if before.is_some() && now == *before {
                 result.records.push(LedgerRecord::Forgiven {
                     target: target.clone(),

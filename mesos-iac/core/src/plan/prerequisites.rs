@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 #[derive(Default)]
 pub(super) struct PlannedDirectories<'c> {
     /// Paths that would be created or might be created.
-    coming: HashSet<AbsPath>,
+    created: HashSet<AbsPath>,
     /// Entries that may create arbitrary paths, such as commands and packages, and the entries that depend on them. The
     /// value is the resource to name as the cause if they make a later result unknown.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
@@ -28,7 +28,7 @@ impl<'c> PlannedDirectories<'c> {
                 Work::Install(_) | Work::Remove(_) => true,
             };
             if !effects.removes {
-                self.coming
+                self.created
                     .extend(effects.writes.into_iter().filter_map(|effect| match effect {
                         Effect::Path(path) | Effect::FilePart(path, _) => Some(path),
                         _ => None,
@@ -80,7 +80,7 @@ impl<'c> PlannedDirectories<'c> {
     /// the error for the run to report.
     fn is_missing(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
         let exists = || Ok::<_, SystemError>(system.entry(&system.resolve(path)?)?.is_some());
-        !self.coming.contains(path) && !system.makes_directories() && exists().is_ok_and(|exists| !exists)
+        !self.created.contains(path) && !system.makes_directories() && exists().is_ok_and(|exists| !exists)
     }
 }
 
@@ -99,7 +99,7 @@ pub(super) fn creates_no_paths(effects: &Effects) -> bool {
 /// Users and groups that earlier entries of a plan create.
 #[derive(Default)]
 pub(super) struct PlannedAccounts {
-    coming: HashSet<Effect>,
+    created: HashSet<Effect>,
 }
 
 impl PlannedAccounts {
@@ -110,7 +110,7 @@ impl PlannedAccounts {
             return;
         }
         let accounts = effects.writes.into_iter().chain(effects.provides);
-        self.coming
+        self.created
             .extend(accounts.filter(|effect| matches!(effect, Effect::User(_) | Effect::Group(_))));
     }
 
@@ -137,7 +137,7 @@ impl PlannedAccounts {
                 Effect::Group(name) => missing("group", name),
                 _ => None,
             };
-            error.filter(|_| !self.coming.contains(effect) && is_missing(effect, system))
+            error.filter(|_| !self.created.contains(effect) && is_missing(effect, system))
         })
     }
 }

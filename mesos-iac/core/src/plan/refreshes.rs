@@ -23,7 +23,7 @@ pub(crate) enum PredictedResult {
 pub(super) struct Predictions<'c> {
     /// Predicted result of each entry, and the ID of the entry that causes this result. That is normally the entry's
     /// own ID. An anchor does nothing itself, so it takes both values from a failing or changing dependency.
-    fates: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
+    results: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
     /// Entries that a run would try to change. The attempt triggers the refreshes of their subscribers, even if the
@@ -36,7 +36,7 @@ pub(super) struct Predictions<'c> {
 impl<'c> Predictions<'c> {
     pub(super) fn new(entries: usize) -> Self {
         Self {
-            fates: HashMap::with_capacity(entries),
+            results: HashMap::with_capacity(entries),
             failed: HashMap::new(),
             tried: HashSet::new(),
             changes: BTreeMap::new(),
@@ -44,7 +44,9 @@ impl<'c> Predictions<'c> {
     }
 
     pub(super) fn result_of(&self, id: &ResourceId) -> PredictedResult {
-        self.fates.get(id).map_or(PredictedResult::Same, |(fate, _)| *fate)
+        self.results
+            .get(id)
+            .map_or(PredictedResult::Same, |(result, _)| *result)
     }
 
     /// Returns whether an entry would change or might change.
@@ -54,19 +56,19 @@ impl<'c> Predictions<'c> {
 
     /// Returns whether an entry was planned already and would not change.
     pub(super) fn is_unchanged(&self, id: &ResourceId) -> bool {
-        self.fates
+        self.results
             .get(id)
-            .is_some_and(|(fate, _)| *fate == PredictedResult::Same)
+            .is_some_and(|(result, _)| *result == PredictedResult::Same)
     }
 
-    /// Returns each dependency of `entry` that has one of the predicted results in `fates`.
+    /// Returns each dependency of `entry` that has one of the predicted results in `results`.
     pub(super) fn dependencies_with_result<'o>(
         &'o self,
         entry: &'o Entry,
-        fates: &'o [PredictedResult],
+        results: &'o [PredictedResult],
     ) -> impl Iterator<Item = &'c ResourceId> + 'o {
-        let known = entry.after.iter().filter_map(|edge| self.fates.get(&edge.on));
-        known.filter(|(fate, _)| fates.contains(fate)).map(|(_, id)| *id)
+        let known = entry.after.iter().filter_map(|edge| self.results.get(&edge.on));
+        known.filter(|(result, _)| results.contains(result)).map(|(_, id)| *id)
     }
 
     /// Records the result of an anchor, which it takes from its dependencies. The anchor fails if any dependency fails.
@@ -84,12 +86,12 @@ impl<'c> Predictions<'c> {
         if let Some(root) = failed.and_then(|id| self.failed.get(id)).cloned() {
             self.failed.insert(&anchor.id, root);
         }
-        self.fates.insert(&anchor.id, known);
+        self.results.insert(&anchor.id, known);
     }
 
     /// Records the planned result of an entry.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, tried: bool) -> PredictedResult {
-        let fate = planned.predicted_result();
+        let result = planned.predicted_result();
         if tried {
             self.tried.insert(&entry.id);
         }
@@ -110,9 +112,9 @@ impl<'c> Predictions<'c> {
             Planned::WouldChange(diff) => entry.resource.behavior().is_noticed(diff),
             _ => true,
         };
-        let noticed = if is_noticed { fate } else { PredictedResult::Same };
-        self.fates.insert(&entry.id, (noticed, &entry.id));
-        fate
+        let noticed = if is_noticed { result } else { PredictedResult::Same };
+        self.results.insert(&entry.id, (noticed, &entry.id));
+        result
     }
 
     /// Returns the strongest refresh that the entry is certain to get, either because a watched resource will change or
@@ -120,14 +122,14 @@ impl<'c> Predictions<'c> {
     pub(super) fn strongest_guaranteed_refresh(
         &self,
         entry: &Entry,
-        owed: Option<&OwedRefresh>,
+        pending: Option<&OwedRefresh>,
     ) -> Option<RefreshAction> {
         let requested = entry
             .refresh_on
             .iter()
             .filter(|subscription| self.result_of(&subscription.on) == PredictedResult::Changes)
             .map(|subscription| subscription.action);
-        requested.chain(owed.map(|owed| owed.action_for(entry))).max()
+        requested.chain(pending.map(|pending| pending.action_for(entry))).max()
     }
 
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
@@ -136,7 +138,7 @@ impl<'c> Predictions<'c> {
     pub(super) fn predict_refresh(
         &self,
         entry: &Entry,
-        owed: Option<&OwedRefresh>,
+        pending: Option<&OwedRefresh>,
         earlier: &[PlannedRefresh],
         system: Option<&dyn ReadSystem>,
     ) -> Option<PlannedRefresh> {
@@ -148,19 +150,19 @@ impl<'c> Predictions<'c> {
         };
         let behavior = entry.resource.behavior();
         let own = self.changes.get(&entry.id);
-        let fate = self.result_of(&entry.id);
+        let result = self.result_of(&entry.id);
         // The resource's own change may make the refresh unnecessary. For example, a service that this run starts reads
         // its new files anyway, and needs no restart.
         let is_satisfied =
-            |action| fate != PredictedResult::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
+            |action| result != PredictedResult::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
         let (mut certainty, mut because) = (Certainty::IfChanged, Vec::new());
-        if let Some(owed) = owed
-            && let action = owed.action_for(entry)
+        if let Some(pending) = pending
+            && let action = pending.action_for(entry)
             && !is_satisfied(action)
         {
-            ask(action, owed.timing, owed.after_failure);
+            ask(action, pending.timing, pending.after_failure);
             certainty = Certainty::Pending;
-            because.extend(owed.because.keys().cloned());
+            because.extend(pending.because.keys().cloned());
         }
         for subscription in &entry.refresh_on {
             let refreshed = earlier
@@ -188,7 +190,7 @@ impl<'c> Predictions<'c> {
         let (action, timing, policy) = asked?;
         let held = self.blocking_failure(entry, timing, policy);
         if held.is_none() {
-            let is_open = fate == PredictedResult::Open || self.may_be_held(timing, policy);
+            let is_open = result == PredictedResult::Open || self.may_be_held(timing, policy);
             if is_open && certainty != Certainty::Pending {
                 certainty = Certainty::IfNeeded;
             }

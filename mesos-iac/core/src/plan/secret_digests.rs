@@ -39,14 +39,14 @@ pub(crate) fn observed_value_digest(value: &ValueRef, bytes: &SecretText, key: &
 
 /// Returns whether the planned change of `resource` contains a secret.
 fn contains_secret(resource: &PlannedResource) -> bool {
-    let hides = |diff: &Diff| {
+    let has_secret = |diff: &Diff| {
         diff.changes
             .iter()
             .any(|change| change.from == Shown::Secret || change.to == Shown::Secret)
     };
     match &resource.planned {
-        Planned::WouldChange(diff) => hides(diff),
-        Planned::Unknown { as_it_stands, .. } => as_it_stands.as_ref().is_some_and(hides),
+        Planned::WouldChange(diff) => has_secret(diff),
+        Planned::Unknown { as_it_stands, .. } => as_it_stands.as_ref().is_some_and(has_secret),
         _ => false,
     }
 }
@@ -59,10 +59,10 @@ fn secret_digest(entry: &Entry, system: &dyn ReadSystem, key: &[u8]) -> Result<O
         mac.update(&(bytes.len() as u64).to_be_bytes());
         mac.update(bytes);
     };
-    let Some(image) = entry.resource.behavior().image(system)? else {
+    let Some(state_digest) = entry.resource.behavior().image(system)? else {
         return Ok(None);
     };
-    update(image.as_bytes());
+    update(state_digest.as_bytes());
     for source in secrets {
         update(source.to_string().as_bytes());
         update(system.reveal(&source)?.expose());

@@ -15,7 +15,7 @@ const FORMAT_VERSION: u32 = 1;
 pub struct JsonReporter<W> {
     out: W,
     command: &'static str,
-    begun: bool,
+    has_started: bool,
     overview: Overview,
 }
 
@@ -25,7 +25,7 @@ impl<W: Write> JsonReporter<W> {
         Self {
             out,
             command,
-            begun: false,
+            has_started: false,
             overview: Overview::new(Vec::new(), None),
         }
     }
@@ -36,10 +36,10 @@ impl<W: Write> JsonReporter<W> {
 
     /// Writes the header line with the format version, unless it was already written.
     fn write_header_once(&mut self) -> io::Result<()> {
-        if self.begun {
+        if self.has_started {
             return Ok(());
         }
-        self.begun = true;
+        self.has_started = true;
         let value = json!({ "type": "started", "format": FORMAT_VERSION, "command": self.command });
         self.write_line(&value)
     }

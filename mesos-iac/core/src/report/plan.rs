@@ -86,11 +86,11 @@ pub(super) fn group_transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>
 }
 
 fn transaction_lines(transaction: &PlannedTransaction) -> Vec<String> {
-    let line = |which: fn(&PackageChange) -> bool, label: &str| {
+    let line = |predicate: fn(&PackageChange) -> bool, label: &str| {
         let changes: Vec<String> = transaction
             .along
             .iter()
-            .filter(|change| which(change))
+            .filter(|change| predicate(change))
             .map(|change| visible(&change.to_string()))
             .collect();
         (!changes.is_empty()).then(|| format!("{label}: {}", changes.join(", ")))

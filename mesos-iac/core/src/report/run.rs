@@ -195,8 +195,8 @@ impl<W: Write> RunReporter<W> {
 
     /// Prints an error message. Any further lines of the message, such as command output, are indented below the first
     /// line.
-    fn print_failure(&mut self, host: &HostName, subject: &str, why: &str) -> io::Result<()> {
-        let mut lines = why.lines().map(visible);
+    fn print_failure(&mut self, host: &HostName, subject: &str, reason: &str) -> io::Result<()> {
+        let mut lines = reason.lines().map(visible);
         let first = lines.next().unwrap_or_default();
         let label = self.paint.red("FAILED  ");
         self.print_host_line(host, &label, &format!("{subject}  {first}"))?;
@@ -243,10 +243,10 @@ impl<W: Write> RunReporter<W> {
                     let text = format!("{id}  differs, but is not part of the plan");
                     self.queue_line_with_details(host, &paint.cyan("excluded"), &text, change_text(diff).lines, 0)
                 }
-                Outcome::Unknown(why) => {
-                    self.queue_line(host, &paint.cyan("unknown "), &format!("{id}  {}", visible(why)))
+                Outcome::Unknown(reason) => {
+                    self.queue_line(host, &paint.cyan("unknown "), &format!("{id}  {}", visible(reason)))
                 }
-                Outcome::Failed(why) => self.print_failure(host, &id.to_string(), why),
+                Outcome::Failed(reason) => self.print_failure(host, &id.to_string(), reason),
                 Outcome::Skipped { because } => {
                     self.queue_line(host, &paint.red("skipped "), &format!("{id}  because {because} failed"))
                 }
@@ -288,12 +288,12 @@ impl<W: Write> RunReporter<W> {
                         self.print_host_line(host, &paint.dim("ok      "), &format!("{target}  needs no {action}"))
                     }
                     RefreshOutcome::Satisfied => Ok(()),
-                    RefreshOutcome::Unknown(why) => self.queue_line(
+                    RefreshOutcome::Unknown(reason) => self.queue_line(
                         host,
                         &paint.cyan("unknown "),
-                        &format!("{action} {text}: {}", visible(why)),
+                        &format!("{action} {text}: {}", visible(reason)),
                     ),
-                    RefreshOutcome::Failed(why) => self.print_failure(host, &format!("{action} {target}"), why),
+                    RefreshOutcome::Failed(reason) => self.print_failure(host, &format!("{action} {target}"), reason),
                     RefreshOutcome::OutOfBounds => self.queue_line(
                         host,
                         &paint.cyan("pending "),
@@ -321,23 +321,23 @@ impl<W: Write> RunReporter<W> {
                     Ownership::Transient => "transient",
                 };
                 match outcome {
-                    OrphanOutcome::Kept(why) => self.queue_line(
+                    OrphanOutcome::Kept(reason) => self.queue_line(
                         host,
                         &paint.cyan("orphan  "),
-                        &format!("{id}  {owned}; {}", visible(why)),
+                        &format!("{id}  {owned}; {}", visible(reason)),
                     ),
                     OrphanOutcome::Removed(_) => self.queue_line(host, &paint.yellow("removed "), &id.to_string()),
-                    OrphanOutcome::Released(why) => self.queue_line(
+                    OrphanOutcome::Released(reason) => self.queue_line(
                         host,
                         &paint.yellow("kept    "),
-                        &format!("{id}  no longer managed: {}", visible(why)),
+                        &format!("{id}  no longer managed: {}", visible(reason)),
                     ),
-                    OrphanOutcome::Failed(why) => self.print_failure(host, &id.to_string(), why),
+                    OrphanOutcome::Failed(reason) => self.print_failure(host, &id.to_string(), reason),
                 }
             }
             Event::Noted(text) => self.queue_line(host, &paint.cyan("note    "), &visible(text)),
-            Event::Damaged(what) => {
-                let text = format!("stored state is corrupt, a copy was saved: {}", visible(what));
+            Event::Damaged(damage) => {
+                let text = format!("stored state is corrupt, a copy was saved: {}", visible(damage));
                 self.print_host_line(host, &paint.red("DAMAGED "), &text)
             }
             Event::Earlier { who, ago, events } => {
@@ -400,12 +400,12 @@ impl<W: Write> RunReporter<W> {
         }
         match &result.outcome {
             TurnOutcome::Healthy => self.print_update_step(host, &paint.green("healthy "), &role),
-            TurnOutcome::Failed(why) => {
+            TurnOutcome::Failed(reason) => {
                 self.flush_queued_lines()?;
-                self.print_failure(host, &format!("update of {role}"), why)
+                self.print_failure(host, &format!("update of {role}"), reason)
             }
-            TurnOutcome::Stopped(why) => {
-                let text = format!("update of {role}  {}", visible(why));
+            TurnOutcome::Stopped(reason) => {
+                let text = format!("update of {role}  {}", visible(reason));
                 self.queue_line(host, &paint.red("stopped "), &text)
             }
             TurnOutcome::Paused => self.queue_line(host, &paint.cyan("paused  "), &format!("update of {role}")),

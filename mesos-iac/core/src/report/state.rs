@@ -23,7 +23,8 @@ pub enum View {
 pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
     let width = plans.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
     for (host, plan) in plans {
-        let count = |which: fn(&Planned) -> bool| plan.resources.iter().filter(|one| which(&one.planned)).count();
+        let count =
+            |predicate: fn(&Planned) -> bool| plan.resources.iter().filter(|one| predicate(&one.planned)).count();
         let pending = pending_refreshes(plan).count();
         let has_drifted = |resource: &&PlannedResource| resource.cause == Some(ChangeCause::Drift);
         let drifted = plan.resources.iter().filter(has_drifted).count();

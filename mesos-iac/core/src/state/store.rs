@@ -27,7 +27,7 @@ pub struct Store {
     key: Option<HostDigestKey>,
     /// Set if the files on disk are intact, or were repaired after damage.
     is_intact: bool,
-    broke_off: bool,
+    was_interrupted: bool,
     unconfirmed: Option<Armed>,
     unfinished_roles: UnfinishedRoles,
 }
@@ -49,7 +49,7 @@ impl Store {
             disk: None,
             key: None,
             is_intact: true,
-            broke_off: false,
+            was_interrupted: false,
             unconfirmed: None,
             unfinished_roles: UnfinishedRoles::default(),
         }
@@ -77,14 +77,19 @@ impl Store {
     /// The host is locked by another run, a newer release wrote the state, or a file operation fails. State that
     /// belongs to another cluster, host or machine is also rejected, unless `takeover` allows its use. An error leaves
     /// the host's resources unchanged.
-    pub fn open(directory: &Path, identity: &HostIdentity, takeover: &Takeover, who: &str) -> Result<Self, StateError> {
+    pub fn open(
+        directory: &Path,
+        identity: &HostIdentity,
+        takeover: &Takeover,
+        user: &str,
+    ) -> Result<Self, StateError> {
         std::fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(directory)
             .map_err(|error| io_error("create", directory, &error))?;
         restrict_access(directory)?;
-        let lock = Lock::take(&directory.join(LOCK_FILE), who)?;
+        let lock = Lock::take(&directory.join(LOCK_FILE), user)?;
         let identity_file = directory.join("identity.json");
         let decision = owner::decide_stored_state_action(&identity_file, identity, takeover)?;
         let undo = UndoLog::of(directory);
@@ -101,9 +106,9 @@ impl Store {
             journal,
         } = LoadedState::read(directory)?;
         back_up_damaged_files(directory, &written, &ledger)?;
-        let broke_off = !journal.is_empty() || lock.interrupted_run().is_some();
+        let was_interrupted = !journal.is_empty() || lock.interrupted_run().is_some();
         let mut store = Self {
-            broke_off,
+            was_interrupted,
             is_intact: ledger.damage.is_none(),
             written,
             ledger,
@@ -172,7 +177,7 @@ impl Store {
     /// Returns whether the last run was interrupted, for example by a kill or a power failure.
     #[must_use]
     pub const fn broke_off(&self) -> bool {
-        self.broke_off
+        self.was_interrupted
     }
 
     /// Returns an earlier run that was never confirmed, and that the current run must revert. The guard process
@@ -529,20 +534,23 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(LEDGER_FILE);
         std::fs::write(&path, DAMAGED_LEDGER).unwrap();
-        let looked = Store::look(directory.path(), &identity("lab", "zk-1", "m1"), &Takeover::default()).unwrap();
+        let inspected = Store::look(directory.path(), &identity("lab", "zk-1", "m1"), &Takeover::default()).unwrap();
         assert!(
             !path.with_file_name("ledger.json.damaged").exists(),
             "reading changes nothing"
         );
         let mut store = open_store(directory.path()).unwrap();
         let ledger = store.ledger();
-        assert_eq!(*ledger, looked);
+        assert_eq!(*ledger, inspected);
         assert_eq!((ledger.generation, ledger.catalog.as_deref()), (7, Some("c")));
         assert_eq!(ledger.owned[&id("file[/a]")].ownership, Ownership::Created);
         assert_eq!(ledger.owned[&id("file[/b]")].ownership, Ownership::Adopted);
-        let owed = &ledger.owed[&id("service[zookeeper]")];
-        assert_eq!((owed.action, owed.boot.as_deref()), (RefreshAction::Restart, None));
-        assert_eq!(owed.because[&id("service[zookeeper]")], None);
+        let pending = &ledger.owed[&id("service[zookeeper]")];
+        assert_eq!(
+            (pending.action, pending.boot.as_deref()),
+            (RefreshAction::Restart, None)
+        );
+        assert_eq!(pending.because[&id("service[zookeeper]")], None);
         assert_eq!(ledger.owed[&id("service[mesos-slave]")].boot.as_deref(), Some("b"));
         assert_eq!(
             ledger.damage.parts,
@@ -564,8 +572,8 @@ mod tests {
         let store = open_store(directory.path()).unwrap();
         assert!(store.ledger().damage.is_none());
         assert_eq!((store.ledger().generation, store.ledger().owed.len()), (8, 2));
-        let aside = std::fs::read_to_string(path.with_file_name("ledger.json.damaged")).unwrap();
-        assert_eq!(aside, DAMAGED_LEDGER);
+        let backup = std::fs::read_to_string(path.with_file_name("ledger.json.damaged")).unwrap();
+        assert_eq!(backup, DAMAGED_LEDGER);
     }
 
     #[test]
