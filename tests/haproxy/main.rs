@@ -312,21 +312,21 @@ fn ten_thousand_tasks_are_rendered_quickly() {
         text.push_str("\t\n");
     }
     for routing in routing_modes() {
-        let began = Instant::now();
+        let started = Instant::now();
         let file = render_with_all_ports_free(
             &bridge_config(routing.clone(), "2.6"),
             &parse_tasks(&text),
             &HostNames::new(),
         );
-        let took = began.elapsed();
+        let elapsed = started.elapsed();
         assert_eq!((file.services, file.servers), (1000, 10_000));
         // The limit is generous enough for a slow machine, but still catches a quadratic algorithm.
-        assert!(took < Duration::from_secs(2), "{took:?}");
+        assert!(elapsed < Duration::from_secs(2), "{elapsed:?}");
         std::fs::write(&served, &file.text).unwrap();
         assert_accepted("ten thousand tasks", &[&main_config, &served]);
         println!(
             "haproxy-config: 10,000 tasks of 1,000 apps are read and rendered in {} ms ({} KB)",
-            took.as_millis(),
+            elapsed.as_millis(),
             file.text.len() / 1024
         );
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Test case for one row of the table in `compile/edges.md`, with two resources that demonstrate the row's rule.
 struct Case {
-    what: &'static str,
+    subject: &'static str,
     after: &'static str,
     /// Function that declares the two resources in the wrong order, so that only the automatic dependency can put them
     /// in the right order.
@@ -23,9 +23,9 @@ struct Case {
 const SAMPLE_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 macro_rules! cases {
-    ($($what:literal after $after:literal: $dependent:literal after $dependency:literal, $($declaration:expr),+;)+) => {
+    ($($subject:literal after $after:literal: $dependent:literal after $dependency:literal, $($declaration:expr),+;)+) => {
         [$(Case {
-            what: $what,
+            subject: $subject,
             after: $after,
             declare: |cx| { $(cx.add($declaration);)+ },
             dependent: $dependent,
@@ -275,7 +275,7 @@ fn automatic_edges_match_documented_table() {
     }
     let mut tested = 0;
     for Case {
-        what,
+        subject,
         after,
         declare,
         dependent,
@@ -284,20 +284,20 @@ fn automatic_edges_match_documented_table() {
     {
         let compiled = compile(declare);
         let found = direct_dependencies_of(&compiled, dependent);
-        let because = found
+        let reason = found
             .iter()
             .find(|(on, _)| on == dependency)
-            .map(|(_, because)| because.to_string());
-        let documented = rows.remove(&(what, after));
+            .map(|(_, reason)| reason.to_string());
+        let documented = rows.remove(&(subject, after));
         assert_eq!(
-            because.as_deref(),
+            reason.as_deref(),
             documented,
-            "{what} after {after}: {dependent} has {found:?}"
+            "{subject} after {after}: {dependent} has {found:?}"
         );
         assert_eq!(
             resource_order(&compiled),
             [dependency, dependent],
-            "{what} after {after}"
+            "{subject} after {after}"
         );
         tested += 1;
     }

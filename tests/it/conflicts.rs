@@ -102,11 +102,11 @@ fn ownership_conflicts_are_errors() {
         ("port 80", "service[nginx]", "#[resource(service(\"nginx\")"),
     ];
     assert_eq!(problems.len(), expected.len(), "{problems}");
-    for (problem, (what, other, declared)) in problems.iter().zip(expected) {
+    for (problem, (claim, other, declared)) in problems.iter().zip(expected) {
         assert_eq!(
             problem.to_string(),
             format!(
-                "[two-writers] a: it.everything[it]: {what} is also declared by {other}\n  \
+                "[two-writers] a: it.everything[it]: {claim} is also declared by {other}\n  \
                  declared by role everything at tests/it/conflicts.rs:{owner}\n  \
                  {other} declared by role web at tests/it/conflicts.rs:{}\n  \
                  hint: declare it in one resource only",

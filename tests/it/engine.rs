@@ -285,27 +285,27 @@ fn drift_and_changed_definition_are_distinct() {
 /// Barrier that blocks a thread until a second thread arrives.
 struct TwoThreadBarrier {
     arrived: Mutex<usize>,
-    met: Condvar,
+    arrival: Condvar,
 }
 
 impl TwoThreadBarrier {
     const fn new() -> Self {
         Self {
             arrived: Mutex::new(0),
-            met: Condvar::new(),
+            arrival: Condvar::new(),
         }
     }
 
     /// Blocks until a second thread calls this method. The timeout keeps a failing test from hanging.
-    fn wait_for_other_thread(&self, what: &str) -> Result<()> {
+    fn wait_for_other_thread(&self, label: &str) -> Result<()> {
         let mut arrived = self.arrived.lock().unwrap();
         *arrived += 1;
-        self.met.notify_all();
+        self.arrival.notify_all();
         let wait_result = self
-            .met
+            .arrival
             .wait_timeout_while(arrived, Duration::from_secs(60), |arrived| *arrived < 2);
         if wait_result.unwrap().1.timed_out() {
-            return Err(Error::message(format!("{what}: no other thread arrived")));
+            return Err(Error::message(format!("{label}: no other thread arrived")));
         }
         Ok(())
     }

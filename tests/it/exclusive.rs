@@ -216,10 +216,13 @@ fn plan_is_unknown_until_package_is_installed() {
         plan_flag_directory(&catalog, &host_with_unowned_entries()),
         Planned::Unknown { .. }
     ));
-    let tidy = FakeSystem::new().with_file(&path("/etc/mesos-master/quorum"), "2\n");
-    assert!(matches!(plan_flag_directory(&catalog, &tidy), Planned::Unknown { .. }));
+    let only_managed_files = FakeSystem::new().with_file(&path("/etc/mesos-master/quorum"), "2\n");
+    assert!(matches!(
+        plan_flag_directory(&catalog, &only_managed_files),
+        Planned::Unknown { .. }
+    ));
 
-    let installed = tidy.with_package("mesos", "1.11.0");
+    let installed = only_managed_files.with_package("mesos", "1.11.0");
     assert_eq!(plan_flag_directory(&catalog, &installed), Planned::NoChange);
 }
 

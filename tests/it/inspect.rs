@@ -167,7 +167,7 @@ fn restart_causes_are_shortened_only_in_text() {
         .iter()
         .filter(|entry| entry.id.kind.as_str() == "core.file");
     let service = "service[many]".parse().unwrap();
-    let owed = OwedRefresh {
+    let pending_refresh = OwedRefresh {
         action: RefreshAction::Restart,
         timing: Timing::default(),
         after_failure: AfterFailure::default(),
@@ -175,7 +175,7 @@ fn restart_causes_are_shortened_only_in_text() {
         boot: None,
     };
     let ledger = Ledger {
-        owed: BTreeMap::from([(service, owed)]),
+        owed: BTreeMap::from([(service, pending_refresh)]),
         ..Ledger::default()
     };
     let planned = plan::plan(&host.catalog, fake.system(), &ledger);

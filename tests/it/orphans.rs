@@ -162,10 +162,10 @@ fn prune_keeps_adopted_and_nonempty_paths() {
         .iter()
         .map(|(id, outcome)| {
             let result = match outcome {
-                OrphanOutcome::Kept(why) => format!("kept: {why}"),
+                OrphanOutcome::Kept(reason) => format!("kept: {reason}"),
                 OrphanOutcome::Removed(_) => "removed".to_owned(),
-                OrphanOutcome::Released(why) => format!("released: {why}"),
-                OrphanOutcome::Failed(why) => why.clone(),
+                OrphanOutcome::Released(reason) => format!("released: {reason}"),
+                OrphanOutcome::Failed(reason) => reason.clone(),
                 other => format!("{other:?}"),
             };
             format!("{id} {result}")
@@ -422,7 +422,8 @@ fn assert_orphan_is_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), aft
         1
     );
     let (orphans, _) = apply_catalog(&catalog_of(after), system, &mut store, true);
-    let is_taken_over = matches!(orphans.as_slice(), [(_, OrphanOutcome::Released(why))] if why.ends_with(" now"));
+    let is_taken_over =
+        matches!(orphans.as_slice(), [(_, OrphanOutcome::Released(reason))] if reason.ends_with(" now"));
     assert!(is_taken_over, "{orphans:?}");
 }
 

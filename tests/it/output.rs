@@ -20,8 +20,8 @@ fn output_of_check_matches_snapshots() {
 
 #[test]
 fn output_of_list_matches_snapshots() {
-    for what in ["hosts", "roles", "attributes", "resources"] {
-        assert_output_matches_snapshot(&format!("list_{what}"), &["list", what], 0);
+    for subject in ["hosts", "roles", "attributes", "resources"] {
+        assert_output_matches_snapshot(&format!("list_{subject}"), &["list", subject], 0);
     }
     assert_output_matches_snapshot("list_attributes_all", &["list", "attributes", "--all"], 0);
     assert_output_matches_snapshot("list_hosts_all", &["list", "hosts", "--all"], 1);

@@ -102,7 +102,7 @@ fn installs_are_reported_despite_dpkg_failure() {
     let outcomes = outcomes(&host);
     let all_changed = |all: &[(String, Outcome)]| all.iter().all(|(_, outcome)| matches!(outcome, Outcome::Changed(_)));
     assert!(outcomes.len() == 2 && all_changed(&outcomes), "{outcomes:?}");
-    let noted = |event: &&Event| matches!(event, Event::Noted(why) if why.contains("configure foreign"));
+    let noted = |event: &&Event| matches!(event, Event::Noted(reason) if reason.contains("configure foreign"));
     assert_eq!(host.events().iter().filter(noted).count(), 1, "{:?}", host.events());
 }
 
@@ -145,7 +145,7 @@ fn missing_package_fails_without_blocking_others() {
     });
     let mut host = FakeHost::with_system(host_with_repository());
     let plan = plan_first_host(&compiled, host.system());
-    let Planned::Failed(why) = find_planned(&plan, "package[nosuch]") else {
+    let Planned::Failed(reason) = find_planned(&plan, "package[nosuch]") else {
         panic!("{:?}", find_planned(&plan, "package[nosuch]"));
     };
     assert!(matches!(
@@ -161,7 +161,7 @@ fn missing_package_fails_without_blocking_others() {
     for (id, outcome) in outcomes(&host) {
         match find_planned(&plan, &id) {
             Planned::WouldChange(diff) => assert_eq!(outcome, Outcome::Changed(diff.clone())),
-            Planned::Failed(_) => assert_eq!(outcome, Outcome::Failed(why.clone())),
+            Planned::Failed(_) => assert_eq!(outcome, Outcome::Failed(reason.clone())),
             _ => assert!(matches!(outcome, Outcome::Skipped { .. })),
         }
     }
@@ -231,7 +231,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
             .without_unit("other.service")
     };
     let plan = plan_first_host(&compile(move |cx| recipe(cx, true)), &bare());
-    let because = (
+    let expected = (
         Doubt::Whether,
         "depends on the change of package[zookeeperd]".to_owned(),
     );
@@ -241,7 +241,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
         "file[/srv/data]",
         "file[/etc/zookeeperd/old]",
     ] {
-        assert_eq!(unknown_aspect_and_reason(find_planned(&plan, id)), because, "{id}");
+        assert_eq!(unknown_aspect_and_reason(find_planned(&plan, id)), expected, "{id}");
     }
     // No package provides `other.service`, so the plan predicts a failure.
     let missing = "unknown unit `other.service`: it does not exist on the host";
@@ -253,7 +253,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
     host.converge(&compiled.hosts[0]);
     for (id, outcome) in outcomes(&host) {
         match (find_planned(&plan, &id), outcome) {
-            (Planned::Failed(planned), Outcome::Failed(why)) => assert_eq!(planned, &why, "{id}"),
+            (Planned::Failed(planned), Outcome::Failed(reason)) => assert_eq!(planned, &reason, "{id}"),
             (Planned::NoChange, Outcome::NoChange) => {}
             (planned, outcome) => panic!("{id}: planned {planned:?}, but the outcome was {outcome:?}"),
         }
@@ -272,10 +272,10 @@ fn guard_result_is_unknown_if_dependency_changes() {
         .with_command(["test", "-e", "/srv/output"], 1)
         .with_command(["convert"], 0);
     let plan = plan_first_host(&compiled, &system);
-    let because = (Doubt::Whether, "depends on the change of file[/srv/input]".to_owned());
+    let expected = (Doubt::Whether, "depends on the change of file[/srv/input]".to_owned());
     assert_eq!(
         unknown_aspect_and_reason(find_planned(&plan, "command[convert]")),
-        because
+        expected
     );
     assert!(matches!(find_planned(&plan, "command[other]"), Planned::WouldChange(_)));
 }
@@ -288,9 +288,9 @@ fn plan_explains_why_package_version_is_unknown() {
     let plan = plan_first_host(&compiled, &FakeSystem::new());
     let open = version_diff(None, "the repository's candidate");
     assert_eq!(find_planned(&plan, "package[zookeeperd]"), &Planned::WouldChange(open));
-    let why = plan.transactions[0].unknown.as_deref();
+    let reason = plan.transactions[0].unknown.as_deref();
     assert_eq!(
-        why,
+        reason,
         Some("a fake host cannot determine the effects of a package transaction")
     );
 }

@@ -178,10 +178,10 @@ fn oversized_file_is_reported_but_not_read() {
         let ran = lab
             .run(&[command, "--sandbox", "{lab}/hosts", "--limit", "backend-0-0"])
             .expect(4);
-        let why = format!(
+        let message = format!(
             "{before}cannot read /etc/mesos/zk: 1099511627776 bytes exceed the limit of 67108864 bytes (64 MiB)"
         );
-        assert!(ran.stdout.contains(&why), "{ran}");
+        assert!(ran.stdout.contains(&message), "{ran}");
     }
 }
 
@@ -205,8 +205,8 @@ fn sandbox_with_symbolic_links_is_rejected() {
                 .run(&[command, "--sandbox", "{lab}/hosts", "--limit", "backend-0-1"])
                 .expect(4);
             let place = link.strip_prefix(lab.directory.path()).unwrap().display();
-            let why = format!("REFUSED  cannot use the sandbox {{lab}}/{place}: ");
-            assert!(ran.stdout.contains(&why), "{why}\n{ran}");
+            let message = format!("REFUSED  cannot use the sandbox {{lab}}/{place}: ");
+            assert!(ran.stdout.contains(&message), "{message}\n{ran}");
             let found = "found a symbolic link, which may lead out of the sandbox";
             assert!(ran.stdout.contains(found), "{ran}");
         }

@@ -195,10 +195,10 @@ fn unusable_secrets_are_found_before_a_run() {
     ] {
         let values = BTreeMap::from([(SecretSource::Environment(name.into()), SecretText::new(value.into()))]);
         let found = compiled.host(host).unwrap().catalog.unfit_secrets(&values).unwrap();
-        let unfit: BTreeSet<&str> = found.iter().map(|(id, _)| id.key.as_str()).collect();
-        assert_eq!(unfit, files.iter().copied().collect(), "{name} {value}");
-        for (_, unfit) in found {
-            assert!(!unfit.to_string().contains("hunter"), "{unfit}");
+        let invalid: BTreeSet<&str> = found.iter().map(|(id, _)| id.key.as_str()).collect();
+        assert_eq!(invalid, files.iter().copied().collect(), "{name} {value}");
+        for (_, error) in found {
+            assert!(!error.to_string().contains("hunter"), "{error}");
         }
     }
 }

@@ -124,10 +124,10 @@ fn irreversible_changes_are_listed_in_the_plan() {
     let catalog = cluster.unwrap().compile().unwrap().hosts.remove(0).catalog;
     let system = host_before_run().with_package("there", "1");
     let plan = plan(&catalog, &system, &Ledger::default());
-    let mut lasting: Vec<String> = lasting(&catalog, &plan).iter().map(ToString::to_string).collect();
-    lasting.sort();
+    let mut irreversible: Vec<String> = lasting(&catalog, &plan).iter().map(ToString::to_string).collect();
+    irreversible.sort();
     assert_eq!(
-        lasting,
+        irreversible,
         [
             "command[again]",
             "command[build]",
@@ -151,8 +151,8 @@ fn revert_restores_everything_except_packages() {
         events.iter().any(|event| matches!(event, Event::Armed(_))),
         "{events:?}"
     );
-    let lasting = "these changes stay even if the host reverts the run: package[nftables]";
-    assert!(events.contains(&Event::Noted(lasting.to_owned())), "{events:?}");
+    let note = "these changes stay even if the host reverts the run: package[nftables]";
+    assert!(events.contains(&Event::Noted(note.to_owned())), "{events:?}");
 
     let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
     let restarts = |system: &FakeSystem| system.machine().actions.get("restart ssh.service").copied();

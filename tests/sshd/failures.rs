@@ -45,14 +45,14 @@ fn connection_error(method: Method, address: SocketAddr) -> TransportError {
             sshd.trust("ed25519");
             let (target, options) = (sshd.target(), sshd.options());
             async move {
-                let began = Instant::now();
+                let started = Instant::now();
                 try_connect(method, &target, &options).await.unwrap();
-                began.elapsed()
+                started.elapsed()
             }
         });
-        let began = Instant::now();
+        let started = Instant::now();
         let error = try_connect(method, &target_at(address), &options()).await.unwrap_err();
-        assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+        assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
         assert!(other.await.unwrap() < Duration::from_secs(2));
         error
     })

@@ -163,8 +163,8 @@ fn host_key_error_includes_key_and_location() {
         let text = refused.to_string();
         assert!(text.contains(&known.fingerprint().to_string()), "{text}");
         assert!(refused.hint().unwrap().contains("trust testhost"));
-        let stranger = Sshd::start();
-        let line = entry(&sshd.target(), &stranger.host_key("ed25519"));
+        let other_server = Sshd::start();
+        let line = entry(&sshd.target(), &other_server.host_key("ed25519"));
         write_known_hosts(&sshd, &format!("# a comment\n{line}\n"));
         let place = format!("{}:2", sshd.path("known_hosts").display());
         for method in SSH_CLIENTS {

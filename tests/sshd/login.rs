@@ -168,9 +168,9 @@ fn broken_agent_does_not_prevent_login() {
             agent_socket: Some(socket.clone()),
             ..sshd.options()
         };
-        let began = Instant::now();
+        let started = Instant::now();
         on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
-        assert!(began.elapsed() < Duration::from_secs(6));
+        assert!(started.elapsed() < Duration::from_secs(6));
         let without_files = SshOptions {
             identities: Vec::new(),
             ..options

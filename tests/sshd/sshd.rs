@@ -70,9 +70,9 @@ impl Sshd {
             port,
             server,
         };
-        let began = Instant::now();
+        let started = Instant::now();
         while TcpStream::connect(sshd.address()).is_err() {
-            assert!(began.elapsed() < Duration::from_secs(10), "sshd: {}", sshd.log());
+            assert!(started.elapsed() < Duration::from_secs(10), "sshd: {}", sshd.log());
             std::thread::sleep(Duration::from_millis(20));
         }
         sshd

@@ -148,14 +148,14 @@ impl Bed {
     /// Runs a subcommand of `testbed.sh`, which must succeed.
     #[track_caller]
     pub(crate) fn run_subcommand(&self, arguments: &[&str]) {
-        self.script.run(arguments).unwrap_or_else(|why| panic!("{why}"));
+        self.script.run(arguments).unwrap_or_else(|error| panic!("{error}"));
     }
 
     /// Resets hosts. Prints errors instead of panicking, because it may be called while a failed test is already
     /// panicking.
     pub(crate) fn reset(&self, hosts: &[&str]) {
-        if let Err(why) = self.script.run(&[&["reset"], hosts].concat()) {
-            println!("  {why}");
+        if let Err(error) = self.script.run(&[&["reset"], hosts].concat()) {
+            println!("  {error}");
         }
     }
 
@@ -174,7 +174,7 @@ impl Bed {
     /// Returns the PID of a host's init process, as seen from this machine.
     #[track_caller]
     pub(crate) fn init_pid(&self, host: &str) -> String {
-        let list = self.script.run(&["list"]).unwrap_or_else(|why| panic!("{why}"));
+        let list = self.script.run(&["list"]).unwrap_or_else(|error| panic!("{error}"));
         let line = list.lines().find(|line| line.split('\t').next() == Some(host));
         let process = line.and_then(|line| line.split('\t').nth(3));
         process.unwrap_or_else(|| panic!("{host} is not running")).to_owned()
@@ -262,8 +262,8 @@ pub(crate) struct Disruption<'b> {
 
 impl Drop for Disruption<'_> {
     fn drop(&mut self) {
-        if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
-            println!("  {why}");
+        if let Err(error) = self.bed.script.run(&[self.repair, self.host]) {
+            println!("  {error}");
         }
         // After the repair, the kernel can still treat the host as unreachable for a few seconds. Wait until the host
         // accepts connections.
@@ -277,12 +277,16 @@ impl Drop for Disruption<'_> {
     }
 }
 
-/// Waits until a condition holds. Panics after the time limit, with `what` in the message.
+/// Waits until a condition holds. Panics after the time limit, with `description` in the message.
 #[track_caller]
-pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < limit, "{what}: not within {} s", limit.as_secs());
+pub(crate) fn eventually(description: &str, limit: Duration, mut condition: impl FnMut() -> bool) {
+    let started = Instant::now();
+    while !condition() {
+        assert!(
+            started.elapsed() < limit,
+            "{description}: not within {} s",
+            limit.as_secs()
+        );
         std::thread::sleep(Duration::from_millis(100));
     }
 }

@@ -47,8 +47,8 @@ fn main() -> ExitCode {
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
+        Err(error) => {
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }
@@ -63,11 +63,11 @@ fn time_command(words: &[&str], status: i32) -> Result<Duration> {
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    let began = Instant::now();
+    let started = Instant::now();
     let output = command.output()?;
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     if output.status.code() == Some(status) {
-        return Ok(took);
+        return Ok(elapsed);
     }
     let text = [output.stdout, output.stderr].concat();
     Err(format!(
@@ -79,13 +79,13 @@ fn time_command(words: &[&str], status: i32) -> Result<Duration> {
 }
 
 fn record_duration(samples: &Path, label: &str, status: &str, command: &[&str]) -> Result<()> {
-    let took = time_command(command, status.parse()?)?;
+    let elapsed = time_command(command, status.parse()?)?;
     let recorded = if samples.exists() {
         std::fs::read_to_string(samples)?
     } else {
         String::new()
     };
-    std::fs::write(samples, format!("{recorded}{}\t{label}\n", took.as_secs_f64()))?;
+    std::fs::write(samples, format!("{recorded}{}\t{label}\n", elapsed.as_secs_f64()))?;
     Ok(())
 }
 
@@ -189,10 +189,10 @@ fn read_rows(samples: &Path) -> Result<Vec<Row>> {
     let mut groups: Vec<(String, Vec<Duration>)> = Vec::new();
     for noted in std::fs::read_to_string(samples)?.lines() {
         let (seconds, label) = noted.split_once('\t').ok_or("fleet: a measurement has no label")?;
-        let took = Duration::try_from_secs_f64(seconds.parse()?)?;
+        let elapsed = Duration::try_from_secs_f64(seconds.parse()?)?;
         match groups.iter_mut().find(|(known, _)| known == label) {
-            Some((_, durations)) => durations.push(took),
-            None => groups.push((label.to_owned(), vec![took])),
+            Some((_, durations)) => durations.push(elapsed),
+            None => groups.push((label.to_owned(), vec![elapsed])),
         }
     }
     Ok(groups

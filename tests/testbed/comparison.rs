@@ -81,8 +81,12 @@ impl Comparison<'_> {
                 totals.packages += usize::from(id["kind"] == "core.package");
             } else if let Some(unknown) = planned.get("Unknown") {
                 totals.unknown += 1;
-                let is_sure = unknown["doubt"] == "How";
-                assert!(!is_sure || outcome.get("Changed").is_some(), "{}: {outcome}", place(id));
+                let is_change_certain = unknown["doubt"] == "How";
+                assert!(
+                    !is_change_certain || outcome.get("Changed").is_some(),
+                    "{}: {outcome}",
+                    place(id)
+                );
             } else if let Some(skipped) = planned.get("Skipped") {
                 // Check only that `apply` also skipped the resource, because the reported reasons can differ. If A
                 // fails, B depends on A, and C depends on B, then `plan` blames B for skipping C, but `apply` blames A.
@@ -104,9 +108,9 @@ impl Comparison<'_> {
             let outcome = *outcomes
                 .get(&id.to_string())
                 .unwrap_or_else(|| panic!("{}: no outcome", place(id)));
-            let came_to_nothing = outcome.get("Failed").is_some() || outcome.get("Skipped").is_some();
+            let is_failed_or_skipped = outcome.get("Failed").is_some() || outcome.get("Skipped").is_some();
             assert!(
-                planned == "NoChange" || came_to_nothing && planned.get("Unknown").is_none(),
+                planned == "NoChange" || is_failed_or_skipped && planned.get("Unknown").is_none(),
                 "{}: second plan is {planned} after {outcome}",
                 place(id)
             );
@@ -118,7 +122,7 @@ impl Comparison<'_> {
     /// must not have happened.
     #[track_caller]
     fn check_refreshes(&self, plan: &Value) -> usize {
-        let happened: BTreeMap<String, &Value> = self
+        let actual: BTreeMap<String, &Value> = self
             .applied
             .events(self.host, "RefreshFinished")
             .filter(|event| event["outcome"] != "Satisfied")
@@ -132,7 +136,7 @@ impl Comparison<'_> {
             .collect();
         let place = format!("catalog {} on {}", self.seed, self.host);
         for (target, refresh) in &planned {
-            let outcome = happened.get(target);
+            let outcome = actual.get(target);
             if !refresh["held"].is_null() {
                 let is_held = outcome.is_none_or(|outcome| outcome.get("Held").is_some());
                 assert!(is_held, "{place}: planned {refresh}, but was {outcome:?}");
@@ -144,12 +148,12 @@ impl Comparison<'_> {
                 );
             }
         }
-        for (target, outcome) in &happened {
+        for (target, outcome) in &actual {
             assert!(
                 planned.contains_key(target),
                 "{place}: {target} was {outcome}, but was not planned"
             );
         }
-        happened.len()
+        actual.len()
     }
 }

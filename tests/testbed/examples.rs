@@ -171,9 +171,9 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     stage.run_zookeeper_cli(first, "create /before x");
     let others: Vec<&str> = masters.into_iter().filter(|host| *host != first).collect();
     let dead = suite.bed.disrupt("poweroff", "start", stage.test_host(first));
-    let began = Instant::now();
+    let started = Instant::now();
     let second = stage.wait_for_leader(&others);
-    let elected = began.elapsed();
+    let elected = started.elapsed();
     let output = stage.run_zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
     // Dropping `dead` powers the old leader on again. The old leader must become a follower and catch up on the write
@@ -266,10 +266,10 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(suite: &Suite) -> Stri
     }
 
     let agents = [ANSIBLE_HOSTS[3], ANSIBLE_HOSTS[4]];
-    let began = Instant::now();
+    let started = Instant::now();
     assert_rolling_update_of_cluster(&stage, masters, agents);
     assert_failures_stop_updates(&stage, masters, agents);
-    let rolled = began.elapsed();
+    let rolled = started.elapsed();
 
     // Stop Marathon on all masters. Below, a simulated Marathon API starts only on the second master, to test that
     // `deploy` tries the next master if the first does not answer.

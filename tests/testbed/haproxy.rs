@@ -184,7 +184,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     }
 
     // HAProxy must pick up changes to Marathon's tasks without another `apply`.
-    let began = Instant::now();
+    let started = Instant::now();
     set_tasks(
         bed,
         &[task_line("www", 80, &[31003]), task_line("new", 10002, &[31004])].concat(),
@@ -193,7 +193,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         send_request(bed, PORT_ROUTING_HOST, 10002, "x").as_deref() == Some("task 31004")
             && send_request(bed, NAME_ROUTING_HOST, 80, "new.example.com").as_deref() == Some("task 31004")
     });
-    let followed = began.elapsed();
+    let followed = started.elapsed();
     assert!(serves(PORT_ROUTING_HOST, 80, "x", &["task 31003"]));
     assert_eq!(
         send_request(bed, PORT_ROUTING_HOST, 10001, "x"),
@@ -208,8 +208,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     // also survive a reboot.
     let kept = [PORT_ROUTING_HOST, NAME_ROUTING_HOST].map(&configuration);
     let times = Cell::new(0);
-    let assert_tasks_are_kept = |what: &str| {
-        eventually(what, UPDATE_TIMEOUT * 2, || {
+    let assert_tasks_are_kept = |label: &str| {
+        eventually(label, UPDATE_TIMEOUT * 2, || {
             [PORT_ROUTING_HOST, NAME_ROUTING_HOST]
                 .iter()
                 .all(|host| exit_status_of_bridge(bed, host) == "3")
@@ -218,12 +218,12 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         assert_eq!(
             [PORT_ROUTING_HOST, NAME_ROUTING_HOST].map(&configuration),
             kept,
-            "{what}"
+            "{label}"
         );
-        assert!(serves(PORT_ROUTING_HOST, 10002, "x", &["task 31004"]), "{what}");
+        assert!(serves(PORT_ROUTING_HOST, 10002, "x", &["task 31004"]), "{label}");
         assert!(
             serves(NAME_ROUTING_HOST, 80, "new.example.com", &["task 31004"]),
-            "{what}"
+            "{label}"
         );
         times.set(times.get() + 1);
     };

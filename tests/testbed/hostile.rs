@@ -82,7 +82,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
     let text = format!("{CONTROL_CHARACTERS} not an agent");
     suite.bed.write_file(HOST, "/root/garbage", "600", text.as_bytes());
     let mut shown = 0;
-    let mut expect = |what: &str| {
+    let mut expect = |message: &str| {
         for transport in TRANSPORTS {
             // Even if the agent never exits, the program must give up after the `--silence` timeout.
             let ran = program_for_host(suite)
@@ -91,7 +91,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
                 .start(&["apply"])
                 .wait_at_most(Duration::from_secs(9));
             ran.expect(5)
-                .assert_output_contains(what)
+                .assert_output_contains(message)
                 .assert_no_control_characters();
         }
         shown += 1;

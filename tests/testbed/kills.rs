@@ -75,9 +75,9 @@ impl<'b> InterruptedHost<'b> {
     /// Applies the next version (`edition`) of the definition without interruption, and returns the run's duration.
     fn measure_run(&mut self) -> Duration {
         let program = self.program_for_next_edition();
-        let began = Instant::now();
+        let started = Instant::now();
         program.run(&["apply"], 0);
-        began.elapsed()
+        started.elapsed()
     }
 
     /// Repeats an interrupted run and checks the host. Returns the number of completed refreshes.
@@ -109,7 +109,7 @@ impl<'b> InterruptedHost<'b> {
 
 pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     let (killed, delivered, in_apt) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0));
-    let began = Instant::now();
+    let started = Instant::now();
     on_each_host(suite, &LAB_HOSTS[5..9], |victim| {
         let duration = victim.measure_run();
         while killed.load(Ordering::Relaxed) < rounds(KILL_COUNT) {
@@ -131,7 +131,7 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     format!(
         "{killed} agents killed at random moments, {in_apt} of them in a package transaction: all runs completed \
          when repeated, with {delivered} restarts, nothing left behind ({:.0} s)",
-        began.elapsed().as_secs_f64()
+        started.elapsed().as_secs_f64()
     )
 }
 
@@ -161,8 +161,8 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
 
     // Repeat the test with an `only_if` guard that never exits. Guards run before any change, so this run is killed
     // before it has changed anything. The next run must still stop the leftover processes.
-    let asking = program.clone().with_options(["--set", "kills.stray_guard=true"]);
-    let run = asking.start(&["apply"]);
+    let with_guard = program.clone().with_options(["--set", "kills.stray_guard=true"]);
+    let run = with_guard.start(&["apply"]);
     eventually("start of the endless guard", Duration::from_secs(60), || count() == 2);
     assert!(victim.kill_agent());
     run.wait();
@@ -177,9 +177,9 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
         .run(&["apply"], 0)
         .assert_output_contains("a command of this run is still running in the background: sleep (");
     daemon.run(&["apply", "--detailed-exitcode"], 0);
-    let stays = "pgrep --exact --full 'sleep 4244'";
+    let find_daemon = "pgrep --exact --full 'sleep 4244'";
     assert!(
-        victim.bed.succeeds_on(victim.host, stays),
+        victim.bed.succeeds_on(victim.host, find_daemon),
         "the next run stopped the daemon"
     );
     victim
@@ -192,7 +192,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
 
 pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     let (cuts, tried) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let began = Instant::now();
+    let started = Instant::now();
     on_each_host(suite, &LAB_HOSTS[5..10], |victim| {
         let duration = victim.measure_run();
         while cuts.load(Ordering::Relaxed) < rounds(DISCONNECT_COUNT) {
@@ -223,7 +223,7 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     format!(
         "a network disconnected at {cuts} random moments: all runs completed when repeated, nothing left behind \
          ({:.0} s)",
-        began.elapsed().as_secs_f64()
+        started.elapsed().as_secs_f64()
     )
 }
 

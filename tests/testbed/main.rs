@@ -186,8 +186,8 @@ fn main() -> ExitCode {
     }
     match Suite::prepare() {
         Ok(suite) => run_all_test_groups(&suite, &chosen),
-        Err(why) => {
-            eprintln!("testbed: no test was run: {why}");
+        Err(error) => {
+            eprintln!("testbed: no test was run: {error}");
             ExitCode::FAILURE
         }
     }
@@ -238,7 +238,7 @@ fn run_tests(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
 
 fn run_all_test_groups(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
     std::panic::set_hook(Box::new(record_panic));
-    let began = Instant::now();
+    let started = Instant::now();
     let rows = std::thread::scope(|scope| {
         let stage = scope.spawn(|| run_tests(suite, stage));
         [run_tests(suite, lab), stage.join().expect("panics of tests are caught")]
@@ -249,7 +249,7 @@ fn run_all_test_groups(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> 
     }
     let failed = [rows.concat(), run_tests(suite, alone)].concat();
     let all = lab.len() + stage.len() + alone.len();
-    let (passed, seconds) = (all - failed.len(), began.elapsed().as_secs_f64());
+    let (passed, seconds) = (all - failed.len(), started.elapsed().as_secs_f64());
     // Omit the summary for a single test, which prints its own result.
     if all > 1 {
         println!("testbed: {passed} of {all} tests passed in {seconds:.0} s");

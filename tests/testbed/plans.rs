@@ -235,17 +235,17 @@ pub(crate) fn plan_calls_apt_only_for_package_changes(suite: &Suite) -> String {
     remove_state(bed, host);
     plans.run(&["apply"], 0);
     bed.run_on(host, COUNT_APT_CALLS);
-    let median = |what: &str| {
+    let median = |label: &str| {
         let mut times: Vec<Duration> = (0..5)
             .map(|_| {
-                let began = Instant::now();
+                let started = Instant::now();
                 plans.run(&["plan"], 0);
-                began.elapsed()
+                started.elapsed()
             })
             .collect();
         times.sort();
         let asked = bed.run_on(host, "wc -l </run/apt-asked; : >/run/apt-asked");
-        let asked: usize = asked.trim().parse().expect(what);
+        let asked: usize = asked.trim().parse().expect(label);
         (times[2], asked)
     };
     let (without, never) = median("a plan without changes");

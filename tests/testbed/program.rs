@@ -169,13 +169,13 @@ impl RunningProgram {
     /// Waits until the program ends. Panics after the time limit.
     #[track_caller]
     pub(crate) fn wait_at_most(mut self, limit: Duration) -> FinishedRun {
-        let began = Instant::now();
+        let started = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {
                 break status;
             }
             assert!(
-                began.elapsed() < limit,
+                started.elapsed() < limit,
                 "the program is still running after {} s",
                 limit.as_secs()
             );
@@ -257,11 +257,11 @@ impl FinishedRun {
     pub(crate) fn assert_no_control_characters(&self) -> &Self {
         let printed = format!("{}{}", self.stdout, self.stderr);
         // Reject control characters, invisible characters, and characters that change the text direction.
-        let harms = |c: char| {
+        let is_forbidden = |c: char| {
             c.is_control() && c != '\n'
                 || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
         };
-        assert!(!printed.contains(harms), "control characters in {printed:?}");
+        assert!(!printed.contains(is_forbidden), "control characters in {printed:?}");
         self
     }
 }

@@ -10,9 +10,9 @@ const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 /// Waits until `host` runs `sleep` with exactly `seconds` as its argument. Waiting for any `sleep` could return too
 /// early, because uploading the agent also runs short sleeps.
 fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
-    let asleep = format!("pgrep --full --exact 'sleep {seconds}'");
+    let find_sleep = format!("pgrep --full --exact 'sleep {seconds}'");
     eventually("the slow step", Duration::from_secs(20), || {
-        suite.bed.succeeds_on(host, &asleep)
+        suite.bed.succeeds_on(host, &find_sleep)
     });
 }
 
@@ -55,11 +55,11 @@ fn assert_rejected_unless_overridden(
     reason: &str,
     override_option: &[&str],
 ) {
-    let look = format!(
+    let dump_state = format!(
         "cat {STATE_DIRECTORY}/*.json {STATE_DIRECTORY}/journal; ls -l --time-style=full-iso {STATE_DIRECTORY} /etc/lab"
     );
     let without_lock = |text: String| text.lines().filter(|line| !line.ends_with(" lock")).collect::<String>();
-    let before = without_lock(suite.bed.run_on(host, &look));
+    let before = without_lock(suite.bed.run_on(host, &dump_state));
     program
         .run(&["apply"], 4)
         .assert_output_contains("REFUSED")
@@ -67,7 +67,7 @@ fn assert_rejected_unless_overridden(
         .assert_output_contains("hint:")
         .assert_no_control_characters();
     assert_eq!(
-        without_lock(suite.bed.run_on(host, &look)),
+        without_lock(suite.bed.run_on(host, &dump_state)),
         before,
         "{reason}: the rejected run changed files"
     );

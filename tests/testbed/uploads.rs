@@ -145,10 +145,10 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         let reports = running.map(|program| {
             let ran = program.wait().expect_one_of(&[0, 6]);
             let (status, report) = (ran.status, ran.parse_report());
-            let met = report.summary_number("hosts_locked") > 0;
+            let was_locked = report.summary_number("hosts_locked") > 0;
             assert_eq!(
                 status,
-                Some(if met { 6 } else { 0 }),
+                Some(if was_locked { 6 } else { 0 }),
                 "exit status 6 is for locked hosts only"
             );
             report

@@ -106,9 +106,12 @@ fn only_firewall_packages_are_irreversible() {
         let is_expected = matches!(resource.planned, Planned::WouldChange(_) | Planned::Unknown { .. });
         assert!(is_expected, "{resource:?}");
     }
-    let mut lasting: Vec<_> = lasting(catalog, &plan).iter().map(ToString::to_string).collect();
-    lasting.sort();
-    assert_eq!(lasting, ["package[firewalld]", "package[nftables]", "package[ufw]"]);
+    let mut irreversible: Vec<_> = lasting(catalog, &plan).iter().map(ToString::to_string).collect();
+    irreversible.sort();
+    assert_eq!(
+        irreversible,
+        ["package[firewalld]", "package[nftables]", "package[ufw]"]
+    );
 }
 
 #[test]

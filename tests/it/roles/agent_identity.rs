@@ -244,16 +244,16 @@ fn change_that_loses_tasks_is_rejected() {
 fn agent_gets_a_new_id_with_consent() {
     let version = Version::new(0, 22, 1);
     let system = host_with_started_agent(version);
-    let consenting = || mesosphere_agent(version, "r2").tasks_may_be_lost();
+    let allowing_task_loss = || mesosphere_agent(version, "r2").tasks_may_be_lost();
     assert_eq!(
-        plan_identity(&system, consenting()),
+        plan_identity(&system, allowing_task_loss()),
         "attribute rack: r1 → r2; agent id: current → new (running tasks are lost)"
     );
     assert!(
         system.entry(&path(LATEST_AGENT_LINK)).unwrap().is_some(),
         "a plan changes nothing"
     );
-    let outcomes = apply(&system, consenting());
+    let outcomes = apply(&system, allowing_task_loss());
     assert!(
         outcomes.contains(&format!("{IDENTITY_RESOURCE}: changed")),
         "{outcomes:?}"
@@ -267,7 +267,7 @@ fn agent_gets_a_new_id_with_consent() {
     // Simulate the restarted agent, which gets the new ID `S1` and recreates the link. The next run must then change
     // nothing.
     system.write_symlink(&path(LATEST_AGENT_LINK), "S1").unwrap();
-    assert_eq!(apply(&system, consenting()), [""; 0]);
+    assert_eq!(apply(&system, allowing_task_loss()), [""; 0]);
     // The consent is not remembered: without `.tasks_may_be_lost()`, a further change of the rack is rejected.
     assert!(plan_identity(&system, mesosphere_agent(version, "r3")).contains("rack: r2 → r3"));
 }

@@ -56,13 +56,13 @@ fn api_credentials_require_name_and_password() {
         let marathon = Marathon::new(version, layout, &mesos).credentials(login.clone());
         let cluster = Cluster::new("lab").hosts(host("m").addr("198.18.0.1").role(marathon));
         let compiled = cluster.build().unwrap().compile().unwrap();
-        let unfit = |value: &str| {
+        let required_forms = |value: &str| {
             let values = BTreeMap::from([(login.source().clone(), SecretText::new(value.into()))]);
-            let unfit = compiled.hosts[0].catalog.unfit_secrets(&values).unwrap();
-            unfit.into_iter().map(|(_, error)| error.form).collect::<Vec<_>>()
+            let invalid = compiled.hosts[0].catalog.unfit_secrets(&values).unwrap();
+            invalid.into_iter().map(|(_, error)| error.form).collect::<Vec<_>>()
         };
-        assert_eq!(unfit("hunter2"), [SecretForm::NameAndPassword], "{version}");
-        assert_eq!(unfit("anna:hunter2"), [], "{version}");
+        assert_eq!(required_forms("hunter2"), [SecretForm::NameAndPassword], "{version}");
+        assert_eq!(required_forms("anna:hunter2"), [], "{version}");
     }
 }
 

@@ -166,8 +166,8 @@ fn changed_upstart_job_is_stopped_and_started() {
         .map(String::as_str)
         .collect();
     assert_eq!(words, ["-c", "initctl stop mesos-master; initctl start mesos-master"]);
-    let is_it = |id: &ResourceId| id.to_string() == "command[restart mesos-master]";
-    let entry = catalog.entries.iter().find(|entry| is_it(&entry.id)).unwrap();
+    let is_restart = |id: &ResourceId| id.to_string() == "command[restart mesos-master]";
+    let entry = catalog.entries.iter().find(|entry| is_restart(&entry.id)).unwrap();
     for cause in ["package[mesos]", "file[/etc/init/mesos-master.conf]"] {
         let is_cause = entry.refresh_on.iter().any(|edge| edge.on.to_string() == cause);
         assert!(is_cause, "{cause} restarts nothing: {:?}", entry.refresh_on);

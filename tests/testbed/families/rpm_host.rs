@@ -112,10 +112,11 @@ impl<'b> Host<'b> {
 /// Returns `NAME VERSION` for each package that a plan installs, including dependencies.
 fn planned_versions(plan: &serde_json::Value) -> BTreeSet<String> {
     let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
-    let along = list(&plan["transactions"])
+    let dependencies = list(&plan["transactions"])
         .into_iter()
         .flat_map(|transaction| list(&transaction["along"]));
-    let along = along.filter_map(|change| Some(format!("{} {}", change["name"].as_str()?, change["to"].as_str()?)));
+    let dependencies =
+        dependencies.filter_map(|change| Some(format!("{} {}", change["name"].as_str()?, change["to"].as_str()?)));
     let declared = list(&plan["resources"]).into_iter().filter_map(|resource| {
         let change = &resource["planned"]["WouldChange"]["changes"][0];
         let version = change["to"]["Value"]
@@ -126,5 +127,5 @@ fn planned_versions(plan: &serde_json::Value) -> BTreeSet<String> {
             resource["id"]["key"].as_str()?.trim_end_matches(".noarch")
         ))
     });
-    along.chain(declared).collect()
+    dependencies.chain(declared).collect()
 }
