@@ -49,8 +49,8 @@ fn main() -> ExitCode {
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
+        Err(error) => {
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }
@@ -133,13 +133,13 @@ fn create_host_root(root: &Path, edits: usize) -> BenchResult<()> {
 /// Applies a definition in a new process, verifies the number of changes, and returns the duration.
 fn run_timed(root: &Path, edits: usize, changes: usize) -> BenchResult<Duration> {
     let mut command = Command::new(std::env::current_exe()?);
-    let began = Instant::now();
+    let started = Instant::now();
     let output = command.arg(edits.to_string()).arg(root).output()?;
-    let took = began.elapsed();
-    let [printed, why] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    let elapsed = started.elapsed();
+    let [printed, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     match printed.trim() == changes.to_string() {
-        true => Ok(took),
-        false => Err(format!("edits: {printed:?} changes, expected {changes}\n{why}").into()),
+        true => Ok(elapsed),
+        false => Err(format!("edits: {printed:?} changes, expected {changes}\n{stderr}").into()),
     }
 }
 

@@ -74,24 +74,24 @@ fn measure_median(
     name: BenchmarkId,
     mut work: impl FnMut(),
 ) -> Option<Duration> {
-    let mut took = Vec::new();
+    let mut durations = Vec::new();
     let mut group = criterion.benchmark_group(group);
     group.sampling_mode(SamplingMode::Flat);
     group.bench_function(name, |bencher| {
         bencher.iter_custom(|times| {
             let each = (0..times).map(|_| {
-                let began = Instant::now();
+                let started = Instant::now();
                 work();
-                began.elapsed()
+                started.elapsed()
             });
             let each: Vec<Duration> = each.collect();
-            took.extend_from_slice(&each);
+            durations.extend_from_slice(&each);
             each.iter().sum()
         });
     });
     group.finish();
-    took.sort_unstable();
-    took.get(took.len() / 2).copied()
+    durations.sort_unstable();
+    durations.get(durations.len() / 2).copied()
 }
 
 /// Attributes that the benchmark's file template uses.
@@ -161,12 +161,12 @@ fn measure_lints(criterion: &mut Criterion) -> Option<String> {
     let compiled = cluster.compile().expect("the definition is in order");
     assert!(lint::check(&cluster, &compiled).found.len() >= HOST_COUNT);
     let name = BenchmarkId::new("lints", format!("{HOST_COUNT}x{RESOURCES_PER_HOST}"));
-    let took = measure_median(criterion, "cluster", name, || {
+    let median = measure_median(criterion, "cluster", name, || {
         black_box(lint::check(&cluster, &compiled));
     })?;
-    let (took, goal, lints) = (took.as_secs_f64(), LINT_GOAL.as_secs_f64(), lint::all().len());
+    let (median, goal, lints) = (median.as_secs_f64(), LINT_GOAL.as_secs_f64(), lint::all().len());
     Some(format!(
-        "benches: {lints} lints over {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {took:.2} s (goal: at most {goal} s)"
+        "benches: {lints} lints over {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {median:.2} s (goal: at most {goal} s)"
     ))
 }
 
@@ -182,12 +182,12 @@ fn measure_compile(criterion: &mut Criterion) -> Option<String> {
     assert_eq!(compiled.hosts.len(), HOST_COUNT);
     drop(compiled);
     let name = BenchmarkId::new("compile", format!("{HOST_COUNT}x{RESOURCES_PER_HOST}"));
-    let took = measure_median(criterion, "cluster", name, || {
+    let median = measure_median(criterion, "cluster", name, || {
         black_box(cluster.compile().expect("the definition is in order"));
     })?;
-    let (took, goal) = (took.as_secs_f64(), COMPILE_GOAL.as_secs_f64());
+    let (median, goal) = (median.as_secs_f64(), COMPILE_GOAL.as_secs_f64());
     Some(format!(
-        "benches: compile of {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {took:.2} s (goal: at most {goal} s)"
+        "benches: compile of {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {median:.2} s (goal: at most {goal} s)"
     ))
 }
 

@@ -51,8 +51,8 @@ fn main() -> ExitCode {
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
+        Err(error) => {
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }
@@ -134,15 +134,15 @@ fn cfengine_policy(root: &Path) -> String {
 /// Runs a command and returns its duration and output. Syncs the disk first, so that earlier writes are not measured.
 fn run_timed(command: &mut Command) -> BenchResult<(Duration, String)> {
     rustix::fs::sync();
-    let began = Instant::now();
+    let started = Instant::now();
     let output = command.stdin(Stdio::null()).output()?;
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     let printed = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     if output.status.success() {
-        return Ok((took, printed));
+        return Ok((elapsed, printed));
     }
-    let why = String::from_utf8_lossy(&output.stderr);
-    Err(format!("files: {command:?}: {}: {printed}\n{why}", output.status).into())
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    Err(format!("files: {command:?}: {}: {printed}\n{stderr}", output.status).into())
 }
 
 /// Creates the root directory of a fake host. The host has only the user `root` and the group `root`.
@@ -175,11 +175,11 @@ fn compare_with_cfengine() -> BenchResult<()> {
         let root = directory.path().join(format!("ours-{round}"));
         create_host_root(&root)?;
         for (run, changed) in [FILE_COUNT, 0].into_iter().enumerate() {
-            let (took, printed) = run_timed(Command::new(&program).arg("apply").arg(&root))?;
+            let (elapsed, printed) = run_timed(Command::new(&program).arg("apply").arg(&root))?;
             if printed != changed.to_string() {
                 return Err(format!("files: {printed} files were changed, expected {changed}").into());
             }
-            own_times[run].push(took);
+            own_times[run].push(elapsed);
         }
         check_files(&root)?;
 
@@ -191,9 +191,10 @@ fn compare_with_cfengine() -> BenchResult<()> {
         fs::set_permissions(&written, fs::Permissions::from_mode(0o600))?;
         for run in &mut cfengine_times {
             let mut agent = Command::new("cf-agent");
-            let (took, _) = run_timed(agent.arg("--no-lock").arg("--file").arg(&written))
-                .map_err(|why| format!("{why}; install Debian's package cfengine3 and run this benchmark as root"))?;
-            run.push(took);
+            let (elapsed, _) = run_timed(agent.arg("--no-lock").arg("--file").arg(&written)).map_err(|error| {
+                format!("{error}; install Debian's package cfengine3 and run this benchmark as root")
+            })?;
+            run.push(elapsed);
         }
         check_files(&root)?;
     }
@@ -216,11 +217,15 @@ fn compare_with_cfengine() -> BenchResult<()> {
 
 /// Prints the minimum, median and maximum of the durations, and returns the median. Drops the first duration, which
 /// comes from a warm-up round.
-fn print_duration_statistics(name: &str, took: &mut Vec<Duration>) -> f64 {
-    took.remove(0);
-    took.sort_unstable();
-    let of = |position: usize| took[position].as_secs_f64();
-    let (least, median, most) = (of(0), of(took.len() / 2), of(took.len() - 1));
-    println!("{name:34} {least:>7.3} {median:>7.3} {most:>7.3}");
+fn print_duration_statistics(name: &str, durations: &mut Vec<Duration>) -> f64 {
+    durations.remove(0);
+    durations.sort_unstable();
+    let seconds_at = |position: usize| durations[position].as_secs_f64();
+    let (min, median, max) = (
+        seconds_at(0),
+        seconds_at(durations.len() / 2),
+        seconds_at(durations.len() - 1),
+    );
+    println!("{name:34} {min:>7.3} {median:>7.3} {max:>7.3}");
     median
 }

@@ -293,11 +293,11 @@ impl Include {
             }
             _ => return None,
         };
-        let ends_here = matches!(
+        let is_complete = matches!(
             rest.first(),
             None | Some(Word::Name("ignore" | "as" | "import" | "with" | "without"))
         );
-        if !ends_here || names.iter().any(|name| name.contains('\\')) {
+        if !is_complete || names.iter().any(|name| name.contains('\\')) {
             return None;
         }
         Some(Self {

@@ -32,7 +32,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
         let Ok(template) = template else { continue };
         let is_defined = |name: &str| {
             definitions.iter().enumerate().any(|(other, definitions)| {
-                definitions.lasting.contains(name) || other != index && definitions.local.contains(name)
+                definitions.global.contains(name) || other != index && definitions.local.contains(name)
             })
         };
         let mut found: Vec<Variable> = template
@@ -56,7 +56,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 struct DefinedNames<'t> {
     /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. A template that
     /// includes the defining template can use these names too.
-    lasting: BTreeSet<&'t str>,
+    global: BTreeSet<&'t str>,
     /// Names that are only defined inside a block, such as loop variables. A template that is included inside the block
     /// can use these names too.
     local: BTreeSet<&'t str>,
@@ -66,17 +66,17 @@ struct DefinedNames<'t> {
 /// make the macro reject a template that may be valid.
 fn find_defined_names<'t>(tags: &[Tag<'t>]) -> DefinedNames<'t> {
     let mut definitions = DefinedNames::default();
-    let DefinedNames { lasting, local } = &mut definitions;
+    let DefinedNames { global, local } = &mut definitions;
     for tag in tags {
         let rest = tag.tokens.get(1..).unwrap_or_default();
         match tag.keyword() {
-            Some("set") => lasting.extend(names_in_tokens(tokens_before(
+            Some("set") => global.extend(names_in_tokens(tokens_before(
                 rest,
                 &[Word::Symbol("="), Word::Symbol("|")],
             ))),
-            Some("import" | "from") => lasting.extend(names_in_tokens(rest)),
+            Some("import" | "from") => global.extend(names_in_tokens(rest)),
             Some("macro") => {
-                lasting.extend(names_in_tokens(rest).next());
+                global.extend(names_in_tokens(rest).next());
                 local.extend(names_in_tokens(rest));
             }
             Some("for") => {
@@ -255,14 +255,14 @@ mod tests {
         let tags = scan_tags(text);
         let definitions = find_defined_names(&tags);
         for name in ["a", "b", "d", "i", "j", "k", "l"] {
-            assert!(definitions.lasting.contains(name), "{name}");
+            assert!(definitions.global.contains(name), "{name}");
         }
         for name in ["e", "f", "h", "m", "n", "loop", "caller"] {
             assert!(definitions.local.contains(name), "{name}");
         }
         for name in ["c", "g", "upper"] {
             assert!(
-                !definitions.lasting.contains(name) && !definitions.local.contains(name),
+                !definitions.global.contains(name) && !definitions.local.contains(name),
                 "{name}"
             );
         }

@@ -319,9 +319,9 @@ impl Connection<'_> {
     }
 }
 
-/// Fails if the length of `body` plus `more` exceeds `limit`.
-fn check_size(body: &[u8], more: u64, limit: u64) -> Result<()> {
-    match (body.len() as u64).saturating_add(more) > limit {
+/// Fails if the length of `body` plus `extra_bytes` exceeds `limit`.
+fn check_size(body: &[u8], extra_bytes: u64, limit: u64) -> Result<()> {
+    match (body.len() as u64).saturating_add(extra_bytes) > limit {
         true => Err(format!("response larger than {limit} bytes")),
         false => Ok(()),
     }

@@ -131,7 +131,7 @@ fn read_fully(stream: &mut impl Read, buffer: &mut [u8]) -> Result<usize, FrameE
         match stream.read(&mut buffer[filled..]) {
             Ok(0) if filled == 0 => return Ok(0),
             Ok(0) => return Err(FrameError::Truncated),
-            Ok(more) => filled += more,
+            Ok(count) => filled += count,
             Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
             Err(error) => return Err(FrameError::Io(error.to_string())),
         }

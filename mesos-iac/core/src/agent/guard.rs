@@ -20,8 +20,8 @@ const MAX_REVERT_ATTEMPTS: u32 = 5;
 ///
 /// # Errors
 /// The state cannot be read or written. The caller then retries.
-pub(crate) fn revert_unless_confirmed(machinery: &dyn Machinery) -> Result<(), String> {
-    let Some(state) = machinery.state_directory() else {
+pub(crate) fn revert_unless_confirmed(machine: &dyn Machinery) -> Result<(), String> {
+    let Some(state) = machine.state_directory() else {
         return Ok(());
     };
     let log = UndoLog::of(state);
@@ -36,7 +36,7 @@ pub(crate) fn revert_unless_confirmed(machinery: &dyn Machinery) -> Result<(), S
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
         if ended.elapsed() >= own.within.0 {
-            return revert_run(machinery, state, Some(&own), false);
+            return revert_run(machine, state, Some(&own), false);
         }
         sleep(CHECK_INTERVAL);
     }
@@ -45,7 +45,7 @@ pub(crate) fn revert_unless_confirmed(machinery: &dyn Machinery) -> Result<(), S
     // now awaits confirmation, that run needs the unit, so keep it.
     match armed()? {
         Some(_) => Ok(()),
-        None => open_system(machinery)?.end_guard().map_err(|error| error.to_string()),
+        None => open_system(machine)?.end_guard().map_err(|error| error.to_string()),
     }
 }
 
@@ -53,21 +53,21 @@ pub(crate) fn revert_unless_confirmed(machinery: &dyn Machinery) -> Result<(), S
 ///
 /// # Errors
 /// The state cannot be read or written.
-pub(crate) fn revert_at_boot(machinery: &dyn Machinery) -> Result<(), String> {
-    match machinery.state_directory() {
-        Some(state) => revert_run(machinery, state, None, true),
+pub(crate) fn revert_at_boot(machine: &dyn Machinery) -> Result<(), String> {
+    match machine.state_directory() {
+        Some(state) => revert_run(machine, state, None, true),
         None => Ok(()),
     }
 }
 
-fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
-    machinery.system(BTreeMap::new()).map_err(|error| error.to_string())
+fn open_system(machine: &dyn Machinery) -> Result<Box<dyn System>, String> {
+    machine.system(BTreeMap::new()).map_err(|error| error.to_string())
 }
 
 /// Reverts the run that awaits confirmation. A guard process sets `own` to the run that it watches, so that no other
 /// run is reverted. At boot, `own` is `None`.
-fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
-    let system = open_system(machinery)?;
+fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
+    let system = open_system(machine)?;
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;
     let log = UndoLog::of(state);
     let armed = log.armed().map_err(|error| error.to_string())?;

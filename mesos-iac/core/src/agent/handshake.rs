@@ -65,9 +65,9 @@ mod tests {
 
     #[test]
     fn digest_depends_on_names_and_versions_only() {
-        let one = kinds_digest([("core.file", 1), ("core.user", 1)]);
-        assert_eq!(one, kinds_digest([("core.user", 1), ("core.file", 1)]));
-        assert_ne!(one, kinds_digest([("core.file", 2), ("core.user", 1)]));
+        let digest = kinds_digest([("core.file", 1), ("core.user", 1)]);
+        assert_eq!(digest, kinds_digest([("core.user", 1), ("core.file", 1)]));
+        assert_ne!(digest, kinds_digest([("core.file", 2), ("core.user", 1)]));
     }
 
     #[test]

@@ -12,7 +12,7 @@ const MAX_REPORT_BYTES: usize = 4 * 1024 * 1024;
 /// The report of this run, and the stored reports of earlier runs.
 pub(super) struct UnreportedResults {
     reports: Reports,
-    who: String,
+    started_by: String,
     started: u64,
     /// Events of this run that belong in the report.
     events: Vec<Event>,
@@ -21,11 +21,11 @@ pub(super) struct UnreportedResults {
 }
 
 impl UnreportedResults {
-    pub(super) fn new(state: &Path, who: &str) -> Self {
+    pub(super) fn new(state: &Path, started_by: &str) -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self {
             reports: Reports::of(state),
-            who: who.to_owned(),
+            started_by: started_by.to_owned(),
             started: now.as_secs(),
             events: Vec::new(),
             sent: Vec::new(),
@@ -101,7 +101,7 @@ impl UnreportedResults {
             // Ignore errors, because the controller has disconnected and cannot be notified. Even without this report,
             // the host's journal still lists all changes and pending refreshes.
             self.reports
-                .keep(&KeptReport::new(self.who, self.started, self.events))
+                .keep(&KeptReport::new(self.started_by, self.started, self.events))
                 .ok();
         }
     }

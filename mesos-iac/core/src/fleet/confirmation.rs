@@ -20,7 +20,7 @@ pub(super) async fn retry_within<T>(
     let deadline = Instant::now() + limit;
     loop {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        let why = match tokio::time::timeout(remaining, attempt()).await {
+        let reason = match tokio::time::timeout(remaining, attempt()).await {
             Ok(Ok(value)) => return Ok(value),
             // Do not retry with a rejected password, because further attempts could lock the account.
             Ok(Err(error @ HostError::PasswordRejected(_))) => return Err(error.to_string()),
@@ -28,7 +28,7 @@ pub(super) async fn retry_within<T>(
             Err(_) => "the connection timed out".to_owned(),
         };
         if Instant::now() + RETRY_DELAY >= deadline {
-            return Err(why);
+            return Err(reason);
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

@@ -47,7 +47,7 @@ enum Mailbox {
 impl Mailbox {
     fn put(&mut self, messages: Vec<CoordinatorMessage>) {
         match self {
-            Self::Closed(kept) => kept.extend(messages),
+            Self::Closed(buffered) => buffered.extend(messages),
             // Ignore send errors, which only occur after the run on the host has ended.
             Self::Open(agent) => messages.into_iter().for_each(|message| drop(agent.send(message))),
         }
@@ -105,8 +105,8 @@ impl CoordinatorRelay {
     /// Opens the host's mailbox: sends the buffered messages to `agent`, and forwards all later messages too.
     pub(super) fn open_mailbox(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
         let mailbox = &mut self.mailboxes.borrow_mut()[host];
-        if let Mailbox::Closed(kept) = std::mem::replace(mailbox, Mailbox::Open(agent)) {
-            mailbox.put(kept);
+        if let Mailbox::Closed(buffered) = std::mem::replace(mailbox, Mailbox::Open(agent)) {
+            mailbox.put(buffered);
         }
     }
 }

@@ -203,10 +203,10 @@ mod tests {
         let password = password("a b").unwrap();
         run_on_ssh_thread(async || {
             assert_eq!(run_fake_sudo(&password, "a", FAKE_ROOT_SCRIPT).await, "input later");
-            let asking = format!(
+            let prompting_script = format!(
                 "echo lecture >&2; {FAKE_PROMPT_SCRIPT}; [ \"$password\" = 'a b' ] || exit; {FAKE_ROOT_SCRIPT}"
             );
-            assert_eq!(run_fake_sudo(&password, "a", &asking).await, "input later");
+            assert_eq!(run_fake_sudo(&password, "a", &prompting_script).await, "input later");
         })
         .unwrap();
     }

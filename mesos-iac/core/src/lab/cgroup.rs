@@ -45,19 +45,19 @@ impl Cgroup {
 
     /// Returns the directories of the group and of all groups below it, children first.
     fn list_groups(&self) -> Vec<PathBuf> {
-        fn visit(directory: &Path, found: &mut Vec<PathBuf>) {
+        fn visit(directory: &Path, cgroups: &mut Vec<PathBuf>) {
             let Ok(entries) = fs::read_dir(directory) else { return };
             for entry in entries
                 .flatten()
                 .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
             {
-                visit(&entry.path(), found);
+                visit(&entry.path(), cgroups);
             }
-            found.push(directory.to_owned());
+            cgroups.push(directory.to_owned());
         }
-        let mut found = Vec::new();
-        self.0.iter().for_each(|directory| visit(directory, &mut found));
-        found
+        let mut cgroups = Vec::new();
+        self.0.iter().for_each(|directory| visit(directory, &mut cgroups));
+        cgroups
     }
 
     pub(super) fn processes(&self) -> Vec<Pid> {

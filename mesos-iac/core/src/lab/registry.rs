@@ -235,11 +235,13 @@ impl Registry {
         // address, drop the reservation.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
-        let taken: BTreeSet<IpAddr> = owners
+        let used_addresses: BTreeSet<IpAddr> = owners
             .into_keys()
             .chain(self.entries.values().map(|entry| entry.address))
             .collect();
-        let mut free = ADDRESS_POOL.map(IpAddr::V4).filter(|address| !taken.contains(address));
+        let mut free = ADDRESS_POOL
+            .map(IpAddr::V4)
+            .filter(|address| !used_addresses.contains(address));
         for member in members {
             let old = self.entries.remove(&member.name);
             let address = member

@@ -107,7 +107,7 @@ impl HostKeyReplacement {
             self.run_step(step, store, &mut outcomes)?;
         }
         self.tasks
-            .retain(|task| matches!(outcomes.get(&task.host), Some(Err(obstacle)) if !obstacle.is_final));
+            .retain(|task| matches!(outcomes.get(&task.host), Some(Err(reason)) if !reason.is_final));
         Ok(outcomes)
     }
 
@@ -138,23 +138,23 @@ impl HostKeyReplacement {
         let command =
             CommandLine::new(["sh", "-c", &step.script()]).map_err(|error| MachineError::tool(error.to_string()))?;
         let results = run_command_with_access(tasks, &command, &self.options, access, STEP_TIMEOUT);
-        for ran in results.map_err(|error| MachineError::tool(error.to_string()))? {
-            let Some(record) = store.records.get_mut(&ran.host) else {
+        for host_result in results.map_err(|error| MachineError::tool(error.to_string()))? {
+            let Some(record) = store.records.get_mut(&host_result.host) else {
                 continue;
             };
-            let output = ran
+            let output = host_result
                 .result
-                .map_err(|error| login_error_to_not_ready_reason(&ran.host, record.key, &error));
+                .map_err(|error| login_error_to_not_ready_reason(&host_result.host, record.key, &error));
             match output.and_then(|output| next_key_state(step, record.key, &output)) {
                 Ok(state) => {
                     record.key = state;
                     if let KeyState::Own(key) = state {
-                        outcomes.insert(ran.host, Ok(key.0));
+                        outcomes.insert(host_result.host, Ok(key.0));
                     } else if matches!(step, KeyReplacementStep::Install) {
-                        self.installed.insert(ran.host);
+                        self.installed.insert(host_result.host);
                     }
                 }
-                Err(obstacle) => drop(outcomes.insert(ran.host, Err(obstacle))),
+                Err(reason) => drop(outcomes.insert(host_result.host, Err(reason))),
             }
         }
         store.save()

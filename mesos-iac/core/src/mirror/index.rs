@@ -160,8 +160,11 @@ fn dependency_xml(dependency: &str, attributes: &str) -> String {
         (" >= ", "GE"),
     ];
     let comparison = OPERATORS.iter().find_map(|(operator, flags)| {
-        let (name, wanted) = dependency.split_once(operator)?;
-        Some((name, format!(r#" flags="{flags}" {}"#, version_attributes(wanted))))
+        let (name, required_version) = dependency.split_once(operator)?;
+        Some((
+            name,
+            format!(r#" flags="{flags}" {}"#, version_attributes(required_version)),
+        ))
     });
     let (name, comparison) = comparison
         .filter(|_| !dependency.starts_with('('))

@@ -313,13 +313,17 @@ mod tests {
     #[test]
     fn excludes_revoked_pins() {
         let mut target = target("zk1", "192.0.2.1", 22);
-        let (good, bad) = (key("ssh-ed25519", 1), key("ssh-ed25519", 2));
-        let known = KnownHosts::from_text(format!("@revoked * ssh-ed25519 {}\n", bad.base64()));
+        let (valid, revoked) = (key("ssh-ed25519", 1), key("ssh-ed25519", 2));
+        let known = KnownHosts::from_text(format!("@revoked * ssh-ed25519 {}\n", revoked.base64()));
         let records = known.lookup(&target).unwrap();
-        target.host_keys = vec![good.fingerprint(), bad.fingerprint()];
+        target.host_keys = vec![valid.fingerprint(), revoked.fingerprint()];
         let texts = argument_strings(&target, &options(), &records);
-        assert!(!texts.iter().any(|text| text.contains(&bad.fingerprint().to_string())));
-        target.host_keys = vec![bad.fingerprint()];
+        assert!(
+            !texts
+                .iter()
+                .any(|text| text.contains(&revoked.fingerprint().to_string()))
+        );
+        target.host_keys = vec![revoked.fingerprint()];
         let error = build_ssh_arguments(&target, &options(), LoginKeys::All, &records).unwrap_err();
         assert_eq!(error.kind(), "host-key");
     }

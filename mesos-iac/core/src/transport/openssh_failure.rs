@@ -39,7 +39,7 @@ pub(super) fn parse_transport_error(target: &Target, options: &SshOptions, outpu
     if let Some(why) = line_with("ssh: connect to host") {
         return TransportError::Connect { host, endpoint, why };
     }
-    if let Some(why) = any_line(&[
+    if let Some(reason) = any_line(&[
         "Permission denied (",
         "Too many authentication failures",
         "No more authentication",
@@ -53,7 +53,7 @@ pub(super) fn parse_transport_error(target: &Target, options: &SshOptions, outpu
                 .unwrap_or_else(|| "the user in ssh_config".to_owned()),
             tried: vec![Attempt {
                 with: "all keys offered by `ssh`".to_owned(),
-                outcome: why,
+                outcome: reason,
             }],
         };
     }

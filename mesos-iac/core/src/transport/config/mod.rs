@@ -328,6 +328,6 @@ fn parse_yes_or_no(line: Option<&Line>) -> Result<bool, SshConfigError> {
 }
 
 fn validate_word(line: &Line, word: &str, forbidden: &[char]) -> Result<String, SshConfigError> {
-    check_ssh_parameter(word, forbidden).map_err(|why| line.invalid_error(format!("{word:?}: {why}")))?;
+    check_ssh_parameter(word, forbidden).map_err(|reason| line.invalid_error(format!("{word:?}: {reason}")))?;
     Ok(word.to_owned())
 }

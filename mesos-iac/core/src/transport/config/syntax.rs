@@ -85,17 +85,17 @@ impl Line {
         values.iter().any(|value| self.value().eq_ignore_ascii_case(value))
     }
 
-    pub(super) fn invalid_error(&self, why: impl Into<String>) -> SshConfigError {
+    pub(super) fn invalid_error(&self, reason: impl Into<String>) -> SshConfigError {
         SshConfigError::Invalid {
             keyword: format!("{:?}", self.keyword),
             place: self.place.clone(),
-            why: why.into(),
+            why: reason.into(),
         }
     }
 
-    pub(super) fn unsupported_error(&self, what: impl Into<String>) -> SshConfigError {
+    pub(super) fn unsupported_error(&self, feature: impl Into<String>) -> SshConfigError {
         SshConfigError::Unsupported {
-            what: what.into(),
+            what: feature.into(),
             place: self.place.clone(),
         }
     }
