@@ -41,31 +41,31 @@ pub(super) fn select_agents(
         }
         return Ok(AgentPrograms::new(agents.into_iter().map(|agent| agent.program)));
     }
-    let own = std::env::current_exe()?;
-    for path in find_agents_with_kinds(&own, kinds) {
+    let own_path = std::env::current_exe()?;
+    for path in find_agents_with_kinds(&own_path, kinds) {
         let agent = cache.open_agent(&path)?;
-        if is_up_to_date(&agent, &own) {
+        if is_up_to_date(&agent, &own_path) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
             return Ok(AgentPrograms::new([agent.program]));
         }
     }
     // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
     // opened, for example because another build has just removed it.
-    let copy = ensure_stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
-    let agent = copy.map_or_else(|| cache.open_agent(&own), Ok)?.program;
+    let copy = ensure_stripped_copy(&own_path, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
+    let agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether `agent` was built from the same sources as this program (`own`). If not, prints a warning, but only
-/// for an agent in this program's directory. An agent built by `cargo agent` is ignored silently, because every edit of
-/// the library makes it outdated.
-fn is_up_to_date(agent: &AgentExecutable, own: &Path) -> bool {
+/// Returns whether `agent` was built from the same sources as this program (`own_path`). If not, prints a warning, but
+/// only for an agent in this program's directory. An agent built by `cargo agent` is ignored silently, because every
+/// edit of the library makes it outdated.
+fn is_up_to_date(agent: &AgentExecutable, own_path: &Path) -> bool {
     if agent.has_same_sources {
         return true;
     }
     let agent = &agent.program;
-    match agent.path().parent() == own.parent() {
+    match agent.path().parent() == own_path.parent() {
         true => warn_about_source_mismatch(agent, "it is not used"),
         false => tracing::debug!(agent = %agent.path().display(), "ignoring an agent with other sources"),
     }
@@ -81,20 +81,20 @@ fn warn_about_source_mismatch(agent: &AgentProgram, consequence: &str) {
 }
 
 /// Finds the kinds-only agents that support all required resource kinds, in order of preference.
-fn find_agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
-    let agents = candidate_agent_paths(own).into_iter();
+fn find_agents_with_kinds(own_path: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
+    let agents = candidate_agent_paths(own_path).into_iter();
     agents.filter(|agent| agent.is_file() && supports_all_kinds(agent, kinds))
 }
 
 /// Returns the possible paths of a kinds-only agent: a path next to this program, and the output path of `cargo agent`.
-fn candidate_agent_paths(own: &Path) -> Vec<PathBuf> {
+fn candidate_agent_paths(own_path: &Path) -> Vec<PathBuf> {
     const AGENT_FILE_NAME: &str = "mesos-iac-agent";
-    let mut paths: Vec<PathBuf> = own
+    let mut paths: Vec<PathBuf> = own_path
         .parent()
         .map(|directory| directory.join(AGENT_FILE_NAME))
         .into_iter()
         .collect();
-    if let Some(target) = target_directory(own) {
+    if let Some(target) = target_directory(own_path) {
         let triple = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
         paths.push(target.join(triple).join("agent").join(AGENT_FILE_NAME));
     }
@@ -125,31 +125,31 @@ fn supports_all_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
 /// An existing copy is reused until the agent's code changes, so editing only the cluster definition causes no new
 /// upload. Each program and cluster gets its own copy, because the copy contains a definition that the hosts of other
 /// clusters must not receive.
-fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
-    let stem = format!("{}.agent-", own.file_name()?.to_str()?);
+fn ensure_stripped_copy(own_path: &Path, cluster: &str) -> Option<PathBuf> {
+    let stem = format!("{}.agent-", own_path.file_name()?.to_str()?);
     let code = match agent_code_digest() {
         Some(code) => {
             let mut hasher = DefaultHasher::new();
-            (code, cluster, read_cargo_lock(own)).hash(&mut hasher);
+            (code, cluster, read_cargo_lock(own_path)).hash(&mut hasher);
             format!("{:x}", hasher.finish())
         }
-        None => build_identifier(own)?,
+        None => build_identifier(own_path)?,
     };
-    let copy = own.with_file_name(format!("{stem}{code}"));
+    let copy = own_path.with_file_name(format!("{stem}{code}"));
     if copy.is_file() {
         return Some(copy);
     }
     // Write to a temporary file first. Its name includes the process ID, because several instances of this program may
     // run `strip` at the same time.
-    let fresh = own.with_file_name(format!("{stem}{UNFINISHED_COPY_MARKER}{}", std::process::id()));
+    let fresh = own_path.with_file_name(format!("{stem}{UNFINISHED_COPY_MARKER}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
-        .args([&fresh, own])
+        .args([&fresh, own_path])
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status()
         .is_ok_and(|status| status.success());
-    remove_old_stripped_copies(own, &stem, &copy);
+    remove_old_stripped_copies(own_path, &stem, &copy);
     if is_stripped && std::fs::rename(&fresh, &copy).is_ok() {
         return Some(copy);
     }
@@ -161,27 +161,30 @@ fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
 /// Returns an identifier for this build: the executable's size and modification time. The stripped copy is named after
 /// this identifier, so that only the same build reuses it. Reusing any copy that is newer than the program would be
 /// wrong: after an old program is restored from a build cache, a newer copy may belong to another build.
-fn build_identifier(own: &Path) -> Option<String> {
-    let metadata = std::fs::metadata(own).ok()?;
+fn build_identifier(own_path: &Path) -> Option<String> {
+    let metadata = std::fs::metadata(own_path).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
     Some(format!("{:x}-{:x}", metadata.len(), built.as_nanos()))
 }
 
 /// Reads the `Cargo.lock` next to the `target` directory. That file identifies the versions of the program's
 /// dependencies.
-fn read_cargo_lock(own: &Path) -> Option<Vec<u8>> {
-    std::fs::read(target_directory(own)?.with_file_name("Cargo.lock")).ok()
+fn read_cargo_lock(own_path: &Path) -> Option<Vec<u8>> {
+    std::fs::read(target_directory(own_path)?.with_file_name("Cargo.lock")).ok()
 }
 
 /// Returns the directory `target` in which Cargo has built this program.
-fn target_directory(own: &Path) -> Option<&Path> {
-    own.ancestors()
+fn target_directory(own_path: &Path) -> Option<&Path> {
+    own_path
+        .ancestors()
         .find(|directory| directory.file_name().is_some_and(|name| name == "target"))
 }
 
 /// Removes the stripped copies of earlier builds. Keeps the copies that other processes are still writing.
-fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
-    let entries = own.parent().and_then(|directory| std::fs::read_dir(directory).ok());
+fn remove_old_stripped_copies(own_path: &Path, stem: &str, current: &Path) {
+    let entries = own_path
+        .parent()
+        .and_then(|directory| std::fs::read_dir(directory).ok());
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
         let code = path.file_name().and_then(|name| name.to_str()?.strip_prefix(stem));
         let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
@@ -211,9 +214,9 @@ mod tests {
     fn programs_and_clusters_do_not_share_copies() {
         let directory = tempfile::tempdir().unwrap();
         let copy = |source: &str, name: &str, cluster: &str| {
-            let own = directory.path().join(name);
-            std::fs::copy(source, &own).unwrap();
-            std::fs::read(ensure_stripped_copy(&own, cluster).unwrap()).unwrap()
+            let own_path = directory.path().join(name);
+            std::fs::copy(source, &own_path).unwrap();
+            std::fs::read(ensure_stripped_copy(&own_path, cluster).unwrap()).unwrap()
         };
         let first = copy("/bin/true", "shop", "production");
         assert!(copy("/bin/cat", "lab", "production") != first, "another program");
@@ -234,22 +237,26 @@ mod tests {
     #[test]
     fn selects_agent_with_all_required_kinds() {
         let directory = tempfile::tempdir().unwrap();
-        let own = directory.path().join("target/debug/examples/lab");
-        let built = candidate_agent_paths(&own).pop().unwrap();
+        let own_path = directory.path().join("target/debug/examples/lab");
+        let built = candidate_agent_paths(&own_path).pop().unwrap();
         assert!(
             built.starts_with(directory.path().join("target")),
             "{}",
             built.display()
         );
         let needed = BTreeSet::from(["core.file", "core.package"]);
-        assert_eq!(find_agents_with_kinds(&own, &needed).next(), None, "no agent exists");
+        assert_eq!(
+            find_agents_with_kinds(&own_path, &needed).next(),
+            None,
+            "no agent exists"
+        );
 
         let own_kinds: BTreeMap<&str, u32> = needed.iter().map(|kind| (*kind, registry::kinds()[kind])).collect();
         create_agent(&built, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(find_agents_with_kinds(&own, &needed).next(), Some(built.clone()));
-        let beyond = BTreeSet::from(["core.file", "site.own"]);
+        assert_eq!(find_agents_with_kinds(&own_path, &needed).next(), Some(built.clone()));
+        let with_custom_kind = BTreeSet::from(["core.file", "site.own"]);
         assert_eq!(
-            find_agents_with_kinds(&own, &beyond).next(),
+            find_agents_with_kinds(&own_path, &with_custom_kind).next(),
             None,
             "a kind that only this program has"
         );
@@ -258,12 +265,12 @@ mod tests {
         later.insert("core.file", own_kinds["core.file"] + 1);
         for output in [serde_json::to_string(&later).unwrap(), "no kinds".to_owned()] {
             create_agent(&built, &output);
-            assert_eq!(find_agents_with_kinds(&own, &needed).next(), None, "{output}");
+            assert_eq!(find_agents_with_kinds(&own_path, &needed).next(), None, "{output}");
         }
 
         // An agent that is installed next to the program takes precedence over the one in the build directory.
-        let installed = own.with_file_name("mesos-iac-agent");
+        let installed = own_path.with_file_name("mesos-iac-agent");
         create_agent(&installed, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(find_agents_with_kinds(&own, &needed).next(), Some(installed));
+        assert_eq!(find_agents_with_kinds(&own_path, &needed).next(), Some(installed));
     }
 }

@@ -27,9 +27,9 @@ pub(super) fn matching_hosts<'c>(cluster: &'c Cluster, limit: Option<&str>) -> R
         let pattern = HostPattern::new(text).map_err(|error| CliError::usage(format!("invalid `--limit`: {error}")))?;
         if !hosts.iter().any(|host| pattern.matches(host.name())) {
             let unknown = error_with_host_list(cluster, &format!("`{text}` matches no host"));
-            let meant = pattern.meant_as_classes(hosts.iter().map(Host::name));
-            return Err(match meant {
-                Some(meant) => unknown.with_hint(meant),
+            let suggestion = pattern.meant_as_classes(hosts.iter().map(Host::name));
+            return Err(match suggestion {
+                Some(suggestion) => unknown.with_hint(suggestion),
                 None => unknown,
             });
         }

@@ -131,10 +131,10 @@ impl<'w> Containers<'w> {
                 if let Some(index) = self.by_name.get(role) {
                     drafts.entry(Container::Role(*index)).or_default().push(draft);
                 }
-                let mut around = *stage;
-                while let Some(stage) = around {
+                let mut enclosing = *stage;
+                while let Some(stage) = enclosing {
                     drafts.entry(Container::Stage(stage)).or_default().push(draft);
-                    around = self.stages[stage].within;
+                    enclosing = self.stages[stage].within;
                 }
             }
             drafts

@@ -17,13 +17,13 @@ pub(super) struct AutomaticEdgeBuilder<'a> {
     repositories: Vec<usize>,
     packages: Vec<usize>,
     declared: HashSet<(usize, usize)>,
-    wires: BTreeSet<OrderEdge>,
+    edges: BTreeSet<OrderEdge>,
 }
 
 impl<'a> AutomaticEdgeBuilder<'a> {
     /// Returns the automatic edges, sorted. Omits the edges that the definition already declares.
     pub(super) fn find(nodes: &'a [Node], declared: &[OrderEdge]) -> Vec<OrderEdge> {
-        let mut edges = Self {
+        let mut builder = Self {
             nodes,
             owners: HashMap::new(),
             providers: HashMap::new(),
@@ -32,22 +32,22 @@ impl<'a> AutomaticEdgeBuilder<'a> {
             edits: BTreeMap::new(),
             repositories: Vec::new(),
             packages: Vec::new(),
-            declared: declared.iter().map(|wire| (wire.first, wire.then)).collect(),
-            wires: BTreeSet::new(),
+            declared: declared.iter().map(|edge| (edge.first, edge.then)).collect(),
+            edges: BTreeSet::new(),
         };
-        edges.index_effects();
+        builder.index_effects();
         for (index, node) in nodes.iter().enumerate() {
             for effect in &node.effects.writes {
                 if let Effect::Path(path) = effect {
-                    edges.add_parent_edges(index, path);
+                    builder.add_parent_edges(index, path);
                 }
             }
             for effect in &node.effects.reads {
-                edges.add_read_edges(index, effect);
+                builder.add_read_edges(index, effect);
             }
-            edges.order_absence_check_after_removals(index);
+            builder.order_absence_check_after_removals(index);
         }
-        edges.wires.into_iter().collect()
+        builder.edges.into_iter().collect()
     }
 
     fn index_effects(&mut self) {
@@ -112,7 +112,7 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                     && nodes[first].effects.removes
                     && !self.declared.contains(&(first, index))
                 {
-                    self.wires.insert(OrderEdge {
+                    self.edges.insert(OrderEdge {
                         first,
                         then: index,
                         reason: Reason::Path,
@@ -208,7 +208,7 @@ impl<'a> AutomaticEdgeBuilder<'a> {
         let is_reversed = owned.removes && !reads_repositories && !reads_fragment;
         let (first, then) = if is_reversed { (reader, owner) } else { (owner, reader) };
         if first != then && !self.declared.contains(&(first, then)) {
-            self.wires.insert(OrderEdge { first, then, reason });
+            self.edges.insert(OrderEdge { first, then, reason });
         }
     }
 }

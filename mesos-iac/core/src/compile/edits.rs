@@ -57,10 +57,10 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for edits in files.values().filter(|edits| edits.len() > 1) {
-        if let Some((undone, culprit)) = find_contradiction(edits) {
+        if let Some((undone, contradicting)) = find_contradiction(edits) {
             let message = format!("contradicts {}: every run would change the file again", undone.id());
             let hint = "keep only one of the two edits, or narrow their patterns";
-            problems.push(conflict_error(culprit, undone, message, host).hint(hint));
+            problems.push(conflict_error(contradicting, undone, message, host).hint(hint));
         }
     }
     problems
@@ -112,8 +112,8 @@ fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
         let is_active = |node: &&Node| node.draft.guard.is_none() || node.draft.guard == *guard;
         let active: Vec<&Node> = nodes.iter().copied().filter(is_active).collect();
         let edits: Vec<&Edit> = active.iter().copied().filter_map(as_edit).collect();
-        let (undone, culprit) = Edit::find_contradiction(&edits)?;
-        Some((active[undone], active[culprit]))
+        let (undone, contradicting) = Edit::find_contradiction(&edits)?;
+        Some((active[undone], active[contradicting]))
     })
 }
 

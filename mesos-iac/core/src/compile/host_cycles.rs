@@ -20,11 +20,11 @@ pub(super) fn remove_hosts_in_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Probl
     let members: Vec<HostEntry<'_>> = relays
         .flat_map(|host| host.catalog.entries.iter().map(move |entry| (host, entry)))
         .collect();
-    let wires = dependency_edges(&members);
+    let edges = dependency_edges(&members);
     let (mut problems, mut affected) = (Vec::new(), BTreeSet::<HostName>::new());
-    for group in cyclic_groups(members.len(), wires.iter()) {
+    for group in cyclic_groups(members.len(), edges.iter()) {
         affected.extend(group.iter().map(|member| members[*member].0.name().clone()));
-        let cycle = shortest_cycle(&group, &members, &wires);
+        let cycle = shortest_cycle(&group, &members, &edges);
         problems.push(cycle_problem(cycle.into_iter().map(|member| members[member])));
     }
     hosts.retain(|host| !affected.contains(host.name()));
@@ -36,7 +36,7 @@ fn dependency_edges(members: &[HostEntry<'_>]) -> Vec<OrderEdge> {
         .iter()
         .map(|(host, entry)| (host.name(), entry.id.kind.as_str(), &entry.id.key));
     let indices: HashMap<_, usize> = keys.zip(0..).collect();
-    let mut wires = Vec::new();
+    let mut edges = Vec::new();
     for (then, (host, entry)) in members.iter().enumerate() {
         let local = entry
             .after
@@ -45,7 +45,7 @@ fn dependency_edges(members: &[HostEntry<'_>]) -> Vec<OrderEdge> {
         let remote = entry
             .as_kind()
             .map(|RemoteValue { value }| (&value.host, ValueReader::KIND, &value.name));
-        wires.extend(
+        edges.extend(
             local
                 .chain(remote)
                 .filter_map(|key| indices.get(&key))
@@ -56,21 +56,21 @@ fn dependency_edges(members: &[HostEntry<'_>]) -> Vec<OrderEdge> {
                 }),
         );
     }
-    wires
+    edges
 }
 
 /// Returns the shortest cycle in `group`. The indices in `group` must be sorted. Each member of the result depends on
 /// the next.
-fn shortest_cycle(group: &[usize], members: &[HostEntry<'_>], wires: &[OrderEdge]) -> Vec<usize> {
+fn shortest_cycle(group: &[usize], members: &[HostEntry<'_>], edges: &[OrderEdge]) -> Vec<usize> {
     // To find a cycle, search for a path from a start node `n` to a copy of `n`. The copy has the index `n + copy` and
     // the same incoming edges as `n`.
     let copy = members.len();
     let mut dependencies = HashMap::<usize, Vec<usize>>::new();
     let is_reader = |member: usize| members[member].1.as_kind::<ValueReader>().is_some();
-    for wire in wires.iter().filter(|wire| group.binary_search(&wire.first).is_ok()) {
-        let targets = dependencies.entry(wire.then).or_default();
-        targets.extend(is_reader(wire.first).then_some(wire.first + copy));
-        targets.push(wire.first);
+    for edge in edges.iter().filter(|edge| group.binary_search(&edge.first).is_ok()) {
+        let targets = dependencies.entry(edge.then).or_default();
+        targets.extend(is_reader(edge.first).then_some(edge.first + copy));
+        targets.push(edge.first);
     }
     let starts = group.iter().filter(|member| is_reader(**member));
     let cycles = starts.filter_map(|start| shortest_path(&dependencies, *start, start + copy));

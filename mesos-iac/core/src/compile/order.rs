@@ -52,8 +52,8 @@ fn cycle_problem(nodes: &[Node], members: &[usize], host: &HostName) -> Problem 
 /// Automatic edge that was dropped to avoid a cycle.
 #[derive(Debug, PartialEq)]
 pub(super) struct CyclicEdge {
-    pub(super) wire: OrderEdge,
-    /// Rest of the cycle: the nodes that lead from `wire.then` back to `wire.first`.
+    pub(super) edge: OrderEdge,
+    /// Rest of the cycle: the nodes that lead from `edge.then` back to `edge.first`.
     pub(super) path: Vec<usize>,
 }
 
@@ -67,52 +67,53 @@ pub(super) fn break_cycles(
     declared: &[OrderEdge],
     automatic: Vec<OrderEdge>,
 ) -> (Vec<OrderEdge>, Vec<CyclicEdge>) {
-    let knots = cyclic_groups(count, declared.iter().chain(&automatic));
-    if knots.is_empty() {
+    let groups = cyclic_groups(count, declared.iter().chain(&automatic));
+    if groups.is_empty() {
         return (automatic, Vec::new());
     }
-    let mut knot_of = vec![None; count];
-    for (number, members) in knots.iter().enumerate() {
-        members.iter().for_each(|member| knot_of[*member] = Some(number));
+    let mut group_of = vec![None; count];
+    for (number, members) in groups.iter().enumerate() {
+        members.iter().for_each(|member| group_of[*member] = Some(number));
     }
-    let inside = |wire: &OrderEdge| knot_of[wire.first].is_some() && knot_of[wire.first] == knot_of[wire.then];
-    let (mut doubtful, mut remaining): (Vec<OrderEdge>, Vec<OrderEdge>) = automatic.into_iter().partition(inside);
-    doubtful.sort_by_key(|wire| (is_guessed_edge(wire), *wire));
+    let is_on_cycle = |edge: &OrderEdge| group_of[edge.first].is_some() && group_of[edge.first] == group_of[edge.then];
+    let (mut cyclic_edges, mut remaining): (Vec<OrderEdge>, Vec<OrderEdge>) =
+        automatic.into_iter().partition(is_on_cycle);
+    cyclic_edges.sort_by_key(|edge| (is_guessed_edge(edge), *edge));
     let mut next = HashMap::<usize, Vec<usize>>::new();
-    for wire in declared.iter().filter(|wire| inside(wire)) {
-        next.entry(wire.first).or_default().push(wire.then);
+    for edge in declared.iter().filter(|edge| is_on_cycle(edge)) {
+        next.entry(edge.first).or_default().push(edge.then);
     }
     let mut dropped = Vec::new();
-    for wire in doubtful {
-        if let Some(path) = shortest_path(&next, wire.then, wire.first) {
-            dropped.push(CyclicEdge { wire, path });
+    for edge in cyclic_edges {
+        if let Some(path) = shortest_path(&next, edge.then, edge.first) {
+            dropped.push(CyclicEdge { edge, path });
         } else {
-            next.entry(wire.first).or_default().push(wire.then);
-            remaining.push(wire);
+            next.entry(edge.first).or_default().push(edge.then);
+            remaining.push(edge);
         }
     }
     remaining.sort();
-    dropped.sort_by_key(|dropped| dropped.wire);
+    dropped.sort_by_key(|dropped| dropped.edge);
     (remaining, dropped)
 }
 
-fn is_guessed_edge(wire: &OrderEdge) -> bool {
-    wire.reason == crate::model::Reason::Provider
+fn is_guessed_edge(edge: &OrderEdge) -> bool {
+    edge.reason == crate::model::Reason::Provider
 }
 
 /// Returns the shortest path between two nodes, including both ends.
 pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: usize) -> Option<Vec<usize>> {
-    let mut came_from = HashMap::from([(from, None)]);
+    let mut predecessors = HashMap::from([(from, None)]);
     let mut queue = VecDeque::from([from]);
     while let Some(node) = queue.pop_front() {
         if node == to {
-            let path = std::iter::successors(Some(to), |node| came_from.get(node).copied().flatten());
+            let path = std::iter::successors(Some(to), |node| predecessors.get(node).copied().flatten());
             let mut path: Vec<usize> = path.collect();
             path.reverse();
             return Some(path);
         }
         for &following in next.get(&node).map_or(&[][..], Vec::as_slice) {
-            if let Vacant(new) = came_from.entry(following) {
+            if let Vacant(new) = predecessors.entry(following) {
                 new.insert(Some(node));
                 queue.push_back(following);
             }
@@ -126,14 +127,14 @@ pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: 
 pub(super) fn sort_topologically<'a>(
     count: usize,
     resources: usize,
-    wires: impl Iterator<Item = &'a OrderEdge>,
+    edges: impl Iterator<Item = &'a OrderEdge>,
 ) -> Vec<usize> {
     let rank = |index: usize| Reverse((index < resources, index));
     let mut next = vec![Vec::new(); count];
     let mut waiting = vec![0_usize; count];
-    for wire in wires {
-        next[wire.first].push(wire.then);
-        waiting[wire.then] += 1;
+    for edge in edges {
+        next[edge.first].push(edge.then);
+        waiting[edge.then] += 1;
     }
     let mut ready: BinaryHeap<_> = (0..count).filter(|i| waiting[*i] == 0).map(rank).collect();
     let mut order = Vec::with_capacity(count);
@@ -150,17 +151,17 @@ pub(super) fn sort_topologically<'a>(
 }
 
 /// Returns the groups of nodes that depend on each other. The groups and their members are sorted.
-pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a OrderEdge>) -> Vec<Vec<usize>> {
+pub(super) fn cyclic_groups<'a>(count: usize, edges: impl Iterator<Item = &'a OrderEdge>) -> Vec<Vec<usize>> {
     let mut graph = DiGraph::<(), ()>::with_capacity(count, 0);
     for _ in 0..count {
         graph.add_node(());
     }
-    let mut alone = Vec::new();
-    for wire in wires {
-        if wire.first == wire.then {
-            alone.push(vec![wire.first]);
+    let mut self_loops = Vec::new();
+    for edge in edges {
+        if edge.first == edge.then {
+            self_loops.push(vec![edge.first]);
         }
-        graph.add_edge(NodeIndex::new(wire.first), NodeIndex::new(wire.then), ());
+        graph.add_edge(NodeIndex::new(edge.first), NodeIndex::new(edge.then), ());
     }
     let mut groups: Vec<Vec<usize>> = tarjan_scc(&graph)
         .into_iter()
@@ -170,7 +171,7 @@ pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a Or
             members.sort_unstable();
             members
         })
-        .chain(alone)
+        .chain(self_loops)
         .collect();
     groups.sort();
     groups.dedup();
@@ -178,31 +179,31 @@ pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a Or
 }
 
 /// Returns the shortest cycle through the first member of the group. Each node of the result depends on the next.
-fn shortest_cycle(group: &[usize], wires: &[OrderEdge]) -> Vec<usize> {
+fn shortest_cycle(group: &[usize], edges: &[OrderEdge]) -> Vec<usize> {
     let Some(&start) = group.first() else {
         return Vec::new();
     };
     let mut waits_for = HashMap::<usize, Vec<usize>>::new();
-    for wire in wires
+    for edge in edges
         .iter()
-        .filter(|wire| group.contains(&wire.first) && group.contains(&wire.then))
+        .filter(|edge| group.contains(&edge.first) && group.contains(&edge.then))
     {
-        waits_for.entry(wire.then).or_default().push(wire.first);
+        waits_for.entry(edge.then).or_default().push(edge.first);
     }
-    let mut came_from = HashMap::<usize, usize>::new();
+    let mut predecessors = HashMap::<usize, usize>::new();
     let mut queue = VecDeque::from([start]);
     while let Some(node) = queue.pop_front() {
         for &target in waits_for.get(&node).map_or(&[][..], Vec::as_slice) {
             if target == start {
                 let mut path = vec![node];
-                while let Some(&before) = came_from.get(&path[path.len() - 1]) {
+                while let Some(&before) = predecessors.get(&path[path.len() - 1]) {
                     path.push(before);
                 }
                 path.reverse();
                 return path;
             }
-            if target != start && !came_from.contains_key(&target) {
-                came_from.insert(target, node);
+            if target != start && !predecessors.contains_key(&target) {
+                predecessors.insert(target, node);
                 queue.push_back(target);
             }
         }
@@ -221,8 +222,8 @@ mod tests {
 
     #[test]
     fn unrelated_resources_keep_declared_order() {
-        let wires = [edge(3, 0, Reason::Declared)];
-        assert_eq!(sort_topologically(4, 4, wires.iter()), [1, 2, 3, 0]);
+        let edges = [edge(3, 0, Reason::Declared)];
+        assert_eq!(sort_topologically(4, 4, edges.iter()), [1, 2, 3, 0]);
     }
 
     #[test]
@@ -234,11 +235,11 @@ mod tests {
             edge(2, 3, Reason::User),
         ];
         let (remaining, dropped) = break_cycles(4, &declared, automatic);
-        let wire = edge(2, 0, Reason::Provider);
+        let cyclic = edge(2, 0, Reason::Provider);
         assert_eq!(
             dropped,
             [CyclicEdge {
-                wire,
+                edge: cyclic,
                 path: vec![0, 1, 2]
             }]
         );
@@ -247,13 +248,13 @@ mod tests {
 
     #[test]
     fn finds_shortest_cycle() {
-        let wires = [
+        let edges = [
             edge(0, 1, Reason::Declared),
             edge(1, 2, Reason::Declared),
             edge(2, 0, Reason::Declared),
             edge(1, 0, Reason::Declared),
         ];
-        assert_eq!(cyclic_groups(3, wires.iter()), [vec![0, 1, 2]]);
-        assert_eq!(shortest_cycle(&[0, 1, 2], &wires), [0, 1]);
+        assert_eq!(cyclic_groups(3, edges.iter()), [vec![0, 1, 2]]);
+        assert_eq!(shortest_cycle(&[0, 1, 2], &edges), [0, 1]);
     }
 }

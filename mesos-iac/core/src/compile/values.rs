@@ -81,23 +81,26 @@ pub(super) fn connect_values_and_conditions(
     if own.0.is_empty() && exposed.0.is_empty() && graph.nodes.iter().all(|node| node.draft.guard.is_none()) {
         return Vec::new();
     }
-    let mut edges = ValueEdgeBuilder {
+    let mut builder = ValueEdgeBuilder {
         graph,
         known: [&own, exposed],
-        wires: Vec::new(),
+        edges: Vec::new(),
     };
-    for user in 0..edges.graph.nodes.len() {
-        edges.reject_invalid_value_uses(user);
-        edges.add_condition(user);
-        edges.add_value_edges(user);
-        let draft = &edges.graph.nodes[user].draft;
-        let (dependencies, origin) = ([&*draft.parts.after, &draft.parts.before].concat(), edges.origin(user));
-        edges.add_value_nodes(&dependencies, &origin);
+    for user in 0..builder.graph.nodes.len() {
+        builder.reject_invalid_value_uses(user);
+        builder.add_condition(user);
+        builder.add_value_edges(user);
+        let draft = &builder.graph.nodes[user].draft;
+        let (dependencies, origin) = (
+            [&*draft.parts.after, &draft.parts.before].concat(),
+            builder.origin(user),
+        );
+        builder.add_value_nodes(&dependencies, &origin);
     }
     for wait in waits {
-        edges.add_value_nodes(&wait.on, &(wait.role, wait.at.clone()));
+        builder.add_value_nodes(&wait.on, &(wait.role, wait.at.clone()));
     }
-    edges.wires
+    builder.edges
 }
 
 /// Role and location of a declaration.
@@ -106,7 +109,7 @@ type Origin = (&'static str, Location);
 struct ValueEdgeBuilder<'g, 'w> {
     graph: &'g mut Graph<'w>,
     known: [&'g KnownValues; 2],
-    wires: Vec<OrderEdge>,
+    edges: Vec<OrderEdge>,
 }
 
 impl<'g> ValueEdgeBuilder<'g, '_> {
@@ -169,7 +172,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
             });
             self.add_value_edges(first);
         }
-        self.wires.push(OrderEdge {
+        self.edges.push(OrderEdge {
             first,
             then: user,
             reason: Reason::Condition,
@@ -200,7 +203,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
                 ),
                 Some(value) => {
                     let first = self.find_or_add_provider(value, &self.origin(user));
-                    self.wires.extend(first.map(|first| OrderEdge {
+                    self.edges.extend(first.map(|first| OrderEdge {
                         first,
                         then: user,
                         reason: Reason::Value,

@@ -95,9 +95,12 @@ fn encoding_error(name: &str, valid: &[u8]) -> Problem {
     error_at(&location(name, line), "invalid encoding: expected UTF-8 text").hint("save the file as UTF-8")
 }
 
-pub(super) fn check_limit(count: usize, limit: usize, things: &str, at: &Location) -> Result<(), Problem> {
+pub(super) fn check_limit(count: usize, limit: usize, plural_noun: &str, at: &Location) -> Result<(), Problem> {
     match count > limit {
-        true => Err(error_at(at, format!("too many {things}: expected at most {limit}"))),
+        true => Err(error_at(
+            at,
+            format!("too many {plural_noun}: expected at most {limit}"),
+        )),
         false => Ok(()),
     }
 }

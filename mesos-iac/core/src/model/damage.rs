@@ -30,9 +30,9 @@ impl Damage {
             |ids: &mut dyn Iterator<Item = &ResourceId>| ids.map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let mut sentences = vec![self.parts.join("; ")];
         if !self.owing.is_empty() {
-            let owing = join(&mut self.owing.iter());
+            let pending = join(&mut self.owing.iter());
             sentences.push(format!(
-                "a restart, reload or rerun is assumed to be pending for {owing}"
+                "a restart, reload or rerun is assumed to be pending for {pending}"
             ));
         }
         if self.may_owe_more {

@@ -100,8 +100,8 @@ impl Ledger {
     /// Returns whether `target` has a pending refresh because the resource `cause` changed.
     #[must_use]
     pub fn owes(&self, target: &ResourceId, cause: &ResourceId) -> bool {
-        let owed = self.owed.get(target);
-        owed.is_some_and(|owed| owed.because.contains_key(cause))
+        let pending = self.owed.get(target);
+        pending.is_some_and(|pending| pending.because.contains_key(cause))
     }
 
     /// Returns the managed resources that are no longer in the catalog. They are sorted for removal, in the reverse of
@@ -152,26 +152,27 @@ impl Ledger {
                 cause,
                 boot,
             } => {
-                let owed = self.owed.entry(target.clone()).or_insert_with(|| OwedRefresh {
+                let pending = self.owed.entry(target.clone()).or_insert_with(|| OwedRefresh {
                     action: *action,
                     timing: *timing,
                     after_failure: *after_failure,
                     because: BTreeMap::new(),
                     boot: None,
                 });
-                owed.action = owed.action.max(*action);
-                owed.timing = owed.timing.max(*timing);
-                owed.after_failure = owed.after_failure.max(*after_failure);
-                owed.boot.clone_from(boot);
+                pending.action = pending.action.max(*action);
+                pending.timing = pending.timing.max(*timing);
+                pending.after_failure = pending.after_failure.max(*after_failure);
+                pending.boot.clone_from(boot);
                 // The refresh is canceled if the resource that caused it returns to its original state. That resource
                 // may change several times before the refresh runs, so keep the digest from before its first change.
-                owed.because
+                pending
+                    .because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
             }
             LedgerRecord::Reading { target } => {
-                if let Some(owed) = self.owed.get_mut(target) {
-                    owed.because.values_mut().for_each(|before| *before = None);
+                if let Some(pending) = self.owed.get_mut(target) {
+                    pending.because.values_mut().for_each(|before| *before = None);
                 }
             }
             LedgerRecord::Forgiven { target, cause } => self.remove_refresh_cause(target, cause),
@@ -213,20 +214,20 @@ impl Ledger {
                 after_failure,
                 cause,
                 boot,
-            } => self.owed.get(target).is_some_and(|owed| {
-                owed.action >= *action
-                    && owed.timing >= *timing
-                    && owed.after_failure >= *after_failure
-                    && owed.boot == *boot
-                    && owed.because.contains_key(&cause.id)
+            } => self.owed.get(target).is_some_and(|pending| {
+                pending.action >= *action
+                    && pending.timing >= *timing
+                    && pending.after_failure >= *after_failure
+                    && pending.boot == *boot
+                    && pending.because.contains_key(&cause.id)
             }),
             LedgerRecord::Reading { target } => {
-                let owed = self.owed.get(target);
-                !owed.is_some_and(|owed| owed.because.values().any(Option::is_some))
+                let pending = self.owed.get(target);
+                !pending.is_some_and(|pending| pending.because.values().any(Option::is_some))
             }
             LedgerRecord::Forgiven { target, cause } => {
-                let owed = self.owed.get(target);
-                !owed.is_some_and(|owed| owed.because.contains_key(cause))
+                let pending = self.owed.get(target);
+                !pending.is_some_and(|pending| pending.because.contains_key(cause))
             }
             LedgerRecord::Cleared { target } => !self.owed.contains_key(target),
             LedgerRecord::Settled { id, desired, place, .. } => self
@@ -238,9 +239,9 @@ impl Ledger {
     }
 
     fn remove_refresh_cause(&mut self, target: &ResourceId, cause: &ResourceId) {
-        if let Some(owed) = self.owed.get_mut(target) {
-            owed.because.remove(cause);
-            if owed.because.is_empty() {
+        if let Some(pending) = self.owed.get_mut(target) {
+            pending.because.remove(cause);
+            if pending.because.is_empty() {
                 self.owed.remove(target);
             }
         }
@@ -442,8 +443,8 @@ mod tests {
             ledger.already_contains(&pending_restart("file[/a]", "4"))
                 && !ledger.already_contains(&pending_restart("file[/c]", "4"))
         );
-        let owed = ledger.owed.values().next().unwrap();
-        let json = serde_json::to_value(owed).unwrap();
+        let pending = ledger.owed.values().next().unwrap();
+        let json = serde_json::to_value(pending).unwrap();
         assert_eq!(
             json["because"],
             serde_json::json!([
@@ -451,7 +452,7 @@ mod tests {
                 { "id": { "kind": "core.file", "key": "/b" }, "before": "1" },
             ])
         );
-        assert_eq!(serde_json::from_value::<OwedRefresh>(json).unwrap(), *owed);
+        assert_eq!(serde_json::from_value::<OwedRefresh>(json).unwrap(), *pending);
     }
 
     #[test]

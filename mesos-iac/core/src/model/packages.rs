@@ -114,8 +114,8 @@ impl PackageOptions {
     /// The group with `true` comes first, so that a dependency shared between groups also gets its recommended
     /// packages.
     pub(crate) fn group_by_recommends(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
-        let group = |wanted: Option<bool>| {
-            let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == wanted;
+        let group = |recommends: Option<bool>| {
+            let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == recommends;
             packages.iter().filter(is_member).cloned().collect::<Vec<_>>()
         };
         let groups = [Some(true), None, Some(false)].map(group);

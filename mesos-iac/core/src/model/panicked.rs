@@ -86,7 +86,7 @@ mod tests {
         assert_eq!(catch_panic(|| 1), Ok(1));
         let assertion = catch_panic(|| assert_eq!(1 + 1, 3)).unwrap_err();
         assert_eq!(assertion.message, "assertion `left == right` failed; left: 2; right: 3");
-        let odd = catch_panic(|| std::panic::panic_any(1_u8)).unwrap_err();
-        assert_eq!(odd.message, "without a message");
+        let non_string = catch_panic(|| std::panic::panic_any(1_u8)).unwrap_err();
+        assert_eq!(non_string.message, "without a message");
     }
 }

@@ -15,9 +15,9 @@ pub struct World<'w> {
     /// The roles whose endpoints are missing because their `expose` method failed.
     pub(crate) failed_exposes: Vec<RoleInstance>,
     /// The hosts that may lack roles because of an error.
-    pub(crate) lacking_roles: BTreeSet<usize>,
+    pub(crate) hosts_missing_roles: BTreeSet<usize>,
     /// The hosts that may lack endpoints because of an error.
-    pub(crate) lacking_endpoints: BTreeSet<usize>,
+    pub(crate) hosts_missing_endpoints: BTreeSet<usize>,
     /// One flag per host, set if a role on the host looked up other hosts and the result may be incomplete. That
     /// happens if an earlier error left those hosts without some roles or endpoints.
     incomplete_lookups: Vec<AtomicBool>,
@@ -30,8 +30,8 @@ impl<'w> World<'w> {
             roles: Vec::new(),
             endpoints: Vec::new(),
             failed_exposes: Vec::new(),
-            lacking_roles: BTreeSet::new(),
-            lacking_endpoints: BTreeSet::new(),
+            hosts_missing_roles: BTreeSet::new(),
+            hosts_missing_endpoints: BTreeSet::new(),
             incomplete_lookups: cluster.hosts().iter().map(|_| AtomicBool::new(false)).collect(),
         }
     }
@@ -42,8 +42,11 @@ impl<'w> World<'w> {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
 
-    fn flag_lookup_if_incomplete(&self, from: usize, lacking: &BTreeSet<usize>) {
-        if lacking.iter().any(|other| self.cluster.is_visible(from, *other)) {
+    fn flag_lookup_if_incomplete(&self, from: usize, incomplete_hosts: &BTreeSet<usize>) {
+        if incomplete_hosts
+            .iter()
+            .any(|other| self.cluster.is_visible(from, *other))
+        {
             self.incomplete_lookups[from].store(true, Ordering::Relaxed);
         }
     }
@@ -60,7 +63,7 @@ impl<'w> World<'w> {
 
     /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
-        self.flag_lookup_if_incomplete(from.index(), &self.lacking_roles);
+        self.flag_lookup_if_incomplete(from.index(), &self.hosts_missing_roles);
         (0..self.roles.len())
             .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
             .map(|index| self.host_view(index))
@@ -72,12 +75,12 @@ impl<'w> World<'w> {
         roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
     }
 
-    /// Returns whether `expose` failed for any instance of the role `R` that matches the predicate `is_meant`.
-    pub(super) fn has_failed_expose<R: Role>(&self, is_meant: impl Fn(&R) -> bool) -> bool {
+    /// Returns whether `expose` failed for any instance of the role `R` that matches the predicate `is_match`.
+    pub(super) fn has_failed_expose<R: Role>(&self, is_match: impl Fn(&R) -> bool) -> bool {
         let mut failed_exposes = self.failed_exposes.iter();
         failed_exposes.any(|instance| {
             let role: &dyn Any = &*instance.role;
-            role.downcast_ref().is_some_and(&is_meant)
+            role.downcast_ref().is_some_and(&is_match)
         })
     }
 
@@ -118,7 +121,7 @@ impl<'w> Cx<'w> {
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world
-            .flag_lookup_if_incomplete(self.host.index(), &self.world.lacking_endpoints);
+            .flag_lookup_if_incomplete(self.host.index(), &self.world.hosts_missing_endpoints);
         let mut endpoints = self.world.endpoints_of();
         endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
         endpoints
@@ -126,7 +129,7 @@ impl<'w> Cx<'w> {
 
     /// Returns the error to report when no endpoint of the role `R` is found.
     ///
-    /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If the `expose` method of such an
+    /// `is_match` selects the instances of `R` that could have exposed the endpoint. If the `expose` method of such an
     /// instance failed, that failure is already reported, so `error` is hidden.
     ///
     /// ```
@@ -148,8 +151,8 @@ impl<'w> Cx<'w> {
     /// # }
     /// ```
     #[must_use = "return this error; otherwise, the role continues without the endpoint"]
-    pub fn no_endpoint_of<R: Role>(&self, is_meant: impl Fn(&R) -> bool, error: impl Into<Error>) -> Error {
-        match self.world.has_failed_expose(is_meant) {
+    pub fn no_endpoint_of<R: Role>(&self, is_match: impl Fn(&R) -> bool, error: impl Into<Error>) -> Error {
+        match self.world.has_failed_expose(is_match) {
             true => Error::Follows(Consequence(Box::new(error.into()))),
             false => error.into(),
         }

@@ -1,14 +1,14 @@
-/// Returns a "did you mean" hint with the known name that is closest to `name`. Returns `otherwise` if no known name is
+/// Returns a "did you mean" hint with the known name that is closest to `name`. Returns `fallback` if no known name is
 /// similar.
 #[must_use]
-pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>, otherwise: &str) -> String {
+pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>, fallback: &str) -> String {
     let close = known
         .map(|candidate| (strsim::damerau_levenshtein(name, candidate), candidate))
         .filter(|(distance, candidate)| *distance <= candidate.len().max(name.len()) / 3)
         .min();
     match close {
         Some((_, candidate)) => format!("did you mean `{candidate}`?"),
-        None => otherwise.to_owned(),
+        None => fallback.to_owned(),
     }
 }
 

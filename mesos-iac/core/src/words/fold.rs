@@ -119,8 +119,8 @@ mod tests {
     fn folded_pattern_expands_to_the_same_names() {
         for pattern in ["backend-0-[0-12]", "web[08-11]", "n[1,5,7-9].example", "x[001-120]"] {
             let names = HostPattern::new(pattern).unwrap().expand().unwrap();
-            let back = HostPattern::new(&fold_names(&names)).unwrap().expand().unwrap();
-            assert_eq!(names, back, "{pattern}");
+            let expanded = HostPattern::new(&fold_names(&names)).unwrap().expand().unwrap();
+            assert_eq!(names, expanded, "{pattern}");
         }
     }
 }

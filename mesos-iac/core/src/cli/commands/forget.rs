@@ -87,10 +87,10 @@ fn not_orphaned_error(
         true => {
             let known: Vec<String> = orphans.iter().map(ToString::to_string).collect();
             let known = known.iter().map(String::as_str);
-            let otherwise = "run `orphans` to list removed resources";
+            let fallback = "run `orphans` to list removed resources";
             (
                 "no selected host manages it".to_owned(),
-                nearest(&resource.to_string(), known, otherwise),
+                nearest(&resource.to_string(), known, fallback),
             )
         }
     };

@@ -143,10 +143,10 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
     lab.check(&members)?;
     let sources = choose_images(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
 
-    let either = |name: &str| non_empty_variable(name).or_else(|| non_empty_variable(&name.to_uppercase()));
+    let proxy_variable = |name: &str| non_empty_variable(name).or_else(|| non_empty_variable(&name.to_uppercase()));
     let upstream = Upstream::new(
-        either("http_proxy").or_else(|| either("https_proxy")),
-        either("no_proxy"),
+        proxy_variable("http_proxy").or_else(|| proxy_variable("https_proxy")),
+        proxy_variable("no_proxy"),
     );
     let mut specs = Vec::new();
     for (host, source) in hosts.iter().zip(sources) {

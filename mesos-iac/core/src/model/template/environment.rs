@@ -90,8 +90,8 @@ pub(super) fn create_environment(
     // Never apply HTML escaping, even if the name of the template ends in `.html`.
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     filters::add_built_ins(&mut environment, guard_slot);
-    let printing = guard_slot.clone();
-    environment.set_formatter(move |out, state, value| render::print_value(&printing.guard(), out, state, value));
+    let formatter_slot = guard_slot.clone();
+    environment.set_formatter(move |out, state, value| render::print_value(&formatter_slot.guard(), out, state, value));
     let texts = source.includes.iter().map(|(_, text)| *text);
     environment.set_fuel(Some(compute_step_limit(texts.chain([source.text]))));
     for (name, text) in source.includes {

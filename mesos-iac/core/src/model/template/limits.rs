@@ -70,14 +70,14 @@ pub(super) fn filter_call_exceeds_limits(filter: &str, arguments: &[Value]) -> b
             times.saturating_mul(to.len()).saturating_add(length)
         }
         "join" => {
-            let between = string_argument(arguments, 1).map_or_else(
+            let separator_length = string_argument(arguments, 1).map_or_else(
                 || keyword_argument(arguments, "d").map_or(0, |d| text_length(&d)),
                 str::len,
             );
             let list = first.and_then(|list| list.try_iter().ok());
             let texts = list.into_iter().flatten().take(MAX_ITEMS);
             texts.fold(0_usize, |sum, item| {
-                sum.saturating_add(text_length(&item)).saturating_add(between)
+                sum.saturating_add(text_length(&item)).saturating_add(separator_length)
             })
         }
         "format" => estimate_formatted_length(arguments),

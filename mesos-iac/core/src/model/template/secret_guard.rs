@@ -183,7 +183,7 @@ impl RenderGuard {
         if let Some(secret) = self.describe_if_secret(value) {
             return Some(secret);
         }
-        let Some(deeper) = depth.checked_sub(1) else {
+        let Some(remaining_depth) = depth.checked_sub(1) else {
             return Some("a value that may hold a secret".to_owned());
         };
         let is_map = value.kind() == ValueKind::Map;
@@ -192,8 +192,8 @@ impl RenderGuard {
         }
         value.try_iter().ok()?.find_map(|item| {
             let item_value = is_map.then(|| value.get_item(&item).ok()).flatten();
-            self.find_secret_within_depth(&item, deeper)
-                .or_else(|| self.find_secret_within_depth(&item_value?, deeper))
+            self.find_secret_within_depth(&item, remaining_depth)
+                .or_else(|| self.find_secret_within_depth(&item_value?, remaining_depth))
         })
     }
 
