@@ -5,16 +5,17 @@ usage: ansible-coverage.py [PAGE]    PAGE lists the kinds to count; the default 
 
 Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, but runs none of their code.
 
-Only tasks that work on a host are counted. This excludes tasks that only control the play or run on the controller. A
-task is covered if a kind does the job of its module. A role is covered if all its counted tasks are covered. Options,
-loops and conditions are not compared, so both shares are upper bounds. Modules that a project ships itself count as not
-covered, unless a kind does their job.
+Only tasks that act on a managed host are counted, not those that control the play or run on the controller. A task is
+covered if a resource kind can replace the task's module. A role is covered if all its counted tasks are covered. The
+script ignores the options, loops and conditions of a task, so both percentages are upper bounds.
 
-Kolla and Kayobe ship wrappers for Docker and Podman. A task that calls a wrapper is covered only if each of its options
-has a method; their values are not compared. The row `without wrappers` counts none of these tasks as covered.
+Some projects ship their own modules and action plugins. The left half of the table includes the tasks that call them;
+such a task is covered only if a kind can replace the module. The right half omits all these tasks, and also the roles
+that have no other tasks.
 
-The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
-not. Roles with no other work are left out too.
+Kolla and Kayobe ship modules that wrap Docker and Podman. For these wrappers, the script does check option names, but
+not their values: a task is covered only if `container` or `container_image` has a method for each option. The row
+`without wrappers` counts all tasks that call a wrapper as not covered.
 """
 import collections
 import pathlib
@@ -28,8 +29,8 @@ import yaml
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 CACHE = ROOT / "target/ansible-coverage"
 
-# Maps each Python package to its projects. The package `ansible` contributes the collections that install software on
-# hosts.
+# Maps each Python package to the Ansible projects in it, and each project to its path prefix in the wheel. Of the
+# package `ansible`, only the collections that install software on hosts are counted.
 PACKAGES = {
     "debops==3.3.2": {"debops": ""},
     "kayobe==21.0.0": {"kayobe": ""},
@@ -48,7 +49,7 @@ KEYWORDS = """any_errors_fatal args async become become_flags become_method beco
     loop loop_control module_defaults name no_log notify poll register remote_user retries run_once tags throttle timeout
     until vars when""".split()
 
-# Modules that need no resource kind, because a definition does their job in plain Rust.
+# Modules that need no resource kind, because a cluster definition does the same in plain Rust.
 CONTROL = """add_host async_status debug gather_facts group_by import_role import_tasks include include_role include_tasks
     include_vars local_action meta pause ping set_fact setup validate_argument_spec""".split()
 
@@ -117,8 +118,9 @@ MODULES = {
     "yum_repository": "rpm_key yum_repository zypper_repository",
 }
 
-# Maps each observation or command to the Ansible modules that it replaces. The key also names the page, in the
-# directory of PAGE, that must describe the observation or command.
+# Ansible modules that read from a host. mesos-iac replaces them with a function or a command instead of a kind. Each
+# key is the name of that replacement and a page in the same directory as PAGE. The module is covered only if that page
+# mentions the name.
 READERS = {
     ("content_of", "values.md"): "slurp",
     ("existence_of", "values.md"): "stat",
@@ -131,19 +133,20 @@ READERS = {
 
 CONTAINER_WRAPPERS = ("kolla_container", "kayobe_container")
 
-# The actions of these wrappers that `container` performs.
+# Values of the wrappers' `action` option that the kind `container` can replace.
 CONTAINER_ACTIONS = """recreate_or_restart_container remove_container restart_container start_container stop_container
     stop_and_remove_container""".split()
 
-# Maps each option of these wrappers to the methods of `container` and `container_image` that replace it.
+# Maps each option of the container wrappers to the methods of `container` and `container_image` that replace it.
 CONTAINER_OPTIONS = {
     "action": "stopped absent",
     "cap_add": "cap_add",
     "capabilities": "cap_add",
     "cgroupns_mode": "cgroupns_mode",
     "command": "command",
-    # Kolla passes a registry login, the engine, variables, the restart policy with its retries, and the stop timeout.
-    # It also passes a time limit for API requests, which does not affect the container.
+    # In this option, Kolla passes a registry login, the container engine, environment variables, the restart policy and
+    # its retries, and the stop timeout. It also passes an API timeout, which needs no method because it does not affect
+    # the container.
     "common_options": "login podman variable restart_policy restart_retries stop_timeout",
     "container_engine": "podman",
     "detach": "one_shot",
@@ -178,7 +181,7 @@ Task = collections.namedtuple("Task", "module options")
 
 
 class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-    """Ignores the tags of Ansible, such as `!unsafe`."""
+    """YAML loader that reads a value with an Ansible tag, such as `!unsafe`, as None."""
 
 
 Loader.add_multi_constructor("", lambda *_: None)
@@ -198,7 +201,7 @@ def short(module):
 
 
 def host_tasks(tasks):
-    """Yields each task that works on a host."""
+    """Yields each task that acts on a managed host, including the tasks inside blocks."""
     for task in tasks if isinstance(tasks, list) else []:
         if not isinstance(task, dict) or task.get("delegate_to") in ("localhost", "127.0.0.1"):
             continue
@@ -211,7 +214,7 @@ def host_tasks(tasks):
 
 
 def roles(archive, prefix):
-    """Returns the tasks of each role. Omits roles that do no work on hosts."""
+    """Returns, for each role, the tasks that act on a managed host. Omits roles without such tasks."""
     found = collections.defaultdict(list)
     for name in archive.namelist():
         match = re.fullmatch(r"(.*/roles/.+?)/(?:tasks|handlers)/.*\.ya?ml", name)
@@ -228,7 +231,7 @@ def own_modules(archive, prefix):
 
 
 def is_own(module, own):
-    """Returns whether a task calls a module of the project, and not an Ansible module with the same short name."""
+    """Returns whether `module` is one of the project's `own` modules, not an Ansible built-in of the same name."""
     return short(module) in own and not module.startswith("ansible.builtin.")
 
 

@@ -1,12 +1,13 @@
 #!/bin/bash
-# Measures the size of the code and how long users wait for cargo. The last line is the figure for docs/measurements.md.
+# Measures the size of the code, or how long a user waits for cargo. The last line of the output is the result to record
+# in docs/measurements.md.
 #
-# usage: tests/measure.sh FIGURE [COMMIT]     measures the working directory, or a copy of the commit
+# usage: tests/measure.sh FIGURE [COMMIT]     measures the working directory, or a checkout of COMMIT
 #
-#   build   `cargo build` in an empty target directory, then `cargo test --workspace`; 5 to 10 minutes
-#   edit    from an edited definition to its plan in a sandbox
-#   role    from a change in the role ZooKeeper to the result of its tests
-#   lines   lines of Rust without comments and empty lines
+#   build   time for a clean `cargo build`, and then for `cargo test --workspace`; takes 5 to 10 minutes
+#   edit    time to rebuild an example and run `plan --sandbox` after an edit to its cluster definition
+#   role    time to rebuild and run the tests of the ZooKeeper role after an edit to that role
+#   lines   number of lines of Rust, excluding comments and empty lines
 set -euo pipefail
 script=$(realpath "$0")
 cd "$(dirname "$script")/.."
@@ -14,7 +15,8 @@ scratch=$(mktemp -d)
 edited=
 trap '[ -z "$edited" ] || cp "$scratch/original" "$edited"; rm -rf "$scratch"' EXIT
 
-# Runs a command and prints its duration and its processor time. Prints nothing if the command fails.
+# Runs a command and prints its elapsed time and processor time. If the command fails, prints the command's output to
+# stderr instead.
 seconds() {
     local TIMEFORMAT='%R %U %S' LC_ALL=C
     { time "$@" >"$scratch/output" 2>&1; } 2>"$scratch/time" || {
@@ -24,7 +26,7 @@ seconds() {
     awk '{ printf "%.1f s (%.1f s of CPU)", $1, $2 + $3 }' "$scratch/time"
 }
 
-# Changes a file with a sed command. The file is restored when the script ends.
+# Edits the file $1 with the sed command $2. The file is restored when the script ends.
 change() {
     cp "$1" "$scratch/original"
     edited=$1
@@ -56,14 +58,15 @@ edit() {
 role() {
     local test=(cargo test --quiet --test it roles::zookeeper::) result
     "${test[@]}" >&2
-    # Changes the code but not its result, so that the tests still pass.
+    # This edit forces a rebuild but keeps the behavior, so the tests still pass.
     change mesos-iac/src/roles/zookeeper/role.rs 's/"zookeeper"\.to_owned()/["zoo", "keeper"].concat()/'
     result=$(seconds "${test[@]}")
     grep -q 'ok\. [1-9]' "$scratch/output"
     echo "role: $result, on $(nproc) cores"
 }
 
-# Counts lines of Rust. A module `tests` at the end of a file and a file `tests.rs` count as test code.
+# Counts lines of Rust. Test code includes the directories `tests` and `benches`, files named `tests.rs`, and everything
+# from `mod tests {` to the end of a file.
 lines() {
     local files
     mapfile -t files < <(find mesos-iac mesos-iac-macros examples tests -name target -prune -o -name '*.rs' -print)

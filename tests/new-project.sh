@@ -1,7 +1,7 @@
 #!/bin/bash
-# Creates the project of docs/getting-started.md, exactly as the page says, with mesos-iac from each source that a project can
-# use: a directory, a git repository and packages. Fails if anything fails or prints a warning. Also builds the agents of
-# docs/running.md and docs/custom-kinds.md.
+# Tests the instructions in docs/getting-started.md by creating the project that they describe. Creates it three times,
+# with mesos-iac taken from a local directory, from a git repository and from packaged crates. Also builds the agents
+# that docs/running.md and docs/custom-kinds.md describe. Fails if a command fails or prints a warning.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
@@ -16,7 +16,7 @@ block() {
         inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-getting-started}.md"
 }
 
-# Creates a project below the new directory $1, and changes into the directory of the project.
+# Creates the project in $place/$1/lab, and changes into that directory.
 create() {
     printf '== %s\n' "$1"
     mkdir "$place/$1"
@@ -35,7 +35,8 @@ without_warnings() {
     fi
 }
 
-# Runs the commands of a code block. To save time, builds are not optimized and not static.
+# Runs the commands of a code block; takes the same arguments as `block`. To save time, rewrites the commands so that
+# they build without optimization and without static linking.
 run_block() {
     block "$@" | sed 's/^RUSTFLAGS="[^"]*" //; s/ --target [^ ]*//; s/^cargo install/& --quiet --debug/' | bash -e
 }
@@ -49,8 +50,8 @@ ln -s "$repository" ../mesos-iac
 cp ../mesos-iac/Cargo.lock .
 INSTA_UPDATE=always without_warnings cargo test --quiet
 INSTA_UPDATE=no without_warnings cargo test --quiet
-# Enable the same features as the tests, so that the following commands reuse the libraries compiled for the tests. The
-# other projects cover the default features.
+# The tests above compiled mesos-iac with the feature `testing`. Enable it for the following commands too, so that they
+# reuse that build. The projects `git` and `packages` below check the default features.
 cargo add --quiet mesos-iac --features testing
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
@@ -65,14 +66,14 @@ without_warnings run_block 'cargo install' custom-kinds
 grep -q '"site.hosts-entry":1' "$place/output"
 without_warnings target/installed/bin/lab check
 without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' running
-# The program accepts only agents whose source digests equal its own. The digests must match even though the agents are
-# built with other features.
+# Each executable contains digests of the library sources that it was built from, and the program `lab` rejects an agent
+# whose digests differ from its own. Check that building an agent with other features does not change them.
 digests=$(source_digests target/installed/bin/lab)
 for agent in target/agent/bin/mesos-iac-agent target/installed/bin/lab-agent; do
     diff <(echo "$digests") <(source_digests "$agent")
 done
 
-# Without a lock file, Cargo selects the newest versions of all dependencies.
+# This project gets no copy of Cargo.lock, so it also tests the newest versions of all dependencies.
 create git
 source=$place/repository
 mkdir "$source"

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Draws random texts for a review of their English.
+"""Prints a random sample of the project's texts for proofreading.
 
-usage: sample-texts.py SEED [COUNT]           texts for users: messages and help texts; paragraphs of the documentation
-       sample-texts.py SEED [COUNT] --code    texts for developers: doc comments; other comments; private names
+usage: sample-texts.py SEED [COUNT]           two samples: messages and help texts; documentation paragraphs
+       sample-texts.py SEED [COUNT] --code    three samples: doc comments; other comments; private names
 
-Prints COUNT (30) texts of each type with their locations.
+Each sample has COUNT texts (default: 30). Each text is printed with its location.
 """
 import pathlib
 import random
@@ -13,7 +13,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 SOURCES = ["mesos-iac/core/src", "mesos-iac/src", "mesos-iac-macros/src"]
-# Matches code that introduces a string literal that is shown to users.
+# Matches a message for users: a string literal that follows `#[error(`, `.hint(` or a similar call.
 MESSAGE = re.compile(
     r"(?:#\[error\(|Error::message\(|Error::Other\(|CliError::\w+\(|\.finding\(|\.hint(?:ed)?\(|Problem::new\([^\"]{0,80}?|summary: |reject\(|invalid\(|fail\()"
     r"\s*(?:&?format!\(\s*)?\"((?:[^\"\\]|\\.)*)\"",
@@ -22,10 +22,13 @@ MESSAGE = re.compile(
 HELP = re.compile(r"^ *///? (.+(?:\n *///? .+)*)", re.M)
 DOC_COMMENT = re.compile(r"^ *//[/!] .+(?:\n *//[/!].*)*", re.M)
 COMMENT = re.compile(r"^ *// .+(?:\n *// .+)*", re.M)
-# Public names are excluded, because they cannot change.
+# Matches the declaration of a private item. Public names are not reviewed, because renaming them would break users'
+# code.
 PRIVATE = re.compile(r"^ *(?:pub\((?:crate|super)\) )?(?:const |async )*(?:fn|struct|enum|const|static|trait|type|mod) (\w{4,}) *[(<:;={][^\n]*", re.M)
 
-# Methods of public traits are public names without `pub`. Those of private traits are drawn from their declarations.
+# Matches public traits and all trait implementations, which are removed before searching for private names. Their
+# methods have no `pub`, so PRIVATE would match them even if they are public. The methods of a private trait are still
+# found in the trait's declaration.
 TRAIT_METHODS = re.compile(r"^( *)(?:pub trait |impl\b[^{;]* for )[^{;]*\{\n.*?^\1\}", re.M | re.S)
 
 

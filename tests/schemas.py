@@ -3,8 +3,9 @@
 
 usage: schemas.py SCHEMAS RENDERED
 
-SCHEMAS contains vVERSION/AppDefinition.json and Group.json from Marathon's repository. RENDERED contains
-vVERSION/NAME.app.json and NAME.group.json. Versions without schemas are skipped and listed. Needs the module jsonschema.
+Both directories have a subdirectory vVERSION for each Marathon version. In SCHEMAS, it contains AppDefinition.json and
+Group.json from Marathon's repository. In RENDERED, it contains the files to validate: NAME.app.json and
+NAME.group.json. Versions without schemas are skipped and listed. Needs the Python module jsonschema.
 """
 import json
 import pathlib

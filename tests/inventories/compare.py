@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Compares the hosts, groups and values that mesos-iac reads with `ansible-inventory --list`.
+"""Checks that mesos-iac and `ansible-inventory --list` read the same hosts, groups and values from inventories.
 
-Prints each difference, and fails if mesos-iac gave no warning about it. Needs Python 3.11 with venv. Installs
-ansible-core, and downloads public inventories, into target/inventories.
+Prints every difference. Fails if there is a difference that mesos-iac does not warn about. Needs Python 3.11 with venv.
+Downloads ansible-core and public inventories into target/inventories.
 """
 import argparse
 import collections
@@ -21,7 +21,8 @@ CACHE = TARGET / "inventories"
 TOOLS = CACHE / "venv/bin"
 ANSIBLE = "ansible-core==2.19.15"
 
-# Maps each Python package to its data directory and its inventories. An inventory may have a playbook directory.
+# Maps each Python package to a directory in its wheel and to the inventories below that directory. Each inventory is a
+# list: its path, and optionally the directory to pass as `--playbook-dir`.
 PUBLIC = {
     "kolla-ansible==22.2.0": ("kolla_ansible-22.2.0.data/data/share/kolla-ansible", [
         ["ansible/inventory/all-in-one", "ansible"],
@@ -64,7 +65,7 @@ def public_inventories():
 
 
 def random_inventory(seed):
-    """Writes an inventory with a random hierarchy, and with random text that resembles numbers and literals."""
+    """Writes an inventory with randomly nested groups, and random values that resemble numbers and Python literals."""
     rng = random.Random(seed)
     directory = CACHE / "random" / str(seed)
     (directory / "group_vars").mkdir(parents=True, exist_ok=True)
@@ -94,14 +95,14 @@ def random_inventory(seed):
 
 
 def unwrap(value):
-    """Removes Ansible's markers. Encrypted values become None."""
+    """Unwraps a JSON object that Ansible marks as unsafe text. Returns None for a value encrypted with Vault."""
     return None if "__ansible_vault" in value else value.get("__ansible_unsafe", value)
 
 
 def read_with_ansible(path, playbook=None):
-    """Returns Ansible's result in the form of listing.rs. Keeps the raw output in list.json."""
+    """Runs `ansible-inventory`, and returns its result in the format of listing.rs. Saves the output as list.json."""
     if path.suffix == ".json" and '"_meta"' in path.read_text():
-        # Ansible accepts this structure only from a script.
+        # Ansible accepts JSON with a `_meta` key only as the output of an inventory script, so create such a script.
         shutil.copyfile(path, CACHE / "script.json")
         path = CACHE / "script"
         path.write_text('#!/bin/sh\nexec cat "$0.json"\n')
@@ -184,7 +185,8 @@ def main():
         if paths[0] in samples:
             (HERE / "answers" / f"{paths[0].stem}.json").write_text(json.dumps(theirs, indent=1) + "\n")
         results = list(compare(ours, theirs))
-        # Ansible's output is an inventory too, unless it contains numbers that JSON does not allow.
+        # Ansible's JSON output is itself an inventory, so check that mesos-iac reads the same values from it. Skip
+        # output that contains NaN or Infinity, which is not valid JSON.
         if "error" not in theirs and not any(word in json.dumps(theirs) for word in (": NaN", "Infinity")):
             exported = compare(read_with_mesos_iac(CACHE / "list.json"), theirs)
             results += [result for result in exported if result[0] == "MISMATCH"]

@@ -1,7 +1,8 @@
-"""Records Python's answers to the conditions in answers.json.
+"""Evaluates the Stacki conditions in answers.json with Python, and writes the results back to that file.
 
-Run it twice: Python 2.7 writes the first answer (Stacki 1 to 4), Python 3 the second one (Stacki 5).
-`null` means that an exception stops Stacki. The script prepares names and values by Stacki's rules; `eval` does the rest.
+Each row has a condition and two results. Run the script twice: Python 2.7 writes the first result (Stacki 1 to 4), and
+Python 3 writes the second (Stacki 5). `null` means that the condition raises an exception that stops Stacki. The script
+converts names and values as Stacki does, and then passes the condition to `eval`.
 """
 import json
 import os
@@ -13,7 +14,8 @@ IS_OLD = sys.version_info[0] == 2
 WORDS = dict.fromkeys("on true yes y".split(), True)
 WORDS.update(dict.fromkeys("off false no n".split(), False))
 HERE = os.path.dirname(os.path.abspath(__file__))
-# Read the attributes as a Python literal, as Stacki does, because this affects whether `is` finds two strings identical.
+# Read the attributes with `eval`, as Stacki does. Conditions can compare strings with `is`, and the result of `is`
+# depends on how the strings were created.
 ATTRIBUTES = eval(open(HERE + "/attributes.json").read())
 
 

@@ -1,14 +1,17 @@
 # shellcheck shell=sh
-# Builds an image in upper/root. Runs in private mount and process namespaces; the arguments are those of mmdebstrap.
+# Builds the root file system of a lab image, and leaves it in upper/root. Passes its arguments to mmdebstrap. Runs in
+# its own mount and PID namespaces.
 umask 022
 mkdir lower upper work merged
-# With `volatile`, no program waits for the disk.
+# Build in a `volatile` overlay, which ignores sync calls, so that package installation does not wait for the disk. If
+# that mount fails, write directly to `upper`.
 mount -t overlay lab merged -o lowerdir=lower,upperdir=upper,workdir=work,volatile || mount --bind upper merged
 mmdebstrap "$@" </dev/null
 
 cd merged/root || exit
 rm -rf usr/share/doc/* usr/share/info/* usr/share/locale/*/ usr/share/man/*/*
-# Packages that hosts install later are complete.
+# Remove the dpkg and apt options of this build. Otherwise, packages that a host installs later would also lack their
+# documentation and translations.
 rm -f etc/dpkg/dpkg.cfg.d/99mmdebstrap etc/apt/apt.conf.d/99mmdebstrap
 rm -f etc/ssh/ssh_host_* etc/hostname etc/resolv.conf
 : >etc/motd

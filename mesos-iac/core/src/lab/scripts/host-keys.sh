@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Replaces the SSH host keys. Runs in the root directory of the host.
+# Replaces the SSH host keys of a lab host. Runs in a chroot of the host's file system.
 install_key() {
     umask 077
     printf %s "$2" >"/etc/ssh/ssh_host_$1_key"

@@ -1,12 +1,14 @@
 # shellcheck shell=sh
-# Gives a new host its identity. Runs in the root directory of the host, so that links cannot lead outside of it.
+# Sets the name, machine ID, SSH port, proxy and login of a new lab host. Runs in a chroot of the host's file system, so
+# that symbolic links cannot lead to files outside the host.
 umask 022
 rm -f /etc/hostname /etc/hosts /etc/machine-id /etc/resolv.conf /var/lib/dbus/machine-id
 echo "$NAME" >/etc/hostname
 echo "$MACHINE_ID" >/etc/machine-id
 mv /.lab-hosts /etc/hosts
 : >/etc/resolv.conf
-# Otherwise systemd updates the linker cache and the message catalog at the first boot of every host.
+# Mark /etc and /var as up to date. Otherwise systemd rebuilds the linker cache and the message catalog at the first
+# boot of every host.
 : >/etc/.updated
 : >/var/.updated
 
@@ -14,7 +16,7 @@ if [ "$PORT" != 22 ]; then sed -i "1i Port $PORT" /etc/ssh/sshd_config; fi
 
 if [ -n "${http_proxy:-}" ]; then
     env | grep '^[a-z]*_proxy=' >>/etc/environment
-    # The proxy answers one request per connection.
+    # Turn off apt's HTTP pipelining, because the lab's proxy answers only one request per connection.
     if [ -d /etc/apt/apt.conf.d ]; then echo 'Acquire::http::Pipeline-Depth "0";' >/etc/apt/apt.conf.d/99lab; fi
 fi
 
@@ -28,7 +30,8 @@ authorize() (
 authorize /root
 if [ "$LOGIN" != root ]; then
     if ! getent passwd -- "$LOGIN"; then
-        # Debian has groups without users, such as `operator`.
+        # useradd fails if a group already has the name of the new user, as `operator` does on Debian. Make that group
+        # the user's primary group.
         if getent group -- "$LOGIN"; then set -- --gid "$LOGIN"; fi
         useradd --create-home --shell /bin/bash --password '*' "$@" -- "$LOGIN"
     fi

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Runs systemd-nspawn in the cgroups $CGROUPS, and again after each reboot, which has the exit code 133.
+# Runs a lab host with systemd-nspawn, in the cgroups that $CGROUPS lists. When the host reboots, systemd-nspawn exits
+# with code 133, and this script starts it again.
 read -ra groups <<<"$CGROUPS"
 while mkdir -p "${groups[@]}"; do
     (
