@@ -18,10 +18,10 @@ build() {
     git archive "$RELEASE" | tar -C "$place" -xf -
     cp -p tests/testbed/definitions/ordinary/*.rs "$definitions"
     sed -i '/^    ("replaced",/,/^    }),/d' "$definitions/files.rs"
-    sed -i '/^    ("private-data",/d; /^fn private_data/,/^}/d' "$definitions/accounts.rs"
-    sed -i '/^    ("late-crash",/d; /^fn late_crash/,/^}/d' "$definitions/systemd.rs"
+    sed -i '/^    ("private-data",/d; /^fn declare_command_with_secrets/,/^}/d' "$definitions/accounts.rs"
+    sed -i '/^    ("late-crash",/d; /^fn declare_service_that_crashes_late/,/^}/d' "$definitions/systemd.rs"
     sed -i '/^mod exchange;/d; s/.hosts(exchange::peers())//' "$definitions/main.rs"
-    sed -i '/^mod reboots;/d; s/.hosts(reboots::nodes())//' "$definitions/main.rs"
+    sed -i '/^mod reboots;/d; s/.hosts(reboots::rebooting_hosts())//' "$definitions/main.rs"
     (cd "$place" && cargo build --quiet --example ordinary_hosts --target-dir target)
 }
 
