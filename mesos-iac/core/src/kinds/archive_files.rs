@@ -40,7 +40,7 @@ pub struct ArchiveFilesBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a directory contains the files of an archive. Other files in the directory are kept.
+/// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -16,8 +16,8 @@ pub struct AuthorizedKeyBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a user can log in with an SSH key, and keeps the user's other keys. The key's existing restrictions,
-/// such as `from=` or `command=`, are removed unless you declare them as options.
+/// Ensures that a user can log in with an SSH key. Keeps the user's other keys. The key's existing restrictions, such
+/// as `from=` or `command=`, are removed unless you declare them as options.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -14,7 +14,7 @@ pub struct BlockBuilder {
     rule: Block,
 }
 
-/// Ensures that a file contains a block of lines between two markers, and keeps the rest of the file.
+/// Ensures that a file contains a block of lines between two markers. Keeps the rest of the file.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -23,7 +23,7 @@ pub struct GroupMember {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct GroupMemberBuilder(GroupMember);
 
-/// Ensures that a user is a member of a group, and keeps the user's other groups.
+/// Ensures that a user is a member of a group. Keeps the user's other groups.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -15,7 +15,7 @@ pub struct HostsEntryBuilder {
     aliases: Vec<String>,
 }
 
-/// Ensures that `/etc/hosts` resolves a name to an address, and keeps the other entries.
+/// Ensures that `/etc/hosts` resolves a name to an address. Keeps the other entries.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

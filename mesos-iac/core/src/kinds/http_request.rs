@@ -74,7 +74,7 @@ pub struct HttpRequestBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a server gives the expected response, or that a request to change the server has been sent.
+/// Ensures that a server gives the expected response, or has received a request that changes it.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

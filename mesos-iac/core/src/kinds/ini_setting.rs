@@ -14,7 +14,7 @@ pub struct IniSettingBuilder {
     has_no_value: bool,
 }
 
-/// Ensures that a key in a section of an INI file has exactly one value, and keeps the other settings.
+/// Ensures that a key in a section of an INI file has exactly one value. Keeps the other settings.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

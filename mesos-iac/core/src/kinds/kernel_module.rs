@@ -47,7 +47,7 @@ pub struct KernelModuleBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a kernel module is loaded, now and after each boot, or that it is blocked from loading.
+/// Ensures that a kernel module is loaded now and after each boot, or is blocked from loading.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -48,7 +48,7 @@ pub struct KnownHostBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that SSH clients know the public keys of a server, and keeps the entries of other servers.
+/// Ensures that SSH clients know the public keys of a server. Keeps the entries of other servers.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -61,10 +61,8 @@ pub fn limits(name: impl Into<String>) -> LimitsBuilder {
 }
 
 impl LimitsBuilder {
-    /// Sets a soft limit, which users may raise up to the hard limit.
-    ///
-    /// `domain` is a user, a `@group`, or `*` for all users. `item` is a resource such as `nofile`. `value` is a number
-    /// or `unlimited`.
+    /// Sets a soft limit, which users may raise up to the hard limit. `domain` is a user, a `@group`, or `*` for all
+    /// users. `item` is a resource such as `nofile`. `value` is a number or `unlimited`.
     pub fn soft(self, domain: &str, item: &str, value: impl ToString) -> Self {
         self.add_limit(domain, "soft", item, &value.to_string())
     }

@@ -13,7 +13,7 @@ pub struct LineBuilder {
     rule: Line,
 }
 
-/// Ensures that a file contains a line, and keeps the rest of the file.
+/// Ensures that a file contains a line. Keeps the rest of the file.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -33,7 +33,7 @@ pub struct Locale {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct LocaleBuilder(Locale);
 
-/// Ensures that a locale is available, and optionally that it is the default.
+/// Ensures that a locale is available, and optionally is the default.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

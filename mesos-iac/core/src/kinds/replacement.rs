@@ -13,7 +13,7 @@ pub struct ReplacementBuilder {
     pattern: Pattern,
 }
 
-/// Ensures that all matches of a regular expression in a file are replaced, and keeps the rest of the file.
+/// Ensures that all matches of a regular expression in a file are replaced. Keeps the rest of the file.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
