@@ -199,9 +199,9 @@ fn stored_secret_digest_differs_between_hosts() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // `plan` must report a manual edit as drift even if it cannot compare the secret's value with the stored digest.
-    // The ledger `first` gets a digest in the format of release 0.1.0, which does not cover secrets. The ledger
-    // `second` keeps its digest, which uses a per-host key that `plan` cannot read here.
+    // `plan` must report a manual edit as drift even if it cannot check the secret against the stored digest. Test both
+    // causes. In `first`, the digest has the format of release 0.1.0, which omits secrets. In `second`, the digest
+    // needs a per-host key that `plan` cannot read here.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

@@ -218,8 +218,6 @@ fn trusted_key_is_accepted() {
 
 #[test]
 fn host_certificate_is_not_requested() {
-    // Give the second server below a host certificate in addition to its plain host keys. The libssh2 transport cannot
-    // verify certificates, so it must ask for a plain key.
     let sshd = Sshd::start();
     crate::sshd::generate_key("ed25519", &sshd.path("ca"));
     let status = std::process::Command::new("ssh-keygen")
@@ -229,6 +227,8 @@ fn host_certificate_is_not_requested() {
         .status()
         .unwrap();
     assert!(status.success());
+    // This server has a host certificate as well as plain host keys. The libssh2 transport cannot verify certificates,
+    // so it must ask for a plain key.
     let with_certificate = Sshd::start_with_config(&format!(
         "HostKey {0}\nHostCertificate {0}-cert.pub",
         sshd.path("host_ed25519").display()

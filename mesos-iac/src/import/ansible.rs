@@ -6,7 +6,7 @@ pub use mesos_iac_core::import::ansible::*;
 use super::code::{Built, built, call, make_unique_name};
 use super::passwords::{PASSWORD_PLACEHOLDER, is_secret};
 use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
-use super::site::{AttributeType, Site, append_set_calls, list_expression};
+use super::site::{AttributeType, SiteFields, append_set_calls, list_expression};
 use super::{Conversion, Data, Outcome, Variable};
 use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
@@ -30,7 +30,7 @@ pub fn convert(inventory: &Inventory) -> Conversion {
     let mut importer = Importer {
         inventory,
         program: Program::default(),
-        site: Site::default(),
+        site: SiteFields::default(),
         outcomes: BTreeMap::new(),
         secrets: BTreeMap::new(),
     };
@@ -157,7 +157,7 @@ struct ImportedHost<'a> {
 struct Importer<'a> {
     inventory: &'a Inventory,
     program: Program,
-    site: Site,
+    site: SiteFields,
     outcomes: BTreeMap<SettingId, Outcome>,
     /// Rust code that reads each secret from an environment variable. The code is generated once per setting, so that
     /// all hosts with that setting use the same variable.

@@ -76,9 +76,9 @@ pub(super) fn append_set_calls(code: MethodChain, values: Vec<[String; 2]>) -> M
 /// Fields of the struct `Site`, which declares the attributes in the generated program. Maps each attribute name from
 /// the imported files to the name and type of its Rust field.
 #[derive(Debug, Default)]
-pub(super) struct Site(BTreeMap<String, (String, AttributeType)>);
+pub(super) struct SiteFields(BTreeMap<String, (String, AttributeType)>);
 
-impl Site {
+impl SiteFields {
     pub(super) fn declare(&mut self, name: &str, of_type: AttributeType) {
         let mut field = to_identifier(name, "_");
         if RESERVED_WORDS.split(' ').any(|word| word == field) {

@@ -35,7 +35,7 @@ pub(crate) const STATUS_FIELDS: [&str; 11] = [
 /// contain both.
 const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions", "ports")];
 
-/// First version of Marathon with complete updates, which can remove fields.
+/// First Marathon version in which an update can replace the whole app definition, and so remove fields.
 const MIN_VERSION_FOR_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
 /// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.

@@ -28,7 +28,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             let Effect::Path(path) = effect else { continue };
             let edits = files.get(path).into_iter().flatten();
             for edit in edits.filter(|edit| may_both_apply(edit, owner)) {
-                if Edit::is_ruled_out_by(&*owner.draft.parts.resource) {
+                if Edit::owner_prevents_edits(&*owner.draft.parts.resource) {
                     let message = format!("edits {path}, but {} manages the whole file", owner.id());
                     let hint = "make the change in that resource, or declare the file without content or with `.only_if_missing()`";
                     problems.push(conflict_error(edit, owner, message, host).hint(hint));

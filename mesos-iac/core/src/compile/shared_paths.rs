@@ -30,7 +30,7 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                 let message = format!("needs permissions that the mode of {} removes", owner.id());
                 let hint = format!("set the mode {required}, because its group bits limit all ACL entries");
                 problems.push(conflict_error(node, owner, message, host).hint(hint));
-            } else if known.is_some() && Edit::is_ruled_out_by(&*owner.draft.parts.resource) {
+            } else if known.is_some() && Edit::owner_prevents_edits(&*owner.draft.parts.resource) {
                 let message = format!("edits {path}, but {} manages the whole file", owner.id());
                 let hint = "make the change in that resource, or declare the file without content";
                 problems.push(conflict_error(node, owner, message, host).hint(hint));

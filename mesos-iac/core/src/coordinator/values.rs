@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Hosts that wait for values from one producing host, grouped by the phase and key of the value.
 type Consumers = BTreeMap<(Phase, String), Vec<HostName>>;
 
-/// Values that have not been sent yet, by producing host. Each value lists the hosts that wait for it.
+/// Unsent values, grouped by the host that produces them. Each entry lists the hosts that wait for the value.
 #[derive(Debug, Default)]
 pub(super) struct ValueRelay(BTreeMap<HostName, Consumers>);
 

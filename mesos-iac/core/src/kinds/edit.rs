@@ -329,7 +329,7 @@ impl Edit {
 
     /// Returns whether `owner`, the resource that manages a file, rules out edits by removing the file or setting its
     /// whole content.
-    pub(crate) fn is_ruled_out_by(owner: &dyn Resource) -> bool {
+    pub(crate) fn owner_prevents_edits(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
             || any.downcast_ref().is_some_and(CopiedPath::writes_only_if_missing);

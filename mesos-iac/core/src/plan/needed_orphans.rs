@@ -111,7 +111,7 @@ fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bo
             .resolve(file)
             .is_ok_and(|real| managed_tree_contains(entry, &real, system))
     };
-    (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::is_ruled_out_by(&*entry.resource)
+    (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::owner_prevents_edits(&*entry.resource)
 }
 
 /// Returns whether two paths name the same directory entry, such as `/lib/a` and `/usr/lib/a` if `/lib` is a link.

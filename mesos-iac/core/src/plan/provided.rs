@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
 pub(super) fn provides_prerequisite(first: &Effects, then: &Effects) -> bool {
-    // A command with `.creates(path)` is skipped if the path exists, so it matters whether `first` creates that path.
-    // Such a command has no `writes` and lists the path in `provides`, so take the path from there.
+    // If `then` is a command with `.creates(path)`, it runs only if the path is missing, so the path counts as a
+    // prerequisite. Such a command lists the path in `provides` and has no `writes`.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {

@@ -349,8 +349,8 @@ impl<W: Write> RunReporter<W> {
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // If the host got no turn in the earlier run's rolling update, printing those events added the host to
-                // `without_turn`. Remove the host, because that set must describe only the current run.
+                // `without_turn` must describe only the current run. Printing the earlier run's events adds the host to
+                // that set if the host got no turn in that run, so remove the host again.
                 self.without_turn.remove(host);
                 printed?;
                 self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")

@@ -219,8 +219,8 @@ fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
         // A resource may wait for the value without reading it, as with `completed(…)`. If the value is missing, that
-        // resource and its dependents are reported as `Skipped`. `because` is then the ID of the value, with a key of
-        // the form `HOST: NAME`.
+        // resource and its dependents are reported as `Skipped`. The field `because` then holds the value's ID, whose
+        // key has the form `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))

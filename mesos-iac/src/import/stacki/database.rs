@@ -8,7 +8,7 @@ use super::{AttributeTable, HostTable};
 use crate::import::code::{Built, MethodChain, built, call, make_unique_name, to_identifier};
 use crate::import::passwords::{PASSWORD_PLACEHOLDER, is_secret, is_secret_name};
 use crate::import::program::Program;
-use crate::import::site::{AttributeType, Site, append_set_calls, is_name_available, list_expression};
+use crate::import::site::{AttributeType, SiteFields, append_set_calls, is_name_available, list_expression};
 use crate::import::{Outcome, Variable};
 use crate::model::{Hosts, Os, host};
 use crate::words::HostName;
@@ -70,7 +70,7 @@ struct AttributeUsage {
 #[derive(Default)]
 pub(super) struct Database {
     pub(super) hosts: Vec<StackiHost>,
-    pub(super) site: Site,
+    pub(super) site: SiteFields,
     appliances: BTreeSet<String>,
     values: BTreeMap<String, BTreeMap<AttributeTarget, StoredValue>>,
 }

@@ -281,7 +281,7 @@ impl<'a> NodeFile<'a> {
                     ),
                 );
             }
-            script_state.read_line(&decoded.replace(AMPERSAND_MARKER, "&"));
+            script_state.update_from_line(&decoded.replace(AMPERSAND_MARKER, "&"));
         }
     }
 

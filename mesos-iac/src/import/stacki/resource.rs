@@ -6,7 +6,7 @@ use super::syntax::Expr;
 use super::xml::{TextPiece, entity_names, split_entities};
 use crate::import::code::{Built, MethodChain, built, call, format_as_comment, format_call, indent};
 use crate::import::passwords::is_secret_name;
-use crate::import::site::{AttributeType, Site};
+use crate::import::site::{AttributeType, SiteFields};
 use crate::kinds::{FileBuilder, ServiceBuilder, file, package, service};
 use crate::model::{Cx, Declares, Result};
 use mesos_iac_macros::Role;
@@ -130,7 +130,7 @@ impl Declares for ValidationRole {
 }
 
 /// Generates the body of a role's `declare` function. As in Stacki, packages are installed before all other resources.
-pub(super) fn generate_role_body(declarations: &[&Declaration], site: &Site) -> String {
+pub(super) fn generate_role_body(declarations: &[&Declaration], site: &SiteFields) -> String {
     let [packages, post] = [true, false].map(|packages| {
         let selected = declarations
             .iter()
@@ -174,7 +174,7 @@ pub(super) struct Declaration {
 
 impl Declaration {
     /// Generates the Rust statement that declares the resource.
-    fn generate_statement(&self, site: &Site) -> String {
+    fn generate_statement(&self, site: &SiteFields) -> String {
         let resource = match &self.spec {
             ResourceSpec::Package(name) => built!(package(name.as_str())).code,
             ResourceSpec::Service(name, is_enabled) => build_service(name, *is_enabled).code,
@@ -249,7 +249,7 @@ fn translate_boolean_condition(cond: &Cond, flag: &dyn Fn(&str) -> Option<String
     )
 }
 
-fn translate_condition(cond: &Cond, site: &Site) -> String {
+fn translate_condition(cond: &Cond, site: &SiteFields) -> String {
     translate_boolean_condition(cond, &|name| {
         (site.type_of(name) == Some(AttributeType::Flag)).then(|| site.attribute_key_expression(name))
     })
@@ -268,7 +268,7 @@ fn translate_condition(cond: &Cond, site: &Site) -> String {
     })
 }
 
-fn translate_file_content(text: &str, site: &Site) -> String {
+fn translate_file_content(text: &str, site: &SiteFields) -> String {
     let pieces = split_entities(text);
     if let [TextPiece::Text(text)] = pieces.as_slice() {
         return format!("{text:?}");

@@ -18,7 +18,7 @@ impl ScriptState {
         self.depth == 0 && !self.is_continued && !self.is_unknown
     }
 
-    pub(super) fn read_line(&mut self, line: &str) {
+    pub(super) fn update_from_line(&mut self, line: &str) {
         let Some(code) = strip_quotes_and_comments(line).filter(|code| !code.contains("<<")) else {
             self.is_unknown = true;
             return;

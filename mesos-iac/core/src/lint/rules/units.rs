@@ -61,7 +61,7 @@ fn check_units(cx: &LintCx<'_>) {
         for entry in host.catalog().resources() {
             let resource: &dyn Any = &*entry.resource;
             if let Some(service) = resource.downcast_ref::<Service>()
-                && let Some(text) = find_unit_text(host, &service.unit())
+                && let Some(text) = find_unit_settings(host, &service.unit())
             {
                 for finding in check_service(host, entry, service, &text) {
                     cx.report(finding.on(host.name()).of(&entry.id));
@@ -74,7 +74,7 @@ fn check_units(cx: &LintCx<'_>) {
 
 /// Returns the settings of a unit, including its drop-ins. Returns `None` if the definition does not declare the unit
 /// file.
-fn find_unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitSettings> {
+fn find_unit_settings(host: &LintHost<'_>, unit: &str) -> Option<UnitSettings> {
     let template = unit_template(unit);
     let names = || std::iter::once(unit).chain(template.as_deref());
     let file = names().find_map(|name| {
@@ -170,7 +170,7 @@ fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
             let Some(stem) = name.strip_suffix(".timer") else {
                 continue;
             };
-            let Some(text) = find_unit_text(host, name) else {
+            let Some(text) = find_unit_settings(host, name) else {
                 continue;
             };
             let has = |key: &str| text.value("Timer", key).is_some();

@@ -1,9 +1,9 @@
-use super::apt_source;
-use super::apt_text::{
+use super::apt_cli::{
     download_errors, held_packages_to_change, is_lock_failure, lists_may_be_stale, name_operand, package_operand,
     packages_with_missing_version, parse_madison_versions, parse_simulation, stderr_with_summary,
     unmet_dependency_words, virtual_packages,
 };
+use super::apt_source;
 use super::convert::command;
 use super::debian_version;
 use super::dpkg::Dpkg;
@@ -167,7 +167,7 @@ impl Apt {
         )?;
         // Purge separately, because apt-get cannot remove some packages and purge others in one call.
         let purged = filter_names(names, |name| {
-            Ok(options.purged.contains(name) && dpkg.has_leftovers(name)?)
+            Ok(options.purged.contains(name) && dpkg.has_residual_config(name)?)
         })?;
         self.remove_or_purge(files, dpkg, "purge", &purged, options)
     }

@@ -84,8 +84,8 @@ impl PackageManager for AptManager {
         self.dpkg.is_held(name)
     }
 
-    fn has_leftovers(&self, name: &str) -> Result<bool> {
-        self.dpkg.has_leftovers(name)
+    fn has_residual_config(&self, name: &str) -> Result<bool> {
+        self.dpkg.has_residual_config(name)
     }
 
     fn newer_version(&self, name: &str) -> Result<Option<String>> {

@@ -1,7 +1,7 @@
 //! Uses apt to find newer versions of installed packages, to upgrade the whole host, and to remove unused packages.
 
 use super::apt::{as_str_slices, read_output, simulate};
-use super::apt_text::package_operand;
+use super::apt_cli::package_operand;
 use super::cache::DerivedCache;
 use super::dpkg::Dpkg;
 use super::root::Root;

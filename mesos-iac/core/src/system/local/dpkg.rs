@@ -55,7 +55,7 @@ impl Dpkg {
     }
 
     /// Returns whether the configuration files of a removed package are still on the host.
-    pub(super) fn has_leftovers(&self, name: &str) -> Result<bool> {
+    pub(super) fn has_residual_config(&self, name: &str) -> Result<bool> {
         Ok(self.packages()?.has_status(name, "config-files"))
     }
 

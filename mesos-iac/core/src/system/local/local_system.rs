@@ -324,7 +324,7 @@ impl ReadSystem for LocalSystem {
     }
 
     fn package_has_leftovers(&self, name: &str) -> Result<bool> {
-        self.package_manager().has_leftovers(name)
+        self.package_manager().has_residual_config(name)
     }
 
     fn newer_package_version(&self, name: &str) -> Result<Option<String>> {

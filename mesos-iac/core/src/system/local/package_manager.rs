@@ -16,7 +16,7 @@ pub(super) trait PackageManager {
     fn is_automatic(&self, name: &str) -> Result<bool>;
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>>;
     fn is_held(&self, name: &str) -> Result<bool>;
-    fn has_leftovers(&self, name: &str) -> Result<bool>;
+    fn has_residual_config(&self, name: &str) -> Result<bool>;
     fn newer_version(&self, name: &str) -> Result<Option<String>>;
     fn inspect_package_file(&self, file: &AbsPath) -> Result<PackageRequest>;
     fn forecast(

@@ -142,7 +142,7 @@ impl super::package_manager::PackageManager for Rpm {
         self.is_locked(name)
     }
 
-    fn has_leftovers(&self, _: &str) -> Result<bool> {
+    fn has_residual_config(&self, _: &str) -> Result<bool> {
         Err(purge_unsupported_error())
     }
 
