@@ -338,8 +338,8 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
         }),
         "is changed, and the run is killed" => host.run_killed_after_cause_changes(),
         "is about to be changed, and the run is killed before the change" => {
-            // The run writes the journal and then makes its first change. Make that change fail, and kill the run when
-            // it reports the failure. The journal is then written, but the host is unchanged.
+            // The run writes the journal before its first change. Make that change fail, and kill the run when it
+            // reports the failure. This leaves a journal but an unchanged host.
             host.system = std::mem::take(&mut host.system).failing_at(1);
             host.run(|event, _| {
                 matches!(

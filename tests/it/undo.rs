@@ -281,7 +281,7 @@ fn run_without_undo_log_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
     let changes = system.changes();
-    // Create a file where the directory `undo` belongs, so that the run cannot write its undo log.
+    // Block the path of the `undo` directory with a file, so that the run cannot write its undo log.
     std::fs::write(directory.path().join("undo"), "").unwrap();
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         apply_without_confirming(directory.path(), &system)

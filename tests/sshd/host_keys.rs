@@ -142,9 +142,9 @@ fn pinned_key_of_any_type_is_accepted() {
         };
         let connect_with = |method| on_ssh_thread(async || try_connect(method, &target, &sshd.options()).await);
         assert_eq!(describe_outcome(connect_with(Method::Libssh2)), "accepted", "{kind}");
-        // Unlike libssh2, OpenSSH asks the server for its RSA or ECDSA key only if `known_hosts` lists that key.
-        // Otherwise it receives a key of another type, which is not the pinned one. `trust` adds the pinned key to
-        // `known_hosts`.
+        // Unlike libssh2, OpenSSH asks the server for its RSA or ECDSA key only if `known_hosts` lists that key. The
+        // first attempt therefore gets a key of another type. The second gets the pinned key, because `sshd.trust` adds
+        // it to `known_hosts`.
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
         sshd.trust(kind);
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "accepted", "{kind}");

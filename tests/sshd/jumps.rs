@@ -53,7 +53,7 @@ fn jump_chain_carries_data_both_ways_and_closes() {
         start_trusted_server(""),
     );
     let route = home_with_jump_chain(&[&outer, &inner, &web], "").route("web").unwrap();
-    // Send more data than the SSH channel windows hold, to exercise flow control.
+    // Send more data than fits in the SSH channel windows, to exercise flow control.
     let input: Vec<u8> = (0..1_500_000_u32).flat_map(u32::to_le_bytes).collect();
     on_ssh_thread(async || {
         connect_and_check_echo(&route, &input).await.unwrap();
@@ -96,9 +96,8 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // The client reconnects for each type of host key until it gets the pinned key, and RSA is the third type that
-        // it tries. Pin the RSA key, to test that the client can open a new tunnel through the jump host for each
-        // attempt.
+        // The client reconnects for each type of host key until it gets the pinned key. Pin the RSA key, which comes
+        // third, to test that each attempt can open a new tunnel through the jump host.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")

@@ -42,7 +42,7 @@ impl Sshd {
         generate_key("ed25519", &path("id_ed25519"));
         fs::copy(path("id_ed25519.pub"), path("authorized_keys")).unwrap();
         fs::write(path("ssh_config"), "").unwrap();
-        // `sshd` requires this directory when it runs as root. The OpenSSH packages do not contain the directory,
+        // When `sshd` runs as root, it requires `/run/sshd`. The OpenSSH packages do not contain that directory,
         // because the init system normally creates it.
         fs::create_dir_all("/run/sshd").ok();
         // The configuration below points `HOME` to the server's temporary directory, so that bash does not read the

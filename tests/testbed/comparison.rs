@@ -88,8 +88,9 @@ impl Comparison<'_> {
                     place(id)
                 );
             } else if let Some(skipped) = planned.get("Skipped") {
-                // Check only that `apply` also skipped the resource, because the reported reasons can differ. If A
-                // fails, B depends on A, and C depends on B, then `plan` blames B for skipping C, but `apply` blames A.
+                // Check only that `apply` also skipped the resource, because the reported reasons can differ. Suppose
+                // that C depends on B, B depends on A, and A fails. As the reason for skipping C, `plan` names B, but
+                // `apply` names A.
                 assert!(
                     outcome.get("Skipped").is_some(),
                     "{}: planned {skipped}, but was {outcome}",

@@ -24,8 +24,8 @@ fn main() -> ExitCode {
     let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
         return ExitCode::SUCCESS;
     };
-    // When this program fails, the test suite shows only the last line of its standard error. If the error contains the
-    // output of a command, print that output first, so that the error message comes last.
+    // When this program fails, the test suite shows only the last line of its standard error. The error message must
+    // therefore come last, after any command output that the error contains.
     for line in error.downcast_ref().map_or("", LabError::output).lines() {
         eprintln!("{line}");
     }

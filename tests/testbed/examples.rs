@@ -176,8 +176,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let elected = started.elapsed();
     let output = stage.run_zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
-    // Dropping `dead` powers the old leader on again. The old leader must become a follower and catch up on the write
-    // that it missed.
+    // Drop the guard `dead` to power the old leader back on. That server must become a follower and catch up on the
+    // write that it missed.
     drop(dead);
     assert_eq!(stage.wait_for_leader(&masters), second);
     let known = stage.run_zookeeper_cli(first, "ls /");
@@ -271,7 +271,7 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(suite: &Suite) -> Stri
     assert_failures_stop_updates(&stage, masters, agents);
     let rolled = started.elapsed();
 
-    // Stop Marathon on all masters. Below, a simulated Marathon API starts only on the second master, to test that
+    // Stop Marathon on all masters. A later step simulates Marathon's API on the second master only, to test that
     // `deploy` tries the next master if the first does not answer.
     for host in masters {
         stage.run_on(host, "systemctl stop marathon");

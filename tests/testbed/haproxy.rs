@@ -238,7 +238,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     set_tasks(bed, "");
     assert_tasks_are_kept("Marathon without tasks after a restart");
 
-    // The bridge must report and skip invalid apps, while HAProxy still serves the valid apps.
+    // The bridge must report and skip invalid apps, and HAProxy must keep serving the valid ones.
     let hostile = [
         "evil\\nlisten x\\n    bind *:7777\t81\t198.18.0.1:31000\n".to_owned(),
         "a b\t82\t198.18.0.1:31000\n".to_owned(),

@@ -119,7 +119,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `mesos-master` comes before `mesos-slave` although it is declared later. On a slave host, `mesos-master`
+            // `mesos-master` is declared after `mesos-slave`, but is applied first. On a slave host, `mesos-master`
             // depends on no file, whereas `mesos-slave` waits for its configuration files.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"

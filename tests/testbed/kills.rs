@@ -44,7 +44,7 @@ impl<'b> InterruptedHost<'b> {
         // Seed the generator of random delays from the clock, so that the delays differ between hosts and between runs
         // of the suite.
         let state = u64::from(now.subsec_nanos()) | 1;
-        // Remove the agent binary and the state directory left on the host by earlier tests.
+        // Remove the agent binary and the state directory that earlier tests left on the host.
         suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
         program.run(&["apply"], 0);
         Self {

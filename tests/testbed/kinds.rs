@@ -44,8 +44,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
-    // `apply` must remove unmanaged entries from `/etc/own-flags`, except for `*.local` files. Create such entries now,
-    // before the package that owns this directory is installed.
+    // `apply` must remove unmanaged entries from `/etc/own-flags`, but keep `*.local` files. Create both kinds now,
+    // before `apply` installs the package that owns this directory.
     bed.run_on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
     // The test sets kernel parameters, so `/proc/sys` must be writable. This is safe, because these parameters affect
     // only the network of the test container.

@@ -244,7 +244,8 @@ fn run_all_test_groups(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> 
         [run_tests(suite, lab), stage.join().expect("panics of tests are caught")]
     });
     if !alone.is_empty() && !lab.is_empty() {
-        // The tests in `alone` reuse the `LAB_HOSTS` hosts, so remove the state that the tests in `lab` left there.
+        // The tests in the list `alone` reuse `LAB_HOSTS`, so remove the state that the `lab` tests left on those
+        // hosts.
         suite.bed.reset(&suite::LAB_HOSTS);
     }
     let failed = [rows.concat(), run_tests(suite, alone)].concat();

@@ -95,8 +95,8 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the app name from the task list back to an app ID. The task list writes each `/` of the ID as `_`,
-        // and each line break as the two characters `\n`.
+        // Recover the app ID from its name in the task list. That name has `_` for each `/` of the ID, and the two
+        // characters `\n` for each line break.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

@@ -38,7 +38,7 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
             .assert_output_contains(reason)
             .assert_output_contains("correct the definition, or the host");
     }
-    // No file may have changed, except for the uploaded agent and the system logs, which record each login.
+    // Check that no file has changed, except for the uploaded agent and the system logs, which record each login.
     let script = "find /etc /usr /opt /srv /root /home /var -newer /run/before ! -type d \
         ! -path '/var/lib/mesos-iac/*' ! -path '/var/log/*'; test ! -e /etc/lab || echo /etc/lab";
     assert_eq!(suite.bed.run_on(HOST, script), "", "files on {HOST} were changed");

@@ -104,8 +104,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     assert_rejected_unless_overridden(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
     assert_rejected_unless_overridden(suite, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
 
-    // Swap the addresses of two hosts. The program then connects to `host` under the name `other`, and finds state that
-    // was stored under the name `host`.
+    // Swap the addresses of `host` and `other`. A run on `other` then finds the stored state of `host`.
     let inputs = format!(
         "[host.{other}]\naddress = \"{}\"\n[host.{host}]\naddress = \"{}\"\n",
         suite.bed.address(host),

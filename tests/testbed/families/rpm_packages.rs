@@ -215,8 +215,8 @@ fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
-    // `new-name` replaces `old-name`, so requesting `old-name` must install `new-name`. zypper is exempt, because it
-    // installs `old-name` itself as long as a repository has that package.
+    // The package `new-name` replaces `old-name`, so a request for `old-name` must install `new-name`. Skip this check
+    // for zypper, which installs `old-name` as long as a repository has that package.
     assert!(host.uses_zypper() || host.installed_versions("new-name") == "2.0");
 }
 
@@ -333,8 +333,8 @@ fn apply_waits_for_other_package_tools(host: &Host<'_>) {
         wait_for("pgrep -fx 'sleep 999'");
         record_tool_calls(host, || {
             let running = host.program_with_resources("locked-like").start(&["apply"]);
-            // Wait until `apply` is held up by the other tool's lock. Either `apply` keeps retrying dnf or zypper
-            // (three calls in `/run/calls`), or a process is blocked on the lock (`->` in `/proc/locks`).
+            // Wait until the other tool's lock delays `apply`. There are two possible signs: `apply` keeps retrying dnf
+            // or zypper (three calls in `/run/calls`), or a process is blocked on the lock (`->` in `/proc/locks`).
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);

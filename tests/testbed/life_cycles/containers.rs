@@ -310,8 +310,8 @@ fn apply_waits_until_container_is_healthy(host: &Host<'_>) {
     host.assert_apply_fails("docker-unhealthy", "ended with status 7 and printed \"no database\"")
         .assert_output_contains("the old container is restored");
     assert_eq!(host.sh("docker ps -qf name=probe"), id);
-    // The next step makes a healthy container unhealthy, but the restored container may still be starting. Run `apply`
-    // first, because it waits until the container is healthy.
+    // A later step makes the container unhealthy, and needs it to be healthy first. The restored container may still be
+    // starting, so run `apply`, which waits until the container is healthy.
     host.program("docker-healthy").run(&["apply"], 0);
     let wait = format!(
         "for _ in $(seq 300); do {} && exit; sleep 0.2; done; exit 1",

@@ -99,8 +99,8 @@ fn nftables_table_survives_bad_runs_and_reboot(host: &Host<'_>) {
 fn ufw_life_cycle(host: &Host<'_>) {
     host.program("ufw-package").run(&["plan"], 0);
     host.apply("ufw-package");
-    // The life cycle test below ends with `apply --prune`, which would also remove the resources of `ufw-package`. Stop
-    // managing them to prevent that.
+    // The life cycle test below ends with `apply --prune`, which would also remove the resources of the case
+    // `ufw-package`. To keep those resources, stop managing them.
     host.program("empty").run(
         &[
             "forget",

@@ -134,8 +134,8 @@ fn swap_life_cycle(host: &Host<'_>) {
 }
 
 fn settings_survive_a_reboot(host: &Host<'_>) {
-    // A reboot resets the hostname of a test host and empties `/run`. The script below still succeeds after a reboot
-    // only if `apply` has saved the settings in `/etc`.
+    // A reboot resets the hostname of a test host and empties `/run`. After the reboot, the script `is_applied`
+    // therefore succeeds only if `apply` has saved the settings in `/etc`.
     let is_applied = "test $(uname -n) = db-2.example.org && test $(stat -c %a%U /run/queue) = 750deploy &&
         findmnt -O noexec,size=8192k '/srv/my scratch' && findmnt -O ro /srv/view && test /srv/view -ef /usr/share &&
         findmnt --fstab -t tmpfs /srv/spare && ! findmnt /srv/spare";

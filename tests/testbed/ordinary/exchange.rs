@@ -80,8 +80,8 @@ fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
         let ran = program.run(&["apply", "--parallel=1", "--format=json", option], 0);
         assert_eq!(first.sh("cat /etc/peer-token"), "xyzzy-1");
         assert_eq!(second.sh("cat /etc/peer-token"), "xyzzy-0");
-        // The tokens must not leak into the output or the stored state. Search for their common prefix as plain text
-        // and in Base64, which is how the agent protocol encodes them.
+        // The tokens must not leak into the output or the stored state. Search for their common prefix both as plain
+        // text and in Base64, because the agent protocol sends the tokens in Base64.
         for secret in ["xyzzy", "eHl6enkt"] {
             assert!(!ran.stdout.contains(secret) && !ran.stderr.contains(secret));
             assert!(!first.succeeds(&format!("grep -r --exclude-dir=agents {secret} /var/lib/mesos-iac")));
@@ -144,8 +144,8 @@ fn fail_fast_stops_the_other_host(host: &Host<'_>) {
     let running = start_run_that_awaits_token(&first, &second, &["apply", "--fail-fast", "--format=json"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
     let report = running.wait().expect(5).parse_report();
-    // The first host failed before it sent its token. Without `--fail-fast`, the second host would continue, and skip
-    // the file that needs the token. With the option, that host must stop and report its remaining resources as
+    // The first host failed before it sent its token. Without `--fail-fast`, the second host would skip the file that
+    // needs the token, and continue. With `--fail-fast`, it must stop and report its remaining resources as
     // `NotReached`.
     let events = report.events(second.name, "ResourceFinished");
     assert_eq!(events.filter(|event| event["outcome"] == "NotReached").count(), 2);

@@ -140,7 +140,7 @@ impl<'b> LoadBalancedSite<'b> {
     /// unavailable at once.
     fn run_under_load(&self, limit: usize, work: impl FnOnce()) {
         let (mut open, mut requests) = (VecDeque::new(), 0);
-        // Keep a request open on each app, so that restarting an app without draining it makes a request fail.
+        // Keep a request open on each app, so that a request fails if an app restarts without being drained.
         let request = || {
             open.push_back(self.start_request());
             requests += 1;
@@ -205,8 +205,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
     eventually("a session on the first app", TIME_LIMIT, || {
         site.statistics_column(SESSIONS_COLUMN)[0] != "0"
     });
-    // After a reload, HAProxy leaves open sessions with its old worker process. Reload now, to test that the drain also
-    // waits for such sessions.
+    // After a reload, HAProxy's old worker process keeps serving the open sessions. Reload now, to test that the drain
+    // also waits for such sessions.
     site.refresh_haproxy("reload");
     std::thread::scope(|scope| {
         scope.spawn(|| site.apply_broken_release());
@@ -246,8 +246,8 @@ fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Spread the kills over the time it takes to update one host. That time depends on the machine, so estimate
-            // it as a quarter of an update of all four apps.
+            // Spread the kills over the time it takes to update one host. That time depends on the machine, so measure
+            // an update of all four apps and divide by four.
             let started = Instant::now();
             update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
@@ -310,7 +310,7 @@ impl ReleaseSeries<'_> {
         if ran.status.is_none() {
             return true;
         }
-        // This run may have found a host locked, which is not an error. After an earlier run was killed, its agents
+        // This run may have found a host locked. That is not an error, because the agents of a previously killed run
         // keep their locks until they finish their current step.
         if HOSTS.iter().all(|host| ran.parse_report().result(host) != "locked") {
             ran.expect(0);

@@ -16,7 +16,7 @@ fn scratch_mount() -> mesos_iac::MountBuilder {
     mount("/srv/my scratch").source("tmpfs").fstype("tmpfs")
 }
 
-// No case turns on swap or loads a kernel module, because the test hosts share the kernel of this machine.
+// No test case enables swap or loads a kernel module, because the test hosts share the kernel of this machine.
 pub(super) const CASES: &[Case] = cases! {
     "mount":
         directory("/srv/my scratch/www"),

@@ -46,8 +46,8 @@ impl Declares for SelectedCase {
             .flat_map(|(_, cases)| *cases);
         match cases.into_iter().find(|(name, _)| *name == selected) {
             Some((_, declare)) => declare(cx),
-            // The selected case may belong to another host. This host is still compiled, even if `--limit` excludes it,
-            // so declare nothing instead of failing.
+            // The selected case may belong to another host. Declare nothing instead of failing, because the current
+            // host is compiled even if `--limit` excludes it.
             None => Ok(()),
         }
     }
