@@ -135,7 +135,7 @@ impl Heat {
         parse_range(&self.ssh_from)?;
         let subnet = self.network.check(request, 1)?;
         // The network's DHCP servers take their own addresses from the subnet's allocation pool. Limit the pool to a
-        // range in which no host declares an address, so that the addresses cannot collide.
+        // range that contains no declared host address, so that the addresses cannot collide.
         let [start, end] = subnet.largest_free_range().ok_or_else(|| {
             let message = format!("network {} has no free address for its DHCP server", subnet.range);
             MachineError::invalid(message, "pass a larger range to `.network(…)`")
@@ -312,8 +312,8 @@ impl Provider for Heat {
         );
         let copy = request.directory.join(APPLIED_TEMPLATE_FILE);
         if request.machines.is_empty() {
-            // While `copy` contains a template, `preview` fails if the stack is missing. Empty the file before deleting
-            // the stack, so that an interrupted `terminate` can be repeated.
+            // Empty the file `copy` before deleting the stack, so that an interrupted `terminate` can be repeated.
+            // `preview` would fail if the stack were missing and the file still contained a template.
             write_private_file(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;

@@ -153,8 +153,8 @@ impl<T: Target> Provider for Terraform<T> {
 /// time, and `terminate` would leave them running.
 fn require_state(terraform: &Tool<'_>) -> Result<()> {
     let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
-    // A state without resources is not necessarily missing: an interrupted `terminate` may have destroyed them all.
-    // Such a state still has a positive serial number, so accept it too.
+    // Also accept a state that has no resources but has a positive serial number. An interrupted `terminate` leaves
+    // such a state if it has already destroyed all resources.
     if state["serial"].as_u64() > Some(0) || !state["resources"][0].is_null() {
         return Ok(());
     }

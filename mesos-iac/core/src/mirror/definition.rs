@@ -248,7 +248,7 @@ impl Mirror {
         let digest = self.declare_index(cx, index::build_apt_index(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path_on_host());
         if let Some(url) = url {
-            // Write a list of locations that makes apt read the index from the local disk and download only the
+            // Write a list of locations, so that apt reads the index from the local disk and downloads only the
             // packages from `url`. apt then verifies the downloads against the local index. See
             // apt-transport-mirror(1).
             let (path, text) = (

@@ -140,7 +140,8 @@ impl SecretForm {
                 }
                 escaped
             }
-            // Escape only the single quote, because HAProxy takes all other characters between single quotes literally.
+            // Escape only the single quote, because HAProxy treats every other character in a single-quoted string as
+            // literal.
             Self::HaProxyWord => text.replace('\'', r"'\''"),
             Self::Sql => text.replace('\'', "''"),
             Self::MySql => text.replace('\\', r"\\").replace('\'', "''"),

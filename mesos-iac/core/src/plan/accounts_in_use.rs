@@ -43,8 +43,8 @@ impl AccountsInUse {
             && writes
                 .iter()
                 .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
-        // Services and commands (`Work::Alone`) may end processes. Changes to accounts are also `Work::Alone`, but do
-        // not count. Package changes count, because package scripts can restart services.
+        // Services and commands (`Work::Alone`) may end processes. Account changes are also `Work::Alone`, but end no
+        // processes. Package changes may end processes, because package scripts can restart services.
         self.may_end_processes |= match behavior.work(diff) {
             Work::Beside => false,
             Work::Alone => !writes.iter().any(is_account),

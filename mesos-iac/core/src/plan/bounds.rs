@@ -172,9 +172,9 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A seal is a keyed digest of the secrets in a change. If the seals of the two plans differ, a secret has
-        // changed since the plan was saved. The saved plan has no seal if the host had no key for the digest yet, and
-        // then there is nothing to compare.
+        // `is_broken` means that a secret has changed since the plan was saved. To detect this, compare the seals,
+        // which are keyed digests of the secrets in a change. The saved plan has no seal to compare if the host had no
+        // digest key yet.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {

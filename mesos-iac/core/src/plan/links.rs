@@ -25,8 +25,8 @@ impl<'s> PlannedLinksView<'s> {
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
                 // A link's path may lead through another declared link. The catalog lists that other link first, so
-                // `translate_path` already knows it. Skip a path that cannot be resolved, because checking the link's
-                // resource reports that error later.
+                // `translate_path` already knows it. Skip a path that cannot be resolved, because the error is reported
+                // later, when the link's resource is checked.
                 let Ok(location) = linked.translate_path(&path) else {
                     continue;
                 };

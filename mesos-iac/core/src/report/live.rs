@@ -159,8 +159,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn format_lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // The terminal may not have room for all hosts. The hosts that are being updated hold up the run, so list them
-        // first. Hosts that only wait for other hosts come last.
+        // The terminal may not have room for all hosts. List the hosts that are being updated first, because they delay
+        // the run. Hosts that only wait for other hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),

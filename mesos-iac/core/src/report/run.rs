@@ -349,8 +349,8 @@ impl<W: Write> RunReporter<W> {
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // `without_turn` must describe only the current run. Printing the earlier run's events adds the host to
-                // that set if the host got no turn in that run, so remove the host again.
+                // Remove the host from `without_turn`, which must describe only the current run. If the host got no
+                // turn in the earlier run, printing that run's events has just added the host to the set.
                 self.without_turn.remove(host);
                 printed?;
                 self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")

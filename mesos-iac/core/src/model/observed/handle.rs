@@ -148,9 +148,9 @@ impl<T: ObservedType> IntoContent for Observed<T> {
 
 impl<T> Dependencies for &Observed<T> {
     fn add_to(self, list: &mut Vec<Dependency>) {
-        // A `RemoteValue` is the catalog entry for a value that another host observes. Use its ID even if the value is
-        // observed on the dependent resource's own host. In that case, compiling the catalog replaces the ID with that
-        // of the local observation.
+        // Always use the ID of a `RemoteValue`, the catalog entry for a value that another host observes. If the
+        // dependent resource's own host observes the value, the ID is replaced with the local observation's ID when the
+        // catalog is compiled.
         list.push(Dependency::Id(ResourceId::new(
             RemoteValue::KIND,
             self.value.to_string(),

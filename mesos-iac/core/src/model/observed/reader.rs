@@ -120,8 +120,8 @@ impl ValueReader {
     fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         match system.read(path)?.or_else(|| self.fallback.clone().map(Vec::from)) {
             Some(bytes) => Ok(bytes),
-            // A system that runs no commands is a sandbox. A sandbox lacks the files that packages, services and the
-            // kernel provide, so the file may still exist on a real host. Report its content as unknown.
+            // A system that runs no commands is a sandbox, which lacks the files that packages, services and the kernel
+            // provide. The missing file might exist on a real host, so report its content as unknown.
             None if !system.runs_commands() => Err(SystemError::Unknowable {
                 system: "a sandbox".into(),
                 what: format!("the content of {path}: create the file there to try a value"),

@@ -157,8 +157,8 @@ fn find_inspected_secret(
     let passes_on = PASS_THROUGH_FILTERS.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
     if PRESENCE_CHECKS.contains(&name) {
         // These filters normally test only whether a value is present. But `default(…, true)` also tests whether the
-        // value is true, which is not allowed for a secret. A secret object detects that test itself. A plain string
-        // that contains a secret cannot, so report such a string here.
+        // value is true, which is not allowed for a secret. A secret object reports that misuse itself, but a plain
+        // string cannot. So report a string here if it contains a secret.
         let text = arguments.first().filter(|value| value.as_str().is_some());
         return Ok(text.and_then(|text| guard.describe_if_secret(text)));
     }

@@ -81,8 +81,8 @@ pub(super) fn render(
             continue;
         }
         let guard = Arc::new(RenderGuard::with_stand_in(stand_in));
-        // Output that differs from `expected` shows that the template inspects a secret. A rendering error counts only
-        // if the test value is a string, because even a valid template may fail on a number.
+        // If the output differs from `expected`, the template inspects a secret. A rendering error proves the same, but
+        // only if the test value is a string, because even a valid template may fail on a number.
         if render_with_guard(source, &guard, context_to_template_value(context, &guard))
             .map_or(is_text, |text| text != expected)
         {

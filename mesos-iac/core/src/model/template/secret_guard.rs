@@ -198,8 +198,8 @@ impl RenderGuard {
     }
 
     fn format_placeholder(&self, index: usize) -> String {
-        // The template prints this placeholder instead of the secret. It contains `<`, `"` and mixed case on purpose. A
-        // template that escapes the secret or changes its case then alters the placeholder, and
+        // The template prints this placeholder instead of the secret. The placeholder contains `<`, `"` and mixed case
+        // on purpose. If a template escapes the secret or changes its case, the placeholder changes, and
         // `replace_placeholders_with_references` detects that.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }

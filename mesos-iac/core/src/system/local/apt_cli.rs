@@ -95,8 +95,8 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
         })
     });
     let mut errors: Vec<&str> = failures.filter(|text| !text.starts_with("Some index files")).collect();
-    // The error "is not signed" does not say why apt rejected the signature, so add the warnings that do. apt 2 and apt
-    // 3 start these warnings with different words.
+    // The error "is not signed" does not say why apt rejected the signature, so add the warnings that give the reason.
+    // These warnings start with different words in apt 2 and apt 3.
     if errors.iter().any(|text| text.ends_with("is not signed.")) {
         let warnings = stderr.lines().filter_map(|line| line.strip_prefix("W: "));
         errors.extend(warnings.filter(|text| text.starts_with("GPG error") || text.starts_with("OpenPGP signature")));
