@@ -25,8 +25,8 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
     for effect in owned {
         match effect {
             Effect::Path(path) => {
-                // If `path` is a symbolic link that the resource follows, the resource changes the file that the link
-                // points to. Save that file instead of the link.
+                // If `path` is a symbolic link and the resource follows links, the resource changes the link's target.
+                // Save the target instead of the link.
                 let location = if paths == 1 { behavior.location(system)? } else { None };
                 let path = location.unwrap_or(path);
                 let before = read_path_state(system, &path)?;
@@ -300,7 +300,7 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Mark the revert as incomplete, so that it is retried. A missing secret is the exception, because
+                // Mark the revert as incomplete, so that it is retried. But do not retry for a missing secret, because
                 // secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
@@ -311,8 +311,8 @@ impl Rollback<'_> {
 
     fn restore_path_and_report(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore_path(self.system, path, before);
-        // During boot, systemd has already generated some units from configuration files, such as `ssh.socket` on
-        // Ubuntu. Any restored file may be one of those files, so the units must be reloaded.
+        // During boot, systemd has already read configuration files to generate units such as `ssh.socket` on Ubuntu.
+        // Any restored file may be one of those files, so the units must be reloaded.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record_result(("restored", "restore"), path.as_str(), result) && affects_units;
     }
@@ -422,8 +422,8 @@ fn set_unit_file_state(system: &dyn System, name: &str, file_state: &str) -> Res
         "disabled" if current != "enabled" && current != "masked" => return Ok(false),
         "disabled" => UnitAction::Disable,
         "masked" => UnitAction::Mask,
-        // `systemctl` has no command to set the other states, such as `static`. The only possible change is then the
-        // `Unmask` above.
+        // `systemctl` has no command to set the other states, such as `static`. For those states, the only possible
+        // change is the `Unmask` above.
         _ => return Ok(current == "masked"),
     };
     system.control_unit(name, action)?;

@@ -269,8 +269,8 @@ impl UpdateState {
     /// Returns the indices of all groups, sorted so that each group comes after its predecessors.
     pub(super) fn groups_in_order(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.groups.len()).collect();
-        // `predecessors` includes indirect predecessors, so a group always has more of them than any group that must
-        // precede it. Sorting by their number therefore gives a valid order.
+        // `predecessors` includes indirect predecessors, so a group always has a longer list than any of its
+        // predecessors. Sorting by the length of the list therefore gives a valid order.
         groups.sort_by_key(|group| self.groups[*group].predecessors.len());
         groups
     }
@@ -340,8 +340,8 @@ impl UpdateState {
             _ if !self.hosts[member.host].is_present => AvailabilityRank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => AvailabilityRank::Down,
             (Health::Unhealthy, false) => AvailabilityRank::Unhealthy,
-            // A drained member is out of service, so it counts as down. This does not hold in a group that needs a
-            // quorum, because a drained member still counts toward the quorum.
+            // A drained member is out of service, so it counts as down. But if the group needs a quorum, the member is
+            // not down, because it still counts toward the quorum.
             _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => AvailabilityRank::Down,
             (_, true) => AvailabilityRank::Interrupted,
             _ if status.is_leader => AvailabilityRank::Leader,
@@ -351,8 +351,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> BatchCapacity {
         let members = group.members.iter().copied();
-        // A host that gets the role for the first time may stay unhealthy until the existing members are reconfigured
-        // to include it. Do not count such a host as unavailable, or it could block that very update.
+        // A host that is new to the role may stay unhealthy until an update adds it to the existing members'
+        // configuration. Do not count such a host as unavailable, or it could block that update.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed

@@ -171,8 +171,8 @@ impl TurnScheduler {
         for member in std::mem::take(&mut self.batch).into_values().flatten() {
             let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
             *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
-            // This host may be a load balancer that restarted during its turn and so lost its drains. Remove the record
-            // of the drains already requested from it, so that `request_drains` below sends the request again.
+            // This host may be a load balancer that restarted during its turn and lost its drains. Remove the host from
+            // `requested_drains`, so that the call to `request_drains` below requests the drains again.
             self.requested_drains.remove(&member.host);
         }
         for (group, is_success) in results {
@@ -197,8 +197,8 @@ impl TurnScheduler {
         let mut members = self.peers_of_batch_candidates();
         members.extend(leftovers);
         for member in members {
-            // Allow the health check to retry if the member passed its last check. Such a member may be failing only
-            // briefly because of the previous batch, for example while a new leader is elected.
+            // Allow the health check to retry if the member passed its last check. The previous batch may make such a
+            // member fail briefly, for example while a new leader is elected.
             let (role, retries) = (member.role, self.state.is_healthy(member));
             self.send(member.host, TurnReply::Check { role, retries }, outbox);
         }
@@ -233,9 +233,9 @@ impl TurnScheduler {
         self.request_drains(outbox);
         let mut peers = self.peers_of_batch_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // A batch can be selected only when the health of all `peers` is known, so go back to the health checks if one
-        // is unchecked. This can happen when the last pending host of one role disconnects. The update then moves on to
-        // the next role, whose hosts have not been checked yet.
+        // A batch can be selected only when the health of all `peers` is known, so go back to the health checks if any
+        // peer is unchecked. This can happen when the last pending host of one role disconnects. The update then moves
+        // on to the next role, whose hosts have not been checked yet.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -311,7 +311,7 @@ impl TurnScheduler {
             let host = &mut self.state.hosts[member.host];
             host.roles[member.role].had_turn = true;
             // Record now that the host has begun to update the role. The host normally reports this itself, but it may
-            // disconnect before it can.
+            // disconnect first.
             host.status.roles[member.role].is_open = true;
         }
         self.batch.keys().for_each(|host| self.send_grant(*host, outbox));

@@ -91,8 +91,8 @@ pub(super) fn root_command_line_with_password(script: &str) -> String {
 /// missing, or if `sudo` needs a password and `doas` does not. The command line must not contain `!`, because the login
 /// shell may be csh, which expands that character.
 fn root_command_line_with_sudo_options(options: &str, script: &str) -> String {
-    // `[ -O / ]` is true if the user owns `/`, which normally only root does. Unlike `id -u`, this test for root starts
-    // no process.
+    // `[ -O / ]` tests for root: it is true if the user owns `/`, and normally only root does. Unlike `id -u`, this
+    // test starts no process.
     format!(
         "exec sh -c 'if [ -O / ]; then eval \"$0\"; exit; fi; r=sudo; \
          if command -v doas; then if command -v sudo; then doas -n sh -c : && {{ sudo -n sh -c : || r=doas; }}; \

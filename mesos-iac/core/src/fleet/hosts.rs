@@ -411,9 +411,9 @@ impl<'a> HostRun<'a> {
             stderr,
             exit,
         } = channel;
-        // Start `send_requests` right away, before it is known whether the agent is installed on the host. If it is,
-        // the run takes only one round trip. If it is not, the host never reads the requests, so sending them does no
-        // harm.
+        // Start `send_requests` right away, without knowing whether the agent is installed on the host. If the agent is
+        // installed, the run takes only one round trip. Otherwise, the host never reads the requests, so sending them
+        // does no harm.
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
         self.file_requests = Some(file_requests);
@@ -474,8 +474,8 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                // A successful connection test confirms the host's changes. After one test has failed, the changes made
-                // before it must stay unconfirmed. So run no more tests, and answer every later request with the same
+                // A successful connection test confirms the host's changes, but changes made before a failed test must
+                // stay unconfirmed. So after a failure, run no more tests, and answer every later request with the same
                 // error.
                 if last_test.is_ok() {
                     last_test = Box::pin(test_connection(task, options, access)).await;
@@ -493,15 +493,14 @@ impl<'a> HostRun<'a> {
     /// Confirms the run over a new connection. Retries until the time limit for the confirmation expires.
     async fn confirm(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
         self.is_confirming = true;
-        // If the user has stopped the run, do not confirm it, so that the host reverts the changes.
+        // If the user has stopped the run, skip the confirmation, so that the host reverts the changes.
         if self.options.stop.is_requested() {
             let why = "the run was stopped".to_owned();
             return Err(HostError::Unconfirmed { why });
         }
         let attempt = async || match self.confirm_once(confirmation, program).await {
-            // `retry_within` retries on every `Err`, so wrap the agent's refusal in `Ok` to end the retries. The
-            // exception is a refusal because another run has locked the host: that lock may be released soon, so keep
-            // retrying.
+            // `retry_within` retries on every `Err`, so wrap the agent's refusal in `Ok` to end the retries. But keep
+            // retrying if another run has locked the host, because that lock may be released soon.
             Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
             result => result.map(Ok),
         };

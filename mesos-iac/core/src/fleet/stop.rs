@@ -75,8 +75,8 @@ impl Stop {
     /// `supporting`.
     pub(super) fn record_host_result(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
-            // Only the first failed host is reported as the reason for the stop. If another host has failed before,
-            // `set` keeps that host and returns an error, which can be ignored.
+            // Only the first failed host is reported as the reason for the stop. If another host has already failed,
+            // `first_failed` keeps that host, and the error from `set` can be ignored.
             let _first = self.first_failed.set(host.clone());
             self.stop_hosts();
         }

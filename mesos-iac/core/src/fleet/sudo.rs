@@ -38,7 +38,7 @@ pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     if output.contains("doas:") {
         return Some(DOAS_HINT);
     }
-    // These two messages of sudo lack the usual prefix `sudo:`.
+    // The two sudo messages below lack the usual prefix `sudo:`.
     let is_refusal = output.contains("is not in the sudoers file") || output.contains("is not allowed to execute");
     if !output.contains("sudo:") && !is_refusal {
         return None;

@@ -82,7 +82,7 @@ impl SudoPassword {
             let mut first_attempt = matches!(*attempt, PasswordStatus::Pending).then_some(attempt);
             if let Some(attempt) = &mut first_attempt {
                 // This host is the first to try the password, and the other hosts wait for the result. Record a
-                // rejection now, and store the real result once `sudo` answers. If the attempt times out, the rejection
+                // provisional rejection, and replace it once `sudo` answers. If the attempt times out, the rejection
                 // remains, so the other hosts do not try a password that may be wrong.
                 **attempt = PasswordStatus::RejectedBy(host.clone());
             }

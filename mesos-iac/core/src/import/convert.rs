@@ -31,8 +31,8 @@ pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpe
         )));
     }
     let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
-    // Reject a file mode that is a number without a leading zero, because it is ambiguous. For example, the author of
-    // `420` may mean the octal mode 0420. But Ansible also prints the octal mode 0644 as the decimal number `420`.
+    // Reject a numeric file mode without a leading zero, because it is ambiguous. For example, `420` may mean the octal
+    // mode 0420. But Ansible also prints the octal mode 0644 as the decimal number `420`.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
         return Err(error_at(

@@ -270,8 +270,8 @@ impl Converge for Acl {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let exists = system.entry(&target)?.is_some();
         let Some(qualifier) = self.entry_key(system)?.filter(|_| exists) else {
-            // The path, or the user or group that the entry names, does not exist yet. An earlier resource may still
-            // create it, so report a change instead of an error. If no resource creates it, the plan fails.
+            // Either the path or the entry's user or group does not exist yet. An earlier resource may still create it,
+            // so report a change instead of an error. If no resource creates it, the plan fails.
             diff.compare("permissions", None, format_permissions(self.permissions));
             return Ok(diff.into());
         };
@@ -305,8 +305,8 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // Delete a default ACL that only repeats the directory's mode. Even such an ACL makes new files in the
-        // directory ignore the umask.
+        // Delete the default ACL if it only repeats the directory's mode. If it stayed, new files in the directory
+        // would still ignore the umask.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.entries_from_mode(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.extended_attribute_name(), value.as_deref())?)

@@ -311,8 +311,8 @@ impl Converge for Alternative {
         let is_selected = self.state == DesiredState::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
         diff.compare(MODE_PROPERTY, Some(mode(group.is_manual)), Some(mode(is_selected)));
-        // Find the alternative that automatic mode selects: the one with the highest priority. In a tie, any of them is
-        // correct, so prefer the currently selected one and avoid a needless change.
+        // Find the alternative with the highest priority, which automatic mode would select. In a tie, prefer the
+        // currently selected alternative, to avoid a needless change.
         let best = group
             .choices
             .iter()

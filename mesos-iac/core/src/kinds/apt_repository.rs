@@ -441,8 +441,8 @@ impl Converge for AptRepository {
         for file in self.files() {
             effects = effects.write(Effect::Path(file.path().clone()));
         }
-        // Apply the managed files in these directories before this repository. apt needs the proxy settings,
-        // certificates and passwords in them to reach the repository.
+        // Apply the managed files in the directories below first. These files hold the proxy settings, certificates and
+        // passwords that apt needs to reach this repository.
         for directory in ["/etc/apt/apt.conf.d", "/etc/apt/auth.conf.d"] {
             effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
         }

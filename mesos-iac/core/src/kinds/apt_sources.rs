@@ -85,8 +85,8 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, SourceEntry)]) -> Option<St
                 )
             };
             let key = |source: &SourceEntry| source.options.get("signed-by").cloned();
-            // `other` comes before `source` and configures the same repository. If `other` sets a signing key, apt
-            // requires `source` to set the same key.
+            // The entry `other` comes before `source` and configures the same repository. If `other` sets a signing
+            // key, apt requires `source` to set the same key.
             if key(other).is_some() && key(other) != key(source) {
                 let conflicting_key = conflicting_options.get("signed-by");
                 let key_path = conflicting_key.filter(|key| key.starts_with('/') && !key.contains([',', ' ']));

@@ -190,8 +190,8 @@ impl AuthorizedKeys {
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         let desired = self.desired_keys();
         // Unless the scope is `Exact`, decode only the lines that contain the Base64 text of a declared key. That text
-        // always starts with `AAAA`. With one resource per key, decoding every line each time would take quadratic
-        // time.
+        // always starts with `AAAA`. If each key has its own resource, decoding every line for every resource would
+        // take quadratic time.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
         let is_exact = self.scope == KeyRequirement::Exact;

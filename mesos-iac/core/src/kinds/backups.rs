@@ -27,8 +27,8 @@ pub(super) fn with_backup(
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
     numbers.sort_unstable();
     let newest = numbers.last().copied().unwrap_or(0);
-    // Skip the backup if the newest backup already has the file's content. Only a limited number of backups is kept, so
-    // retrying a failing change would otherwise replace the older backups with identical copies.
+    // Skip the backup if the newest backup already has the file's content. Otherwise, retries of a failing change would
+    // create identical copies. The number of backups is limited, so these copies would displace the older backups.
     if system.digest(&backup(newest)?)? != system.digest(&source)? {
         let number = newest.saturating_add(1);
         let private = PathAttributes {

@@ -232,7 +232,7 @@ impl Converge for Certificate {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, path) = (Diff::new(), self.path.as_str());
         let current = Description::read_existing(system, "x509", &self.path, &mut diff)?;
-        // The certificate is missing, and so is its key or signing request (`source`). Do not fail here, because an
+        // Both the certificate and `source` (its key or signing request) are missing. Do not fail here, because an
         // earlier resource may still create `source`. If none does, `Self::requires` makes the plan fail.
         if current.is_none() && !openssl::exists(system, &self.source)? {
             return generated::add_attribute_differences(&self.file, diff, system);
@@ -241,8 +241,8 @@ impl Converge for Certificate {
             true => Ok(()),
             false => Err(missing_path_error(input, system)),
         };
-        // The input files are the key or signing request, the issuer's certificate, and the issuer's private key.
-        // Require only the first two, because the issuer's private key may be kept offline between renewals.
+        // The input files are `source` (the key or signing request), the issuer's certificate, and the issuer's private
+        // key. Require only the first two, because the issuer's private key may be kept offline between renewals.
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);

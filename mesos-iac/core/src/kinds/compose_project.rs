@@ -204,8 +204,8 @@ impl ComposeProject {
     fn compute_configuration_digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.prepare_compose_call(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.query(system)?);
-        // If the output of `compose config` is long, only its end is captured, so a change near its start would go
-        // unnoticed. Hash the Compose files and the variables too.
+        // Hash the Compose files and the variables too. If the output of `compose config` is long, only its end is
+        // captured, so a change near its start would otherwise go unnoticed.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }

@@ -515,8 +515,8 @@ impl Container {
         let body = self.settings.creation_request(&environment);
         self.engine.post(system, &target, Some(&body))?;
         self.require_memory_limit_or_remove(system)?;
-        // The creation request names only the first network, because Docker before version 25 accepts only one there.
-        // Connect the other networks now.
+        // The creation request names only the first network, because Docker before version 25 accepts only one in that
+        // request. Connect the other networks now.
         for network in self.settings.all_values("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
@@ -766,9 +766,9 @@ impl Converge for Container {
         match self.state {
             DesiredState::Absent => self.remove_if_exists(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
-                // An interrupted run may have stopped the old container while replacing it. If the container is
-                // declared as running, assume that it was running, so that it is started again if this replacement
-                // fails too.
+                // An interrupted run may have stopped the old container while replacing it. If the declared state is
+                // `Running`, assume that the old container was running. It is then restarted if this replacement fails
+                // too.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == DesiredState::Running;
                 self.create_or_replace(system, current.as_ref(), was_running)
@@ -818,8 +818,8 @@ impl Converge for Container {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != DesiredState::Absent);
         if self.state != DesiredState::Absent {
-            // List the container in `provides` as well as in `writes`. A plan then assumes that a change replaces the
-            // container, which affects the containers that share its namespaces.
+            // List the container in `provides` as well as in `writes`. A plan then assumes that a change replaces this
+            // container and so affects any container that shares its namespaces.
             effects.provides.push(engine.object_effect("container", &self.name));
         }
         effects.reads.extend(

@@ -201,8 +201,9 @@ impl Converge for ContainerNetwork {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
             require_valid(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
-        // The loop above has rejected invalid subnets, so a subnet that cannot be parsed here contains a placeholder
-        // for an observed value. Its range is not known yet, so assume that it contains the gateway.
+        // A subnet that cannot be parsed here contains a placeholder for an observed value, because the loop above has
+        // rejected invalid subnets. The range of such a subnet is not known yet, so assume that it contains the
+        // gateway.
         let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || subnet_contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));

@@ -83,7 +83,8 @@ impl Field {
             None => self.parse_value(range).map(|value| (value, value))?,
         };
         if first > last {
-            // A range such as `fri-sun` is reversed, because `sun` means 0. Sunday is also 7, so suggest that number.
+            // A range such as `fri-sun` counts as reversed, because `sun` means 0. Sunday can also be written as 7, so
+            // suggest that number.
             let hint = if range.to_ascii_lowercase().ends_with("-sun") {
                 format!(": write `{first}-7`")
             } else {
@@ -139,8 +140,8 @@ pub(super) fn normalize_schedule(text: &str) -> Result<String> {
         parsed.push(field.parse(text).map_err(invalid)?);
     }
     let (days, months) = (&parsed[2], &parsed[3]);
-    // If the day-of-week field starts with `*`, the job runs only on the given dates, so reject an impossible date such
-    // as February 30. Otherwise, cron also runs the job on the given weekdays, even if the date never occurs.
+    // Reject an impossible date such as February 30, but only if the day-of-week field starts with `*`. With any other
+    // value in that field, cron also runs the job on the given weekdays, even if the date never occurs.
     let any_weekday = fields[4].starts_with('*');
     let date_occurs = (1_u8..)
         .zip(DAYS_IN_MONTH)

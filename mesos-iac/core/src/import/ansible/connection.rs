@@ -26,9 +26,8 @@ pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // If the value is invalid, store the problem in `host` instead of failing the import. The definition may
-            // use only some of the imported hosts, and the problem is reported only if this host is added to the
-            // cluster.
+            // If the value is invalid, store the problem in `host` instead of failing the import, because the
+            // definition may not use this host. The problem is reported only if the host is added to the cluster.
             match apply_connection_variable(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(
@@ -46,8 +45,8 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     let text = variable.require_text()?;
     let expected = |expected: &str| error_at(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
     match (name.rsplit('_').next(), text) {
-        // Reject `ansible_host=local`. In Ansible, `local` is an ordinary host name, but as a connection address here
-        // it means the machine that runs this program.
+        // Reject `ansible_host=local`. Ansible treats `local` as an ordinary host name, but this program would treat it
+        // as the local machine.
         (Some("host"), "local") => Err(expected("an IP address or a full DNS name")),
         (Some("host"), _) => Ok(host.with_connect_address_at(text.to_owned(), at)),
         (Some("user"), _) => Ok(host.with_user_at(text.to_owned(), at)),

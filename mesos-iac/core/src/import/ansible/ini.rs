@@ -18,8 +18,8 @@ enum SectionKind {
 
 pub(super) fn add_ini(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
     let (mut group, mut section) = (UNGROUPED, SectionKind::Hosts);
-    // A group can be mentioned before a `[NAME]` or `[NAME:children]` section declares it, for example in
-    // `[NAME:vars]`. Track such groups, and report an error if one is still undeclared at the end of the file.
+    // A group can be mentioned, for example in `[NAME:vars]`, before a `[NAME]` or `[NAME:children]` section declares
+    // it. Track such groups, and report an error if one is still undeclared at the end of the file.
     let mut undeclared = BTreeMap::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', ';']) {

@@ -20,9 +20,9 @@ fn split_port(pattern: &str) -> Result<(&str, Option<u16>), String> {
     let Some((hosts, port)) = pattern.rsplit_once(':').filter(|(_, port)| is_number(port)) else {
         return Ok((pattern, None));
     };
-    // The number after the last colon may be the end of an IPv6 address, as in `fe80::1`, rather than a port. Assume so
-    // if `hosts` has another colon outside brackets. To have a port, an IPv6 address must be written as
-    // `[ADDRESS]:PORT`.
+    // The number after the last colon may be the end of an IPv6 address, as in `fe80::1`, rather than a port. Treat
+    // `pattern` as such an address if `hosts` has a colon outside brackets. To have a port, an IPv6 address must be
+    // written as `[ADDRESS]:PORT`.
     let is_ipv6 = hosts.split(['[', ']']).step_by(2).any(|part| part.contains(':'));
     let hosts = match hosts.strip_prefix('[').and_then(|hosts| hosts.strip_suffix(']')) {
         Some(inner) => inner,

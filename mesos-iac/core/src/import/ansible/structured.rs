@@ -67,9 +67,9 @@ fn add_nested_group(builder: &mut InventoryBuilder, group: Variable) -> Result<u
     let index = builder.find_or_add_group(&group.name, &group.at);
     for section in read_group_sections(builder, group)? {
         let members = match section.value {
-            // A section is normally a map, but also accept a single name, as in `hosts: web-1`. Text with a space is
-            // not accepted as a name. It usually comes from listing several names without their trailing colons, which
-            // makes YAML join the lines into one text.
+            // A section is normally a map, but a single name is also accepted, as in `hosts: web-1`. Reject text with a
+            // space, because it is usually several names that lack their trailing colons. YAML joins such lines into
+            // one text.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => require_map_entries(value, &format!("`{}`", section.name), &section.at)?,
         };
