@@ -56,7 +56,7 @@ fn fields_after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8
     let _nonce = read_string(&mut blob)?;
     let key_type = read_string(&mut public)?;
     // The certificate type must be the key type plus `CERTIFICATE_SUFFIX`. For hardware keys, strip `@openssh.com`
-    // first: `sk-ssh-ed25519@openssh.com` becomes `sk-ssh-ed25519-cert-v01@openssh.com`.
+    // first: the key type `sk-ssh-ed25519@openssh.com` has the certificate type `sk-ssh-ed25519-cert-v01@openssh.com`.
     let key_type = key_type.strip_suffix(b"@openssh.com").unwrap_or(key_type);
     if certificate_type.strip_suffix(CERTIFICATE_SUFFIX)? != key_type {
         return None;

@@ -59,9 +59,9 @@ pub(super) async fn log_in_to_last_jump_host(route: &Route) -> Result<Option<Lib
     });
     let queued = Instant::now();
     let _permit = logins.permits.acquire().await;
-    // Fail at once if another login to this jump host timed out while this login waited for a permit. Only
-    // `MAX_CONCURRENT_LOGINS` logins run at a time. If the jump host is down, each batch would otherwise wait for a
-    // full timeout, one batch after another.
+    // Fail at once if another login to this jump host timed out while this login waited for a permit. Logins run in
+    // batches of at most `MAX_CONCURRENT_LOGINS`. If the jump host is down, each batch in turn would otherwise wait for
+    // a full timeout.
     if let Some((_, stage)) = logins.timed_out.get().filter(|(time, _)| *time > queued) {
         let target = jump.target();
         return Err(TransportError::TimedOut {

@@ -537,7 +537,7 @@ mod tests {
     fn only_invalid_lines_about_the_host_are_errors() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
-            // Invalid lines are ignored if they name another host or no readable host. An invalid key in a
+            // An invalid line is ignored if its host name is unreadable or belongs to another host. An invalid key in a
             // `@cert-authority` line is ignored too.
             ("junk\nzk1 K1", "ok"),
             ("zk2 junk\nzk1 K1", "ok"),

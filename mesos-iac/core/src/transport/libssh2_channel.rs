@@ -50,8 +50,8 @@ pub(super) fn run_channel(
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // The connection stays open as long as a strong reference to `in_use` exists. Use a weak reference, so that a
-        // request that the server never answers cannot keep the connection open forever.
+        // The connection stays open as long as a strong reference to `in_use` exists. Use a weak reference, so that an
+        // unanswered request cannot keep the connection open forever.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,
@@ -93,7 +93,7 @@ impl OpenRequest {
                 let in_use = self.in_use.upgrade().map(|in_use| in_use as Rc<dyn Any>);
                 let (user, ends) = channel(&self.host, in_use);
                 // If the caller has stopped waiting, `send` fails and drops `user`, the caller's end of the channel.
-                // `drive` then closes the channel.
+                // The call to `drive` then closes the channel.
                 self.reply.send(Ok(user)).ok();
                 ChannelDriver::new(self.host, opened).drive(ends).await;
             }
@@ -287,7 +287,8 @@ impl ChannelDriver {
     /// receive data for a closed channel.
     async fn close(&self) {
         let is_first = !self.closing.replace(true);
-        // A blocked `send` may hold the `sending` lock. Yield, so that it can see that `closing` is set and give up.
+        // A blocked call to `send` may hold the `sending` lock. Yield, so that the call can notice the `closing` flag
+        // and give up.
         tokio::task::yield_now().await;
         let _sending = self.sending.lock().await;
         if is_first {

@@ -36,7 +36,8 @@ pub(super) fn build_ssh_arguments(
         // Never prompt, because the user cannot answer prompts from many parallel connections.
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
-        // Override a quieter log level in ssh_config, at which `ssh` would not print why a connection failed.
+        // Override the log level in ssh_config, because at a quieter level `ssh` does not print why a connection
+        // failed.
         "LogLevel=INFO",
         // Override settings in ssh_config that are meant for interactive logins.
         "RemoteCommand=none",

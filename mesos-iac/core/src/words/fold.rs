@@ -15,8 +15,8 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     let mut numbers = BTreeMap::<GroupKey, Vec<(u64, usize)>>::new();
     for name in names {
         let (stem, digits, rest) = split_at_last_number(name.as_str());
-        // `a` and `a1` have the same `stem` and `rest`, but must not share a group. The key therefore also records
-        // whether the name has a number.
+        // The names `a` and `a1` have the same `stem` and `rest`, but must not share a group. The key therefore also
+        // records whether the name has a number.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
         if !groups.contains(&key) {
             groups.push(key.clone());

@@ -41,7 +41,8 @@ impl UpgradablePackages {
             .get(name.split(':').next().unwrap_or_default())
             .into_iter()
             .flatten();
-        // Let `all` match any architecture, because an upgrade can change a package's architecture from or to `all`.
+        // Let `all` match any architecture, because an upgrade can change a package's architecture to `all` or away
+        // from it.
         let fits = |architecture: &str| {
             architecture == record.architecture || [architecture, &record.architecture].contains(&"all")
         };

@@ -113,7 +113,7 @@ impl Packages {
                 return records.iter().find(is_requested);
             }
         }
-        // Prefer an installed package, and then a package of the native architecture.
+        // Prefer an installed package. Break ties in favor of the native architecture.
         records
             .iter()
             .min_by_key(|record| (record.state == PackageState::Absent, !self.is_native(record)))

@@ -605,8 +605,7 @@ impl System for LocalSystem {
                 self.apt.update_source_lists(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_fetch_lists(source),
-            // The source is a yum repository (a `.repo` file), but this is not a running host that uses rpm. Skip the
-            // source.
+            // Skip this yum repository (a `.repo` file), because the host is not running or does not use rpm.
             (Some(_), _) => Ok(()),
         }
     }

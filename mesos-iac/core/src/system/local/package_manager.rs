@@ -39,7 +39,7 @@ pub(super) trait PackageManager {
         let groups = options.group_by_recommends(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
         // Installing a held package can remove its hold, even if the installation then fails. So set the declared holds
-        // before returning any error in `installed`.
+        // even if `installed` is an error.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
             // A requested package may already have been installed as a dependency. Upgrading it keeps its
             // "automatically installed" mark, so change the mark explicitly.

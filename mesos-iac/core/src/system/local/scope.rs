@@ -45,7 +45,7 @@ pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
     let [for_old_systemd @ .., _] = &properties;
     create_scope(systemd, &name, &properties)
         .or_else(|error| create_scope(systemd, &name, for_old_systemd).map_err(|_| error))?;
-    // systemd replies before it has finished creating the scope. Wait until it has moved this process into the scope.
+    // systemd replies before it has finished creating the scope. Wait until this process is in the scope.
     let deadline = Instant::now() + MOVE_TIMEOUT;
     while !is_in_scope(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {

@@ -101,9 +101,9 @@ impl Systemd {
             .into_iter()
             .find_map(|directory| source.strip_prefix(directory));
         // Check whether systemd generated this unit from a SysV init script. Such a unit has the file state
-        // `generated`, or, in old versions of systemd, `bad` or an empty string.
+        // `generated`. Old versions of systemd report `bad` or an empty string instead.
         if let ("generated" | "bad" | "", Some(script)) = (file_state.as_str(), script) {
-            // The file state does not show whether the script starts at boot. The links in `/etc/rc?.d` do.
+            // The file state does not show whether the script starts at boot, so check the links in `/etc/rc?.d`.
             let is_enabled = sysv_is_enabled(root, script)?;
             file_state = String::from(if is_enabled { "enabled" } else { "disabled" });
         }
@@ -166,9 +166,8 @@ impl Systemd {
             }
             return Ok(());
         }
-        // The command failed. Build the error from the output of `systemctl`, followed by the unit's log. The order
-        // matters: when the error is shortened to one line, only its last line is shown, and that should come from the
-        // log.
+        // The command failed. Build the error from the output of `systemctl` and the unit's log. Put the log last,
+        // because an error that is shortened to one line shows only its last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| SEE_LOGS_PREFIXES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -201,14 +200,14 @@ impl Systemd {
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // Other units need no watching by default. Either systemd waits until they are ready and so notices a
-            // failed start itself, or they have no process.
+            // By default, do not watch other units. Either they have no process, or systemd waits until they are ready
+            // and notices a failed start itself.
             _ => Duration::ZERO,
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. Watch for the full
-        // time instead if the caller passed a `time`, or if the service had failed before.
+        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. But watch for the
+        // full time if the caller passed a `time`, or if the service had failed before.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,

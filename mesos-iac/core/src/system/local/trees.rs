@@ -192,9 +192,9 @@ impl Files {
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
-            // An untrusted user who owns the directory could put a hard link to any file there, such as `/etc/shadow`.
-            // Changing the link's owner or mode would change that file. So reject files with several hard links in such
-            // a directory.
+            // An untrusted user who owns the directory could create a hard link in it to any file, such as
+            // `/etc/shadow`. Changing the link's owner or mode would change that file. So in such a directory, reject
+            // files with several hard links.
             let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
             if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
                 let reason = format!(
@@ -259,8 +259,8 @@ impl Files {
     pub(super) fn remove_tree(&self, top: &AbsPath) -> Result<()> {
         self.walk_tree("remove", top, &|_| false, &mut |entry| {
             let flags = match entry.kind() {
-                // Skip the top directory. `self.remove` below removes it, and also flushes the parent directory to
-                // disk.
+                // Skip the top directory. The call to `self.remove` below removes it, and also flushes the parent
+                // directory to disk.
                 _ if entry.name.is_empty() => return Ok(()),
                 FileType::Directory => AtFlags::REMOVEDIR,
                 _ => AtFlags::empty(),

@@ -96,8 +96,9 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // `condition` is false if a `Condition…=` setting failed. But it is also false for a unit that systemd has
-            // unloaded from memory, even one without conditions. So check that the unit file declares a condition.
+            // The property `condition` is false if a `Condition…=` setting failed. But it is also false if systemd has
+            // unloaded the unit from memory, even if the unit has no conditions. So check that the unit file declares a
+            // condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: into_texts(triggers),
             dependents: [wanted, required, bound, upheld]

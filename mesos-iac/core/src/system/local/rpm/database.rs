@@ -179,7 +179,8 @@ impl Database {
                 what: "the content of rpm's database".into(),
             });
         }
-        // In queries, skip the digest and signature checks of each package header. They would take most of the time.
+        // In queries, skip the digest and signature checks of each package header. These checks would take most of the
+        // query's time.
         let unverified = ["--nodigest", "--nosignature"]
             .iter()
             .filter(|_| arguments.contains(&"--query"));

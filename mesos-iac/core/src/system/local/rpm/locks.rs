@@ -85,7 +85,7 @@ fn parse_locked_name(tool: Tool, line: &str) -> Option<&str> {
     match tool {
         Tool::Zypper => Some(line.strip_prefix("solvable_name:")?.trim()),
         Tool::Dnf5 => line.strip_prefix("name")?.split('"').nth(1),
-        // A lock has the form `NAME-EPOCH:VERSION-RELEASE.*`. Skip comments, and lines with a leading `!`, which
+        // A lock has the form `NAME-EPOCH:VERSION-RELEASE.*`. Skip comments. Also skip lines that start with `!`, which
         // exclude a version instead of locking it.
         _ => line.rsplitn(3, '-').nth(2).filter(|name| !name.starts_with(['#', '!'])),
     }

@@ -71,7 +71,8 @@ impl Rpm {
         for (verb, packages) in &operations {
             match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), RunMode::DryRun)) {
                 // Fail on any error except a conflict. The interrupted transaction may have left two versions of a
-                // package in the database. They conflict in this dry run, but the recovery removes the duplicate.
+                // package in the database. These versions conflict in this dry run, but the recovery removes the
+                // duplicate.
                 Err(error) if PackageFailure::from_error(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
                 }
@@ -162,7 +163,7 @@ impl Rpm {
         for change in &journal.changes {
             let mut installed = self.database.versions(&change.name_and_arch())?;
             if installed.is_empty() && change.from.is_some() && change.to.is_some() {
-                // Retry without the architecture, because an upgrade can change the architecture from or to `noarch`.
+                // Retry without the architecture, because an upgrade can change it to `noarch` or away from `noarch`.
                 installed = self.database.versions(&change.name)?;
             }
             selected.extend(is_wanted(determine_progress(change, &installed)).then(|| change.clone()));

@@ -121,8 +121,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::from_error),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // A missing key for the metadata's signature is another reason to refresh the metadata and retry. A refresh
-        // imports that key, but a dry run never does.
+        // Also refresh the metadata and retry if the key that verifies the metadata is missing. A refresh imports that
+        // key, but a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -171,8 +171,8 @@ impl Rpm {
     /// the message, so the caller should omit the options that are common to all commands.
     pub(super) fn command_error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::extract_messages(tool, output);
-        // dnf 5 may print only "Rpm transaction failed" and write the cause, such as a lock held by `rpm`, to its log.
-        // Add the errors from that log.
+        // dnf 5 may print only "Rpm transaction failed". The cause, such as a lock held by `rpm`, is then in dnf's log,
+        // so add the errors from that log.
         if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
             let log = std::fs::read(DNF5_LOG).unwrap_or_default();
             messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));

@@ -169,7 +169,7 @@ fn find_committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, 
     let (header, frames) = log.split_at_checked(LOG_HEADER_BYTES)?;
     let (mut committed, mut uncommitted) = (HashMap::new(), Vec::new());
     let frame_bytes = FRAME_HEADER_BYTES + page_bytes;
-    // SQLite reuses the log file without clearing it, so old frames may follow the current ones. Each use has its own
+    // SQLite reuses the log file without clearing it, so old frames may follow the current ones. Each reuse gets a new
     // marker, the salt. A frame is current only if it has the same salt as the log header.
     let is_current = |frame: &&[u8]| frame.get(8..16) == header.get(16..24);
     let is_big_endian = header.get(3)? & 1 == 1;

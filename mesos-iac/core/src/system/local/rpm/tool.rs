@@ -220,7 +220,7 @@ impl Tool {
     pub(super) fn package_argument(self, package: &PackageRequest) -> String {
         let name = &package.name;
         // Drop the epoch for yum, which accepts an epoch only together with an architecture. A wrong epoch is still
-        // detected, because the version that the dry run selects is compared with the full requested version.
+        // detected, because the dry run's result is compared with the full requested version.
         let version = package.version.as_deref();
         let version = if self == Self::Yum {
             version.map(without_epoch)
