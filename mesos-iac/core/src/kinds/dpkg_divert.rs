@@ -182,8 +182,8 @@ impl Converge for DpkgDivert {
                     self.path
                 )));
             }
-            // Removing the diversion moves the diverted file back, so the original path must be free. Leave that test
-            // to `apply`, because an earlier resource in the run may still delete the file at that path.
+            // Removing the diversion moves the diverted file back, so the original path must be free. Do not test the
+            // path before `apply`, because an earlier resource in the run may still delete the file that occupies it.
             Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
             _ => {}
         }
@@ -224,7 +224,8 @@ impl Converge for DpkgDivert {
             .write(Effect::Path(self.to.clone()))
             .provide(Effect::Path(self.path.clone()))
             // Depend on the parent directory, so that the order is: package, diversion, resources that use the file.
-            // Those resources depend only on the file's closest provider, which is this diversion and not the package.
+            // Those resources do not depend on the package directly, but only on the file's closest provider: this
+            // diversion.
             .read_if(self.path.parent().map(Effect::Path))
             .removing(!self.present)
     }

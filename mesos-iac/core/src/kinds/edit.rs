@@ -116,8 +116,8 @@ impl EditOptions {
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
         }
-        // An `.absent()` edit without content removes lines whose text is not known in advance. Those lines may contain
-        // a secret that an earlier run wrote, so hide them in diffs.
+        // An `.absent()` edit without content removes lines whose text is not known in advance. Hide those lines in
+        // diffs, because they may contain a secret from an earlier run.
         let removes_unknown = self.absent && content.is_none() && !matches!(rule, Rule::Host(_));
         let edit = Edit {
             target: self.target(part)?,
@@ -365,8 +365,8 @@ impl Edit {
             let changed = edits[index].apply_rule(lines, samples[index].as_deref());
             changed.unwrap_or(true)
         };
-        // In an empty file, a replacement would match nothing, so it could never contradict another edit. Start with a
-        // file that contains the text that each replacement writes.
+        // In an empty file, a replacement would match nothing, so it could never contradict another edit. Therefore
+        // start with a file that already contains the new text of each replacement.
         let mut start = Lines::default();
         for (edit, sample) in edits.iter().zip(&samples) {
             if let (Rule::Replacement(_), Some(sample)) = (&edit.rule, sample)

@@ -362,9 +362,9 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // An earlier resource may still create the file that defines the service. Return a plain message, so that a
-            // plan considers every changing dependency as a possible fix. For `SystemError::Missing`, a plan would
-            // overlook that file.
+            // An earlier resource may still create the service's file, but a plan would overlook that file if the error
+            // were `SystemError::Missing`. Return a plain message instead. The plan then treats every dependency that
+            // will change as a possible fix.
             ZoneItem::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })

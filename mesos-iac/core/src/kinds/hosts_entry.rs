@@ -81,8 +81,8 @@ impl Declare for HostsEntryBuilder {
                 "invalid hosts entry: expected `.address(…)` or `.absent()`",
             ));
         }
-        // A constant address contains no secret, so this error can quote it. Any other address is validated later, with
-        // an error that omits the text.
+        // A constant address contains no secret, so the error below can quote it. Any other address is validated later,
+        // with an error that does not quote the address.
         if let Some(text) = address.as_ref().and_then(constant_bytes)
             && parse_address(&text).is_err()
         {

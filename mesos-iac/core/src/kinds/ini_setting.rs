@@ -308,8 +308,8 @@ fn reject_multiline_settings(lines: &Lines<'_>, indices: &[usize]) -> Result<()>
     for &index in indices {
         reject_continuation_line(lines, index)?;
         let line = lines.get(index);
-        // A value can continue on a more deeply indented line. A section header never continues a value. A
-        // `key = value` line continues a value only if the setting above it starts a list (see `opens_list`).
+        // A value can continue on a more deeply indented line, but never on a section header. If the indented line has
+        // the form `key = value`, it is a continuation only if `line` starts a list (see `opens_list`).
         let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
         let is_continued = next.is_some_and(|next| {
             indentation(lines.get(next)) > indentation(line)

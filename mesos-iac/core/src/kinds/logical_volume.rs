@@ -124,7 +124,7 @@ impl LogicalVolume {
         let extents = match self.parsed_size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
             // Custom `lvcreate` options may select RAID. The percentage then includes mirrors and parity, so the usable
-            // size would always look too small. Request 0 extents, which leaves the existing volume as it is.
+            // size would always look too small. Request 0 extents, so that the existing volume keeps its size.
             Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,

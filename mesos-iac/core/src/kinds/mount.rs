@@ -258,8 +258,8 @@ impl Mount {
 
     fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<MountTableEntry>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
-        // Look up the declared path first, and resolve its symbolic links only if that fails. Resolving can hang if the
-        // path is on a file server that does not respond.
+        // Look up the declared path first, and resolve its symbolic links only if the lookup finds nothing. Resolving
+        // can hang if the path is on a file server that does not respond.
         let below_link = || MountTableEntry::find(&table, &real_path(system, self.path.as_str()));
         Ok(MountTableEntry::find(&table, self.path.as_str()).or_else(below_link))
     }
@@ -326,8 +326,8 @@ impl Mount {
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // The kernel's mount table may rewrite or omit options other than the flags and the size. To detect a change in
-        // such options, compare the declaration with the old `/etc/fstab` entry.
+        // Except for the flags and the size, the kernel's mount table may rewrite or omit options. To detect a change
+        // in those options, compare the declaration with the old `/etc/fstab` entry.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !contains_option(old, option) && !current.has_option(option);
         let is_dropped = |option: &str| !option.is_empty() && !contains_option(&self.options, option);
@@ -467,8 +467,8 @@ impl Mount {
         let (old, current) = (self.current_fstab_entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
-        // Handle the flags that the declaration does not mention. Clear those that the old `/etc/fstab` entry set, and
-        // clear `ro` unless this is a bind mount. Keep all other current flags, such as `nosuid` on `/dev/shm`.
+        // Handle the flags that the declaration does not mention. Clear a flag if the old `/etc/fstab` entry has it.
+        // Also clear `ro` unless this is a bind mount. Keep all other current flags, such as `nosuid` on `/dev/shm`.
         for (set, clear) in MOUNT_FLAGS
             .into_iter()
             .filter(|flag| self.declared_flag(*flag).is_none())
@@ -546,8 +546,9 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED_PROPERTY) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // The run keeps a directory open on each file system that it has written to, in order to flush the
-                // writes later. An open directory makes `umount` fail. `sync` flushes now and closes these directories.
+                // After writing to a file system, the run keeps one of its directories open to flush the writes later.
+                // An open directory makes `umount` fail, so call `sync`, which flushes the writes and closes these
+                // directories.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }

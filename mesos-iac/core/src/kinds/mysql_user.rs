@@ -205,8 +205,8 @@ impl Converge for MysqlUser {
         client
             .execute(system, &statements)
             .map_err(|error| redact_hash(error, hash.as_deref()))?;
-        // Check that the change took effect. Skip this if the changed account is the one that mesos-iac logs in with:
-        // its option file may still hold the old password, so the check could fail to log in.
+        // Check that the change took effect, unless mesos-iac itself logs in with the changed account. The client's
+        // option file may then still hold the old password, so the check could fail to log in.
         match rows.find_first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),

@@ -67,8 +67,8 @@ impl MysqlVariable {
         {
             return Ok(value.to_owned());
         }
-        // The list from `SHOW GLOBAL VARIABLES` lacks this variable or may have truncated its value, so query the
-        // variable directly. For example, the list omits the variables of named key caches.
+        // Query the variable directly, because `SHOW GLOBAL VARIABLES` either omitted it or may have truncated its
+        // value. For example, that statement omits the variables of named key caches.
         let rows = query(&format!(
             "SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');",
             self.name

@@ -86,9 +86,9 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Refuse to remove a package that the definition installs. This test would give false alarms in `check`: such a
-        // package may look unused until its own resource marks it as manually installed, and a plan does not apply that
-        // mark.
+        // Refuse to remove a package that the definition installs. In `check`, this test would give false alarms: the
+        // package may look unused until its own resource marks it as manually installed, which does not happen during a
+        // plan.
         let changes = system.foresee_package_maintenance(self.maintenance_operation())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
@@ -108,8 +108,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // Run after the declared packages are installed or removed. A resource normally runs before the removal of its
-        // dependencies, but reading `Effect::Repositories` turns that rule off.
+        // Run after the declared packages are installed or removed. If a dependency is being removed, the dependent
+        // resource normally runs first, but reading `Effect::Repositories` turns that rule off.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

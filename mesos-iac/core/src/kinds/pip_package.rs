@@ -337,9 +337,9 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // With a requirements file, run Python even if `from_files` already has the versions. A dependency may change
-        // that file. If the check runs a command, the planner treats the result as unknown whenever a dependency
-        // changes.
+        // With a requirements file, run Python even if `from_files` already has the versions. Another resource may
+        // change the requirements file earlier in the run. Running a command makes the planner treat this check's
+        // result as unknown whenever a dependency changes.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.is_environment_ready(system)?)
         {

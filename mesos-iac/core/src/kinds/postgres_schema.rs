@@ -138,8 +138,9 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users_effect())
             .removing(!self.present);
         match self.present {
-            // A schema must exist before privileges on it are granted. Every privileges resource runs after the
-            // providers of `extensions in DATABASE`, so provide that effect, although a schema is not an extension.
+            // A schema must exist before privileges on it are granted. Resources that manage privileges run after the
+            // providers of the effect `extensions in DATABASE`. So provide that effect, although a schema is not an
+            // extension.
             true => effects.provide(server.object_effect("extensions in", &self.database)),
             false => effects,
         }

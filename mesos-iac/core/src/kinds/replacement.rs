@@ -70,8 +70,8 @@ impl Declare for ReplacementBuilder {
 /// because every run would then modify the file.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_back_references(text)? || text.contains(&b'\\') {
-        // The test below assumes that `text` is inserted literally. That is not true of a text with back references or
-        // escapes, so such a text is tested only on the host.
+        // The test below assumes that `text` is inserted literally. A text with back references or escapes is not
+        // literal, so it is tested only on the host.
         return Ok(());
     }
     let mut result = Lines::parse(text);

@@ -107,8 +107,8 @@ fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
     if output.ended == Ended::Exit(0) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    // Join all lines of stderr, because `SystemError::Tool` displays only the last line. `mount` and the LVM tools end
-    // with general advice and print the cause on an earlier line.
+    // Join all lines of stderr, because `SystemError::Tool` displays only the last line. With `mount` and the LVM
+    // tools, the last line is general advice, and the cause is on an earlier line.
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(SystemError::Tool {
         command: invoke(words.iter().copied())?.command,

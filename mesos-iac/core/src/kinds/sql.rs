@@ -241,9 +241,9 @@ impl Mysql {
         Ok(Client {
             server: "MySQL",
             invocation: invoke(words)?.variable("HOME", "/root"),
-            // Replace the server's SQL mode, which may disable the backslash escapes that `quote_string` uses.
-            // `NO_AUTO_CREATE_USER` keeps `GRANT` from creating missing users. MySQL 8 rejects that setting and does
-            // not need it.
+            // Replace the server's SQL mode, because that mode may disable the backslash escapes that `quote_string`
+            // uses. `NO_AUTO_CREATE_USER` keeps `GRANT` from creating missing users. MySQL 8 rejects that setting and
+            // does not need it.
             preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
             read_only: "SET SESSION TRANSACTION READ ONLY;",
         })

@@ -35,7 +35,7 @@ pub(super) fn fingerprint(line: &str) -> String {
 /// Validates that a declared line has a complete public key and only options that `sshd` accepts.
 pub(super) fn validate(user: &str, line: &str) -> Result<()> {
     let Some((options, _)) = parse(line).filter(|_| !line.contains(|c: char| c.is_control() && c != '\t')) else {
-        // Show only the first characters of the line, because it may be a private key that was passed by mistake.
+        // Show only the first characters, because the line may be a private key that was passed by mistake.
         let start: String = line.chars().take(24).collect();
         return Err(Error::message(format!(
             "invalid SSH key of user {user} that starts with {start:?}: expected a complete public key on one line, \

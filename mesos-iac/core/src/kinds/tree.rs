@@ -259,8 +259,9 @@ impl Tree<'_> {
 
     pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let mut diff = Diff::new();
-        // `created` collects the directories that must be created. `blocked` collects the items to skip: an item is
-        // blocked if an existing entry of another type must be kept at its path, or if its parent is blocked.
+        // The set `created` collects the directories to create, and the set `blocked` collects the items to skip. An
+        // item is blocked if its parent is blocked, or if its path holds an entry that has another type and must be
+        // kept.
         let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
         let mut shown = 0;
         for item in self.own_items() {

@@ -243,8 +243,8 @@ impl Converge for Ufw {
 
 impl Revert for Ufw {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        // Also save `after.rules` and `after6.rules` for a revert. They contain logging rules, which ufw rewrites when
-        // a default policy or the log level changes.
+        // Also save `after.rules` and `after6.rules` for a revert, because ufw rewrites their logging rules when a
+        // default policy or the log level changes.
         let after = ["/etc/ufw/after.rules", "/etc/ufw/after6.rules"];
         resolve_all(system, &[[CONFIG_FILE, DEFAULTS_FILE], RULE_FILES, after].concat())
     }
@@ -253,7 +253,7 @@ impl Revert for Ufw {
         let command = match is_running(system)? {
             true => ["ufw", "reload"],
             // Before the change, ufw was enabled in `ufw.conf` but not running. To return to that state, stop ufw with
-            // its init script. `ufw disable` would also write `ENABLED=no` into the file.
+            // its init script, because `ufw disable` would also write `ENABLED=no` into the file.
             false if is_enabled(system)? => match exists(system, RPM_INIT_SCRIPT)? {
                 true => [RPM_INIT_SCRIPT, "force-stop"],
                 false => [INIT_SCRIPT, "force-stop"],

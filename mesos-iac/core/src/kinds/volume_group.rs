@@ -159,9 +159,9 @@ impl Converge for VolumeGroup {
             let problem = match volume {
                 Some(volume) if volume.group == self.name => {
                     let [size, device_size, start, extent] = volume.numbers;
-                    // Treat the device as enlarged only if at least one more extent fits. `start` is the size of the
-                    // LVM metadata at the beginning of the device. Count it twice, because the end of the device may
-                    // hold a second copy.
+                    // Treat the device as enlarged only if at least one more extent fits. The LVM metadata takes
+                    // `start` bytes at the beginning of the device. Count those bytes twice, because the end of the
+                    // device may hold a second copy.
                     if device_size >= size + 2 * start + extent {
                         diff.push(device, format_size(size), "the whole device");
                     }

@@ -320,8 +320,8 @@ impl Lab {
             return Ok(());
         }
         let _lab = Lock::exclusive(&self.directory)?;
-        // Read the host names from the directory listings, because the lab's registry file, which also lists the hosts,
-        // may be corrupt.
+        // Read the host names from the directory listings instead of the lab's registry file, because that file may be
+        // corrupt.
         let listed = ["identities", "hosts"]
             .into_iter()
             .flat_map(|list| fs::read_dir(self.directory.join(list)));

@@ -57,8 +57,8 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::plan_for_each_provider(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // The provider creates every machine in `remaining` that does not exist yet. After an interrupted `launch`,
-        // `remaining` can contain such machines. `terminate` must not create machines, so fail instead.
+        // After an interrupted `launch`, the list `remaining` can contain machines that do not exist yet, and the
+        // provider would create them. Fail instead, because `terminate` must not create machines.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(

@@ -213,7 +213,7 @@ fn login_error_to_not_ready_reason(host: &HostName, state: KeyState, error: &Hos
         message: error.to_string(),
         hint,
         // Give up only if the machine presents an unexpected host key after its final key was verified (`Own`). In
-        // earlier states, retry, because a new machine can present the key from its disk image at first.
+        // earlier states, retry, because a new machine may at first present the key from its disk image.
         is_final: is_other_key && matches!(state, KeyState::Own(_)),
     }
 }

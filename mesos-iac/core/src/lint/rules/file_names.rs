@@ -219,8 +219,8 @@ fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'
         .binary_search_by(|(path, ..)| path.cmp(&directory))
         .ok()?;
     let (_, reader, names) = NAME_RULES_BY_DIRECTORY[index];
-    // `RunParts` and `Lsb` describe Debian's `run-parts`. Other distributions are less strict: they accept dots in file
-    // names. Apply these two rules only if the host is in the Debian family or its operating system is unknown.
+    // The rules `RunParts` and `Lsb` describe Debian's `run-parts`. Apply them only if the host is in the Debian family
+    // or its operating system is unknown. Other distributions are less strict: they accept dots in file names.
     let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
     (!matches!(names, NameRule::RunParts | NameRule::Lsb) || is_debian()).then_some((reader, names))
 }

@@ -33,7 +33,7 @@ fn check_imports(cx: &LintCx<'_>) {
         warnings.extend(import.warnings.clone());
         report_unapplied_import(cx, import);
     }
-    // Several lines can cause warnings with the same message, but `cx.report` would keep only the first of them. Merge
+    // Several lines can cause warnings with the same message, but `cx.report` would keep only the first warning. Merge
     // such warnings into one finding that lists all the lines.
     let mut findings = BTreeMap::new();
     for warning in warnings.iter() {

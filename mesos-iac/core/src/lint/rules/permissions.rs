@@ -85,7 +85,7 @@ fn check_permissions(cx: &LintCx<'_>) {
                 continue;
             };
             let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-            // Distributions that use rpm run the cron daemon cronie, which accepts any file name except those of hidden
+            // The rpm-based distributions use the cron daemon cronie, which accepts any file name but skips hidden
             // files and backups.
             let is_read_by_cronie = host.view().family().is_some_and(Family::uses_rpm)
                 && !name.starts_with(['.', '#'])

@@ -35,8 +35,8 @@ fn check_repositories(cx: &LintCx<'_>) {
         for (id, path, text) in declared.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
             // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
-            // A repository under `mirror::MIRRORS_DIRECTORY` comes from a `Mirror`. It needs no signature, because the
-            // host has a local index with the digest of each package and verifies the packages against it.
+            // A repository under `mirror::MIRRORS_DIRECTORY` comes from a `Mirror`. Such a repository needs no
+            // signature, because the host verifies each package against its digest in a local index.
             let is_locked = text.contains(crate::mirror::MIRRORS_DIRECTORY);
             let line = text
                 .lines()

@@ -50,14 +50,14 @@ fn check_text(cx: &LintCx<'_>) {
             }
         }
         for file in host.files().iter().filter(|file| file.path.starts_with("/etc/")) {
-            // Use `split`, because `lines` would remove the `\r`.
+            // Use `split('\n')`, because `lines()` would remove the `\r`.
             if let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r')) {
                 let message = format!("line {} of {} ends with `\\r\\n`", line + 1, file.path);
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            // Look for typographic characters, such as curly quotes and long dashes. Skip comment lines, where they are
-            // harmless.
+            // Look for typographic characters, such as curly quotes and long dashes. Skip comment lines, where such
+            // characters are harmless.
             let code = file
                 .text
                 .lines()
