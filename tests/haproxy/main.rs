@@ -136,8 +136,8 @@ fn haproxy_accepts_generated_configurations() {
         ),
     ] {
         std::fs::write(&main_config, configuration_text(role)).unwrap();
-        // HAProxy also reads a directory, into which the Marathon bridge writes the configuration for the apps. Until
-        // the bridge first runs, that directory is empty, so test this case too.
+        // HAProxy also reads the apps' configuration from a directory. That directory is empty until the Marathon
+        // bridge first runs, so test this case too.
         let empty = directory.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
         assert_accepted(description, &[&main_config]);

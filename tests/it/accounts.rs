@@ -200,8 +200,8 @@ fn stored_secret_digest_differs_between_hosts() {
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
     // `plan` must report a manual edit as drift even if it cannot check the secret against the stored digest. Test both
-    // causes. In `first`, the digest has the format of release 0.1.0, which omits secrets. In `second`, the digest
-    // needs a per-host key that `plan` cannot read here.
+    // cases in which it cannot. In `first`, the digest has the format of release 0.1.0, which omits secrets. In
+    // `second`, the digest needs a per-host key that `plan` cannot read here.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

@@ -148,7 +148,7 @@ fn missing_or_invalid_inputs_are_rejected() {
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
     // All three sections match `backend-0-1`. The first names the host exactly, so its values override those of the two
-    // patterns. Only the patterns set `user`, and they do not conflict because they set the same value.
+    // patterns. Only the patterns set `user`. They agree on its value, so they do not conflict.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\

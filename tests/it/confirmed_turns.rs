@@ -178,17 +178,17 @@ fn lockout_reverts_only_the_unreachable_host() {
 fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
     run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
-    // The hosts update the role `app` in turns. During the turn of `app-4`, the fake `ssh` copied the state of every
-    // app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4` would
-    // still revert its changes to the app.
+    // The hosts take turns to update the role `app`. During the turn of `app-4`, the fake `ssh` copied the state of
+    // every app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4`
+    // would still revert its changes to the app.
     let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
     assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
     assert_eq!(
         seen("app-4"),
         "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
     );
-    // During the turn of `app-1`, `app-4` must not have changed the certificate yet. That change restarts the app, so
-    // it has to wait for the turn of `app-4`.
+    // During the turn of `app-1`, the certificate on `app-4` must still be unchanged. Changing it restarts the app, so
+    // the change has to wait for the turn of `app-4`.
     assert_eq!(
         pending_revert(&lab, "at-app-1/app-4").unwrap(),
         "/etc/sshd_config service[ssh]"
@@ -212,7 +212,7 @@ fn untested_changes_stay_revertible_after_a_turn() {
         "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
     );
     // A revert would remove `/etc/certificate`, which the running app has already read. The app would then need another
-    // restart. So the ledger that the revert restores must list that restart as pending.
+    // restart, so the restored ledger must list that restart as pending.
     let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
     let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
     assert_eq!(pending, ["service[app]", "service[ssh]"]);

@@ -366,9 +366,9 @@ fn errors_of_marathon_are_reported() {
 
 #[test]
 fn secret_in_long_error_is_redacted() {
-    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Either step can alter a secret so
-    // that redaction no longer finds it, so redaction must come first. The cases below put a secret across the cut, put
-    // two spaces in it, or both.
+    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Redaction must come first, because
+    // it would not find a secret that either step has altered. In the cases below, the secret spans the cut, contains
+    // two spaces, or both.
     for (before, value) in [(297, "hunter3"), (298, "hun  ter3"), (10, "hun  ter3")] {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(Behavior::RejectsWith(format!(

@@ -150,7 +150,7 @@ fn command_and_arguments_replace_each_other() {
             "{version:?}"
         );
         assert_eq!(json["args"].as_array().map_or(0, Vec::len), 0);
-        // Remove the command, so that the image's default command applies.
+        // Remove the app's command, so that the container runs the image's default command.
         let (_, sent, json) = deploy_before_and_after(version, command, &app("/web").container(docker("web:1")));
         assert_eq!((&json["cmd"], sent), (&Json::Null, to_strings(requests)), "{version:?}");
         // Remove the container.

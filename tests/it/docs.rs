@@ -142,7 +142,7 @@ struct KindDocumentation {
 fn generate_resources_page() -> String {
     let kinds = read_kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
-    // Read the definitions that tests apply to hosts, to check that every resource kind is tested. Skip the
+    // To check that every resource kind is tested, read the definitions that the tests apply to hosts. Skip the
     // `*_workload.rs` files: they are benchmarks and do not verify the state of a host.
     let files = HOST_DEFINITION_DIRECTORIES
         .iter()

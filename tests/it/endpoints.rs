@@ -30,8 +30,8 @@ struct Watcher;
 
 impl Declares for Watcher {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        // The closure of `cx.stage` returns the error, and `declare` itself returns `Ok`. The error must still be
-        // reported like any other error of the role.
+        // The error is returned by the closure of `cx.stage`, while `declare` itself returns `Ok`. The error must still
+        // be reported like any other error of the role.
         cx.stage("watch", |cx| match cx.endpoint_here::<ServerAddress>() {
             Some(ServerAddress(own)) => Ok(cx.add(file("/etc/watched").content(own))),
             None => Err(cx.no_endpoint_of(

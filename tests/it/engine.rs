@@ -250,8 +250,8 @@ fn drift_and_changed_definition_are_distinct() {
         let path = AbsPath::new("/etc/a").unwrap();
         system.write_file(&path, &FileWrite::new(text.as_bytes())).unwrap();
     };
-    // `cause` plans and applies a definition in which `/etc/a` contains `text`. It returns the reason why the file
-    // changed, and asserts that the plan and the run report the same reason.
+    // The closure `cause` plans and applies a definition in which `/etc/a` contains `text`. It returns the reason why
+    // the file changed, and asserts that the plan and the run report the same reason.
     let mut cause = |text: &'static str| {
         let catalog = catalog(OneFile(text));
         let planned = plan(&catalog, &system, store.ledger()).resources.remove(0);

@@ -88,7 +88,8 @@ impl Rerun for Watcher {}
 struct TestPathsRole(Vec<TestPath>);
 
 fn absolute_path(number: usize, test_path: &TestPath) -> String {
-    // The parent `/srv/0` exists before the run. `/srv/1` is created by the run, and `/srv/2` never exists.
+    // Of the three parent directories, `/srv/0` exists before the run, `/srv/1` is created by the run, and `/srv/2`
+    // never exists.
     format!("/srv/{}/{number}", test_path.parent)
 }
 

@@ -164,14 +164,15 @@ fn storage_profiles_upgrade_needs_one_setting() {
         assert_eq!(before.entries.len(), after.entries.len());
         changed.map(|entry| entry.id.to_string()).collect::<Vec<_>>()
     };
-    // With Upstart, the upgrade changes the job files in `/etc/init` as well as the packages. The job files contain the
-    // paths of the programs, which the new release moves from `/usr/local` to `/usr`.
+    // With Upstart, the upgrade changes not only the packages but also the job files in `/etc/init`. The job files
+    // contain the paths of the programs, which the new release moves from `/usr/local` to `/usr`.
     assert_eq!(
         changes(Init::Upstart, "master-1"),
         [
             "package[mesos]",
             "file[/etc/init/mesos-master.conf]",
-            // A master also has the job file of the Mesos agent, although that job never starts automatically there.
+            // A master also has the job file of the Mesos agent, although the agent never starts automatically on a
+            // master.
             "file[/etc/init/mesos-slave.conf]",
             "package[marathon]",
             "file[/etc/init/marathon.conf]"

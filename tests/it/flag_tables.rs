@@ -170,8 +170,8 @@ fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Resul
 fn flag_tables_match_mesos_sources() {
     let facts = parse_facts();
     let mut names = facts.names.clone();
-    // `names` holds the flag names found in the Mesos sources. Adding the names from the flag tables must leave the set
-    // unchanged. Otherwise a table lists a flag that Mesos never had.
+    // The set `names` holds the flag names found in the Mesos sources. Adding the names from the flag tables must leave
+    // the set unchanged. Otherwise a table lists a flag that Mesos never had.
     for (program, flags) in [
         ("master", flags::facts::<Master>().collect::<Vec<_>>()),
         ("agent", flags::facts::<Agent>().collect()),

@@ -355,8 +355,8 @@ fn secrets_are_not_allowed_in_arguments() {
     assert_eq!(line.to_string(), "MESOS_ZK=\"zk://u:«env:PW»@a:2181/mesos\"\n");
 
     let flags = Flags::<Marathon>::new().set(marathon::HTTP_CREDENTIALS, Secret::from_env("CREDENTIALS"));
-    // The flag tables are based on Marathon's own sources, but before Marathon 1.8 a library defined this flag. For
-    // version 1.4, the flag is therefore only `Likely` to exist, not `Known`.
+    // The flag tables are based on Marathon's own sources, but before Marathon 1.8 this flag was defined in a library.
+    // For version 1.4, the flag is therefore only `Likely` to exist, not `Known`.
     let checked = flags.checked(Version::new(1, 4, 13)).unwrap();
     assert_eq!(checked[0].basis(), Basis::Likely);
     assert!(checked[0].words().is_err());

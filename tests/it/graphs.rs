@@ -136,7 +136,7 @@ impl StepProperties {
 }
 
 fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // Each step uses a bit mask to select the earlier steps that it depends on. `sparse` combines two random numbers
+    // A bit mask selects the earlier steps that a step depends on. The closure `sparse` combines two random numbers
     // with `&`, so only about a quarter of the bits are set.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (

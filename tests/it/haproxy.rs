@@ -231,7 +231,7 @@ fn failed_reload_is_retried() {
 #[test]
 fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
-    // Use a port that no other test uses, because this test binds the port below.
+    // This test binds the port below, so no other test may use the same port.
     bridge.set_marathon_answers(responses_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
     // The reload command below kills its parent process, which is the bridge. Run the bridge in a separate process, so
     // that the test itself survives.
@@ -360,8 +360,8 @@ fn credentials_are_sent_to_their_marathon() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
-    // If Marathon lists no apps, the bridge also asks it for its leader. That request must carry the credentials too.
-    // The last run checks that the credentials also work with routing by host name.
+    // If Marathon lists no apps, the bridge also asks Marathon for the current leader. That request must carry the
+    // credentials too. The last run checks that the credentials also work with routing by host name.
     bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);

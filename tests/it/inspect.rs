@@ -40,7 +40,7 @@ fn read_only_commands_show_a_run_in_progress() {
             assert!(ran.stdout.contains("current step: packages"), "{}", ran.stdout);
         }
     }
-    // The read-only commands above must not have released the lock of `other_run`, so `apply` must be rejected.
+    // The read-only commands above must leave the lock of `other_run` in place, so `apply` must be rejected.
     let refused = lab
         .run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "backend-0-0"])
         .expect(6);

@@ -185,7 +185,7 @@ fn file_is_not_overwritten_through_package_link() {
     let content = || std::fs::read_to_string(&written).unwrap();
     assert_eq!(content(), "one\n");
     // In the first run, the package created the link `conf` → `conf_example`. The second run sees this link from the
-    // start, so it detects the conflict before it writes either file. The first file fails, and the second is skipped.
+    // start, so it detects the conflict before it writes either file. One file fails, and the other is skipped.
     let planned = host.plan();
     let second = host.apply_and_collect_outcomes();
     let [one, two] = ["conf", "conf_example"].map(|name| format!("file[/etc/zookeeper/{name}/zoo.cfg]"));
@@ -235,8 +235,8 @@ fn plan_follows_links_that_will_be_created() {
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
     assert!(!host.prepare_sandbox_path("etc/real/x").exists());
 
-    // On the host, `/etc/link` points to `old`, but the run will point it to `/etc/real`. The plan must use the new
-    // target.
+    // On the host, `/etc/link` points to `old`, but the run will change the target to `/etc/real`. The plan must use
+    // the new target.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("new\n"));

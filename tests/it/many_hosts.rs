@@ -107,8 +107,8 @@ fn explain_hints_at_an_if_statement_in_the_role() {
         ran.expect(i32::from(host != "login"))
     };
     explain("login", "file[/etc/notice]");
-    // The role uses a plain Rust `if` to declare this file only on the host `login`. `explain` cannot see such a
-    // condition, so for the host `files` it can only suggest looking for an `if`.
+    // The role uses a plain Rust `if` to declare this file only on the host `login`. The `explain` command cannot see
+    // such a condition, so for the host named `files` it can only suggest looking for an `if`.
     let elsewhere = explain("files", "file[/etc/notice]").stderr;
     for part in [
         "no recorded condition excludes it",

@@ -100,9 +100,9 @@ fn role_dependency_skips_shared_resources() {
         .unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
-    // The resources of `AfterZoo` wait for all resources of `Zoo`. But both roles declare `zookeeperd`, and both
-    // include the role that declares `openjdk`. These two packages must be exempt from waiting, or each would wait for
-    // itself.
+    // The resources of `AfterZoo` wait for all resources of `Zoo`. But the packages `zookeeperd` and `openjdk` must be
+    // exempt, or each would wait for itself: both roles declare `zookeeperd`, and both include the role that declares
+    // `openjdk`.
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[openjdk]"));
 }

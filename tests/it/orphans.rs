@@ -187,7 +187,7 @@ fn prune_keeps_adopted_and_nonempty_paths() {
     assert_eq!((summary.pruned, summary.changed, summary.failed), (4, 0, 1));
     assert_eq!(system.text("/etc/adopted").as_deref(), Some("adopted\n"));
     assert_eq!(system.text("/srv/shared/foreign").as_deref(), Some("foreign"));
-    // `/srv/shared` is still an orphan, so the next run removes it once it is empty.
+    // `/srv/shared` is still an orphan. Once the directory is empty, the next run removes it.
     system.remove(&path("/srv/shared/foreign")).unwrap();
     let (orphans, _) = apply_catalog(&catalog(true), &system, &mut store, true);
     assert!(matches!(orphans.as_slice(), [(id, OrphanOutcome::Removed(_))] if id == "directory[/srv/shared]"));

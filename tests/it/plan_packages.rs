@@ -394,8 +394,8 @@ fn plan_predicts_postponed_and_unneeded_restarts() {
 #[test]
 fn plan_predicts_refresh_after_failed_change() {
     let compiled = compile(|cx| {
-        // Writing this file fails, because `/nowhere` does not exist. The run records the restarts of both services as
-        // pending before it tries to write the file.
+        // Writing this file fails, because `/nowhere` does not exist. Before it tries to write, the run marks the
+        // restarts of both services as pending.
         let cause = cx.add(file("/nowhere/file").content("x"));
         cx.add(service("held").running().restart_on(cause));
         cx.add(service("despite").running().restart_on(cause).despite_failures());

@@ -78,7 +78,7 @@ fn failed_run_lists_unfinished_work() {
     let lab = installed_lab();
     let arguments = "apply --set release=broken --set database_port=none";
     assert_snapshot("progress__failure", run(&lab, arguments));
-    // Repeat the run with JSON output. The second run must also report the host that the first run left drained.
+    // Repeat the run with JSON output. The first run left a host drained, and the second run must report that host too.
     let last = parse_json_lines(&run(&lab, &format!("{arguments} --format json")))
         .pop()
         .unwrap();
@@ -257,8 +257,9 @@ fn terminal_shows_status_lines_then_erases_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // Repeat the update on a dumb terminal, which cannot redraw status lines. There the program prints a "waiting" line
-    // each time a host waits. Apart from those lines, the output must match the final screen of the `xterm` run above.
+    // Repeat the update on a dumb terminal, which cannot redraw status lines. The program instead prints a "waiting"
+    // line each time a host waits. Apart from those lines, the output must match the final screen of the `xterm` run
+    // above.
     let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),

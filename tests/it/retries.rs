@@ -139,8 +139,8 @@ fn stopped_run_does_not_wait_for_a_retry() {
         std::thread::sleep(Duration::from_millis(200));
         stopping.stop();
     });
-    // A fake host normally skips the pause between attempts. As a side effect, `with_real_http` makes the fake host
-    // count as a real one, so it does pause.
+    // A fake host normally skips the pause between attempts, but this test needs the pause. As a side effect,
+    // `with_real_http` makes the fake host count as a real one.
     let system = host_with_running_service().with_real_http();
     let (summary, _) = apply_catalog(&catalog(1, Duration::from_secs(600)), &system, control);
     thread.join().unwrap();

@@ -330,8 +330,8 @@ fn update_stops_after_too_many_failures() {
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
     let mut site = FakeSite::new(3, settings_with_update(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
-    // A fake host normally skips the pause between batches. As a side effect, `with_real_http` makes the fake host
-    // count as a real one, so it does pause.
+    // A fake host normally skips the pause between batches, but this test needs the pause. As a side effect,
+    // `with_real_http` makes the fake host count as a real one.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
     let run = fake.apply();

@@ -379,8 +379,8 @@ fn commands_receive_values_and_secrets_unchanged() {
             cx.add(declared);
         }));
         // Only the case "secret" needs `local_system()`, which knows the password and always redacts it. The other two
-        // cases read the password from a file, and test that it is redacted only if marked with `.secret()`. They need
-        // a system that does not know the password.
+        // cases need a system that does not know the password. They read the password from a file, and test that it is
+        // redacted only if marked with `.secret()`.
         let system = || {
             if origin == "secret" {
                 local_system()

@@ -143,8 +143,8 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up all of the agent's resources, even those that are reserved for a Mesos role that an app cannot use.
-        // The `check` command may therefore miss a shortage, but it never reports a false one.
+        // Add up all of the agent's resources, even though an app cannot use those reserved for another Mesos role. The
+        // `check` command may therefore miss a shortage, but it never reports a false one.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add_resource_amount(resource.name(), *amount);

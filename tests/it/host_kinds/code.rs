@@ -176,9 +176,9 @@ fn checkout_looks_up_revision_in_remote() {
         diff.compare("branch", Some("main"), branch);
         Planned::WouldChange(diff)
     };
-    // Each shell command prepares one state of the checkout: unchanged since the clone (`:` does nothing), with the
-    // branch moved to `packed-refs`, and with a layout that only Git itself can read. The plans must be the same in all
-    // three states.
+    // Each shell command puts the checkout into a different state. The first (`:`) does nothing, the second moves the
+    // branch to `packed-refs`, and the third creates a layout that only Git itself can read. The plans must be the same
+    // in all three states.
     for form in [
         ":",
         "git pack-refs --all",

@@ -85,7 +85,7 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // The `login` row makes `shop` the account that the `mysql` client itself logs in with. For that account, the
+        // According to the `login` row, the `mysql` client itself logs in as `shop`. For the client's own account, the
         // resource does not verify the new password after setting it. Verifying would fail here, because the fake
         // server keeps returning the same rows.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");

@@ -205,8 +205,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
-            // An agent can reserve separate ports for the tasks of each Mesos role, here `web` and `lab`. The lint must
-            // check all of these ranges: HAProxy's port 10080 is in the second one.
+            // An agent can reserve a separate port range for the tasks of each Mesos role, here `web` and `lab`. The
+            // lint must check every range: HAProxy's port 10080 is in the second one.
             bad: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[10000-10999]\n";
                 one_host_cluster(

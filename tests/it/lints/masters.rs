@@ -322,7 +322,8 @@ mod passwords {
         for layout in [
             MesosLayout::environment_file,
             MesosLayout::default_files,
-            // The next two layouts put only the path of the password file on the command line, not the password.
+            // The next two layouts keep the password off the command line. They pass only the path of the password
+            // file.
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {

@@ -125,8 +125,9 @@ fn host_with_one_role_disables_the_other_daemon() {
     assert_eq!((runs("a1", "mesos-master"), runs("a1", "mesos-slave")), (off, on));
     assert_eq!((runs("both", "mesos-master"), runs("both", "mesos-slave")), (on, on));
 
-    // The Mesos daemon that a host does not need must not start at boot. Upstart on Enterprise Linux 6 ignores the
-    // override files that normally disable a job, so the job file itself must omit `start on` and `respawn`.
+    // If a host does not need one of the Mesos daemons, that daemon must not start at boot. Upstart on Enterprise Linux
+    // 6 ignores the override files that normally disable a job, so the job file itself must omit `start on` and
+    // `respawn`.
     let upstart = Mesos::new(V0_22, MesosLayout::mesosphere().init(Init::Upstart));
     let cluster = cluster(&upstart).build().unwrap();
     let job = |host: &str, daemon: &str| managed_file_text(&cluster, host, &format!("/etc/init/{daemon}.conf"));
@@ -269,7 +270,7 @@ fn disks_are_written_as_json_flag() {
         "8192\n"
     );
     // Above, each resource has its own file, such as `resources/mem`. That format cannot express the mount point of a
-    // disk. With such a disk, all resources must be written as JSON to a single file named `resources`.
+    // disk. If a disk has a mount point, all resources must be written as JSON to a single file named `resources`.
     let ssd = AgentResource::disk(100_000).source(DiskSource::Mount("/mnt/ssd".into()));
     let resources = Resources::from([AgentResource::mem(8192), ssd]);
     let disks = with(resources.clone());
@@ -294,8 +295,8 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // `mesos-init-wrapper` copies the variables in `/etc/default` to the command line. The ZooKeeper URL contains the
-    // password, so the variables must hold only the path of the file that contains the URL.
+    // `mesos-init-wrapper` copies the variables from `/etc/default` to the command line. The ZooKeeper URL contains the
+    // password, so the variables must not hold the URL itself, only the path of its file.
     let variables = managed_file_text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = managed_file_text(&with_digest, "a1", "/etc/default/mesos-slave");

@@ -360,8 +360,8 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
         log.extend(calls.into_iter().find(|call| body.contains(call)));
         let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
-        // Answer every endpoint with the same JSON object. It contains all fields that the health check and the drain
-        // read.
+        // Answer every endpoint with the same JSON object. It contains all fields needed for the health check and for
+        // draining.
         let answer = serde_json::json!({
             "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",

@@ -591,8 +591,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The init command (`words`) runs only if the path `created` is missing. The layout assumes the default
-            // data directory, so replace that part of the path with the configured directory.
+            // The init command (`words`) runs only if the path `created` is missing. The layout builds this path from
+            // the default data directory, so substitute the configured directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

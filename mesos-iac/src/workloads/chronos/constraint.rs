@@ -47,7 +47,7 @@ impl JobConstraint {
 
     pub(super) fn check(&self) -> Result<(), ConstraintError> {
         match self.equivalent.check() {
-            // `equivalent` is a Marathon constraint, so its check rejects characters that Marathon forbids in a value.
+            // The field `equivalent` is a Marathon constraint, so its check rejects some characters in the value.
             // Chronos allows those characters, so ignore that error.
             Err(ConstraintError::Characters(_)) => Ok(()),
             other => other,

@@ -95,8 +95,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop a dependency on a group that contains the app, because the app would wait for itself. But keep a
-                // dependency that names the app directly, so that validation reports the mistake.
+                // If the app depends on a group that contains it, drop that dependency, because the app would wait for
+                // itself. But keep a direct dependency of the app on itself, so that validation reports the mistake.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()

@@ -165,8 +165,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // A container that is not on the host network always gets a list of port mappings, even an empty one. If the
-        // list were missing, Marathon would add a default mapping.
+        // Unless the container is on the host network, send the list of port mappings even if it is empty. If the list
+        // were missing, Marathon would add a default mapping.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())
