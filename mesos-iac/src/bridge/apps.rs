@@ -93,9 +93,8 @@ impl AppsResponse {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // `task.ports` has entries only for the service ports that are mapped to a port on the task's host
-            // (`is_on_host`). It therefore needs its own index, `next_port`, which advances only for those service
-            // ports.
+            // `task.ports` has entries only for the service ports that are mapped to a host port (`is_on_host`). So
+            // `task.ports` needs its own index, `next_port`, which skips the other service ports.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();
@@ -172,8 +171,8 @@ impl AppsResponse {
                     }
                     let port_names = names.entry(app.name()).or_default().entry(index).or_default();
                     let name = name.to_ascii_lowercase();
-                    // Stop collecting once the list has one name too many. The extra name lets `render` detect and
-                    // report that the label exceeds the limit.
+                    // Stop once `port_names` exceeds the limit by one name. The extra name lets `render` detect and
+                    // report that the label has too many names.
                     if port_names.len() > MAX_HOST_NAMES {
                         break;
                     }

@@ -87,7 +87,7 @@ fn query_marathon(
     let mut tasks = match apps.running_tasks() {
         Some(tasks) => tasks,
         // Early versions of Marathon cannot embed tasks in the list of apps, so fall back to the plain-text task list.
-        // Marathon 1.10 removed that list.
+        // Marathon 1.10 removed the plain-text list.
         None => parse_tasks(&get("/v2/tasks", "text/plain")?),
     };
     if tasks.lines == 0 && !tasks.skipped.is_empty() {

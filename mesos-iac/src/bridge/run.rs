@@ -65,9 +65,9 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // The state file records which ports belong to HAProxy. If it is missing but the generated configuration
-        // exists, any listening port may be HAProxy's. Treat no port as foreign, or the bridge would skip the apps that
-        // HAProxy already serves.
+        // The state file records which ports belong to HAProxy. If that file is missing but the generated configuration
+        // exists, any listening port may be HAProxy's. Treat no port as foreign. Otherwise the bridge would skip the
+        // apps that HAProxy already serves.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
@@ -106,8 +106,8 @@ fn install_and_reload(
             std::fs::remove_file(&temporary).ok();
             return Err(error);
         }
-        // Record the new ports before replacing the file. HAProxy may load the new file even if this run is
-        // interrupted. The next run must then know that the ports belong to HAProxy, not to another program.
+        // Record the new ports before replacing the configuration file. HAProxy may load the new file even if this run
+        // is interrupted. The next run must then know that the ports belong to HAProxy, not to another program.
         let all_ports = haproxy_ports | &rendered.ports;
         State::new(digest.clone(), false, all_ports).write(&config.state)?;
         replace_atomically(&temporary, path)?;

@@ -139,7 +139,7 @@ mod tests {
         state.write(&path).unwrap();
         assert_eq!(State::read(&path), Some(state));
         let file = directory.path().join("state.json");
-        // This JSON is a state file from an earlier release, which must stay readable. Do not update it when the format
+        // This JSON is a state file from an earlier release and must stay readable. Do not update it when the format
         // changes.
         std::fs::write(&file, r#"{"format":1,"file":"00","is_loaded":false,"ports":[80]}"#).unwrap();
         assert!(State::read(&path).is_some());

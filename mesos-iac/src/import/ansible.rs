@@ -365,8 +365,8 @@ fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option
         setting.name.rsplit('_').next()?,
         text.trim_start_matches("ansible.builtin."),
     ) {
-        // Use `ansible_host` only to connect, not as the address of the host in the cluster: it may be a public address
-        // that is not assigned to any interface of the host.
+        // Use `ansible_host` only for connecting, not as the host's address in the cluster. The value may be a public
+        // address that is not assigned to any interface of the host.
         ("host", address) if address != "local" => Some(call!(host, connect(text))),
         ("user", _) => Some(call!(host, user(text))),
         ("port", _) => Some(call!(host, port(text.parse::<u16>().ok()?))),

@@ -92,7 +92,7 @@ impl ChronosJob {
             (None, None) => {}
             (None, Some(_)) => diff.push("job", "present", Shown::Absent),
             (Some(desired), None) => {
-                // Read the secrets and discard their values, so that `plan` already reports a secret that is unusable.
+                // Read the secrets only to check them, so that `plan` can report an unusable secret.
                 reveal_secrets(desired, system)?;
                 diff.push("job", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }

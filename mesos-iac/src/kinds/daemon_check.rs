@@ -58,8 +58,8 @@ impl Converge for DaemonCheck {
             PassCondition::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.fetch_metrics()?;
                 // `ensemble_size` counts the masters that take part in the replicated log. Require only a quorum, so
-                // that one stopped master does not make the others look unhealthy. Skip missing metrics, because old
-                // Mesos releases and masters without a replicated log do not report them.
+                // that one stopped master does not make the others look unhealthy. Skip missing metrics: a master does
+                // not report these metrics if it runs an old Mesos release or has no replicated log.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
@@ -123,6 +123,6 @@ fn count_leaders(
         return Ok(leaders);
     }
     // The leader may be a master that could not be queried, for example because it still uses its old port or password.
-    // So ask the local master whether it knows of a leader. It responds with status 503 if it does not.
+    // So ask the local master, which responds with status 503 if it knows of no leader.
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

@@ -176,8 +176,8 @@ fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replac
             // For each desired item, find the matching current item to copy values from. An item without a match stays
             // unchanged.
             let counterparts = pair_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
-            // For an unordered list, `items` omits the duplicates in `desired`. Expand the result to one entry per item
-            // of `desired`, so that duplicates get the same counterpart and copy the same values.
+            // For an unordered list, `items` omits the duplicates in `desired`. Expand `counterparts` to one entry per
+            // item of `desired`, so that duplicates get the same counterpart and copy the same values.
             let counterparts: Vec<_> = desired
                 .iter()
                 .enumerate()
@@ -276,9 +276,9 @@ fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replac
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // `field_matches` ignores the order of a list if `name` is in `UNORDERED_LISTS`. That is right for
-            // `constraints` itself, but each constraint is also a list, and its order matters. So pass `name` only for
-            // items that are objects.
+            // `field_matches` ignores the order of a list if `name` is in `UNORDERED_LISTS`. That is right for the list
+            // `constraints`, but each constraint is itself a list whose order matters. So pass `name` only for items
+            // that are objects.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| field_matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
@@ -401,8 +401,8 @@ mod tests {
         ] {
             assert_eq!(differences(&same, &current), [""; 0], "{same}");
         }
-        // The desired item without an interval matches both items of `twice`, but the other desired item matches only
-        // one. Both desired items must find a partner, in either order.
+        // In each case below, the desired item without an interval matches both items of the list `twice`, but the
+        // other desired item matches only one. Both desired items must find a partner, in either order.
         let twice = json!([{ "path": "/a", "intervalSeconds": 5 }, { "path": "/a", "intervalSeconds": 60 }]);
         for same in [
             json!([{ "path": "/a" }, { "path": "/a", "intervalSeconds": 5 }]),
@@ -487,9 +487,9 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // The current app has two health checks, with delays of 5 s and 6 s. The desired check that sets 5 s is paired
-        // with the first. The two identical desired checks without a delay are both paired with the second, so they get
-        // 6 s.
+        // The current app has two health checks, with delays of 5 s and 6 s. The desired check with a delay of 5 s is
+        // paired with the first current check. The other two desired checks are identical and set no delay. Both are
+        // paired with the second current check, so they get 6 s.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             fill_in_current_values(

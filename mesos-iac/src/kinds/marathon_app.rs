@@ -128,7 +128,7 @@ impl MarathonApp {
             (None, None) => {}
             (None, Some(app)) => diff.push("app", summarize_app(app), Shown::Absent),
             (Some(desired), None) => {
-                // Read the secrets and discard their values, so that `plan` already reports a secret that is unusable.
+                // Read the secrets only to check them, so that `plan` can report an unusable secret.
                 reveal_secrets(desired, system)?;
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }

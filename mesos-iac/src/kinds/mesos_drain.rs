@@ -308,8 +308,8 @@ impl MesosDrain {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // Stop waiting once the agent has no tasks, even if its state is not yet DRAINED. That state may never
-            // come: if a framework does not acknowledge the end of a task, the agent stays DRAINING until it is
+            // Stop waiting once the agent has no tasks, even if it is not yet DRAINED. The agent may never reach that
+            // state: if a framework does not acknowledge the end of a task, the agent stays DRAINING until it is
             // restarted.
             true => agent.task_count() > 0 && self.read_drain_status(&agent, system)? != DrainStatus::Drained,
             // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move

@@ -176,7 +176,7 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Order Java before the service only on rpm hosts without Upstart. Adding this dependency on other hosts
+            // Make the service depend on Java only on rpm hosts without Upstart. Adding this dependency on other hosts
             // would change their catalogs, which would invalidate saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
@@ -246,8 +246,8 @@ impl Framework<'_> {
         }
         if self.placement.init == Init::Upstart {
             let exec = match has_variables {
-                // The program's start script may not read the environment file, so the Upstart job exports the
-                // variables from that file before it runs the program.
+                // The program's start script might not read the environment file, so the Upstart job exports the file's
+                // variables before running the program.
                 true => format!("/bin/sh -c 'set -a; . {variables}; exec {}'", self.program),
                 false => self.program.clone(),
             };

@@ -194,8 +194,8 @@ mod tests {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_ok(), "{name}");
         }
-        // Directory services such as Active Directory allow names like these. They may refer to an existing account,
-        // but are invalid for creating one.
+        // Directory services such as Active Directory allow the names below. These names are valid for an existing
+        // account, but not for a new one.
         for name in ["CORP\\domain users", "domain users@corp.example", &"a".repeat(33)] {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_err(), "{name}");

@@ -245,11 +245,11 @@ impl Database {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
-            // In Stacki 5, once any host defines the attribute NAME, a condition may use `&NAME;` even on the hosts
-            // that do not define it. Those hosts therefore need no fallback value.
+            // In Stacki 5, if at least one host defines the attribute NAME, a condition may use `&NAME;` on every host.
+            // The other hosts therefore need no fallback value.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // If the attribute `master` is undefined, the condition `&master;` expands to empty text, which counts as
-            // true. To prevent this, fall back to `False` for an entity that stands alone as an operand.
+            // If an attribute such as `master` is undefined, the condition `&master;` expands to empty text, which
+            // counts as true. To prevent this, fall back to `False` if the entity is a whole operand.
             _ => cond
                 .text
                 .split([' ', '(', ')'])

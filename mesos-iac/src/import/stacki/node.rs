@@ -251,8 +251,8 @@ impl<'a> NodeFile<'a> {
     ) {
         let source = &self.file.text;
         // The loop below pairs each line of the XML source with a line of the decoded `text`. A character reference
-        // such as `&#10;` adds a line to `text` only, so the pairs no longer match. In that case, mark the script's
-        // control flow as unknown.
+        // such as `&#10;` adds a line only to `text`, which breaks the pairing. In that case, mark the script's control
+        // flow as unknown.
         script_state.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
         let mut start = range.start;
         for (raw, decoded) in source[range.clone()].split('\n').zip(text.split('\n')) {

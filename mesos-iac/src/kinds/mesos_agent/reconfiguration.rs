@@ -147,8 +147,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // The agent detects any of the `DETECTED_RESOURCES` that are not configured, and assigns them to the default role.
-    // Changing the default role therefore moves them to another role, which requires a new agent ID.
+    // If a resource in `DETECTED_RESOURCES` is not configured, the agent detects it and assigns it to the default role.
+    // A new default role therefore changes the role of that resource, and this change requires a new agent ID.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()

@@ -151,8 +151,8 @@ impl Declares for Chronos {
         let flags = self.build_flags(cx, &mut changes)?;
         let mut settings = LaunchSettings {
             variables: render_environment(&self.mesos.tls_environment()?),
-            // The start scripts of early Chronos packages do not read the file with the environment variables. To be
-            // safe, assume this for every version.
+            // The start scripts of early Chronos packages do not read the environment file. To be safe, assume that no
+            // version reads it.
             are_variables_read: false,
             arguments: Vec::new(),
         };
@@ -204,9 +204,9 @@ fn render_unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)
             arguments.extend(flag.words().map_err(Problems::from)?);
             continue;
         }
-        // The value goes into a variable, but systemd later expands that variable on the command line. So call `words`
-        // to check that the value is valid as an argument. Secrets cannot be checked, because their values are not
-        // known yet.
+        // The flag's value goes into a variable, but systemd later expands that variable on the command line. So call
+        // `flag.words()` to check that the value is valid as an argument. Secrets cannot be checked, because their
+        // values are not known yet.
         if let (FlagText::Text(_), Err(problem)) = (flag.value(), flag.words()) {
             problems.push(problem);
             continue;

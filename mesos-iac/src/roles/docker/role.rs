@@ -129,8 +129,8 @@ impl Declares for Docker {
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
                 self.require_red_hat_package(cx)?;
-                // The options file that comes with the package enables SELinux support. This role overwrites that file,
-                // so keep the option unless the user has set it.
+                // The package's options file enables SELinux support. This role overwrites that file, so add
+                // `selinux-enabled` unless the user has set that option.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
             let text = options_file::render_options_file(options_file, &options)

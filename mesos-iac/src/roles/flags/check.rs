@@ -246,8 +246,8 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     let removed = spans.iter().rev().find(|span| span.from <= version);
     let removed = removed.and_then(|span| span.before);
     let added = spans.iter().find(|span| span.from > version).map(|span| span.from);
-    // Word the hint cautiously unless `added` and `removed` are exact. They are exact only if `version` is a Mesos
-    // release in the flag table. The tables of Marathon and Chronos cover too few releases.
+    // Word the hint cautiously unless the versions `added` and `removed` are exact. They are exact only if `version` is
+    // a Mesos release that the flag table lists. The tables of Marathon and Chronos cover too few releases.
     let is_exact = *product == "Mesos" && versions.contains(&version);
     let problem = invalid_flag_error(format!("unknown flag `--{name}` of {product} {version}"));
     match (removed, added) {

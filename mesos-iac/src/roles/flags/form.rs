@@ -236,9 +236,9 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
         let close = find_closest_word(item, &known);
-        // A list may also name Mesos modules, whose names are not known here. If the flag has built-in items with a
-        // slash, such as `cgroups/cpu`, assume that an item without a slash is a module. Accept that item, unless it
-        // looks like a misspelled built-in item.
+        // An item may also name a Mesos module, and module names are not known here. If any built-in item of the flag
+        // contains a slash, as `cgroups/cpu` does, assume that an item without a slash is a module. Accept such an
+        // item, unless it looks like a misspelled built-in item.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
             return Err(unknown_word_error(

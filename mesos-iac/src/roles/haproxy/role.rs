@@ -249,8 +249,8 @@ impl HaProxy {
             reserved_ports,
             output: AbsPath::new(format!("{GENERATED_CONFIG_DIRECTORY}/marathon.cfg"))?,
             validate: CommandLine::new(["/usr/sbin/haproxy", "-c", "-f", HAPROXY_CONFIG, "-f", "{}"])?,
-            // The `try` in this `systemctl` command makes it do nothing if HAProxy is stopped. An administrator may
-            // have stopped HAProxy on purpose, so the bridge must not start it.
+            // The `systemctl` subcommand in `reload` contains `try`, so it does nothing if HAProxy is stopped. An
+            // administrator may have stopped HAProxy on purpose, so the bridge must not start it.
             reload: CommandLine::new(["systemctl", reload, "haproxy.service"])?,
             state: AbsPath::new(STATE_DIRECTORY)?,
         };

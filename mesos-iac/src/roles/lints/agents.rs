@@ -101,8 +101,8 @@ fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon)
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
     // Most Mesos packages install systemd units for both the master and the agent. Photon's own package has neither the
-    // units nor the start script. A Photon host that uses the start script must have another package, so assume that
-    // the units exist.
+    // units nor the start script. If a Photon host uses the start script, its Mesos package is not Photon's own, so
+    // assume that the units exist.
     let has_units = host.view().family() != Some(Family::Photon)
         || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
     if is_installed && has_units && read_mesos(host, other).is_none() && other.is_declared_running(host).is_none() {

@@ -55,7 +55,7 @@ fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
         return;
     };
     let is_enterprise_linux = matches!(os.id.as_str(), "centos" | "rhel" | "ol" | "scientific" | "amzn");
-    // Enterprise Linux 6 reads `other_args`, so do not warn about this variable if the host might run that release.
+    // Enterprise Linux 6 reads the variable `other_args`, so do not warn if the host might run that release.
     let may_be_el6 =
         is_enterprise_linux && release::parse_os_version(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
     // Do not warn if another declared file, such as a systemd unit, mentions `other_args`, because that file may use

@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // If `zoo.cfg` assigns this ID to the address of another host, this host has the wrong ID. Skip hosts that
-            // share that address, because the lint `address-twice` reports them.
+            // If `zoo.cfg` assigns this ID to the address of another host, this host has the wrong ID. But report
+            // nothing if both hosts have that address, because the lint `address-twice` reports the duplicate.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",

@@ -80,8 +80,8 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonCo
         if is_variable && NON_FLAG_VARIABLES.contains(&setting.name.as_str()) {
             continue;
         }
-        // The variable `MESOS_NO_X` turns off the flag `x`, but appears here as `no_x`. Strip `no_` to get the name of
-        // the flag.
+        // The variable `MESOS_NO_X` turns off the flag `x`, but its `setting.name` is `no_x`. Strip `no_` to get the
+        // name of the flag.
         let name = match is_variable {
             true => setting.name.strip_prefix("no_").unwrap_or(&setting.name),
             false => &setting.name,
@@ -122,8 +122,8 @@ fn check_flag(
             (&UNKNOWN_VARIABLE, problem)
         }
         Err(ManualFlagError::Name(problem)) => (&UNKNOWN_FLAG, problem),
-        // Ignore the error if `value` is `None`, which means that the real value is only known on the host. Also ignore
-        // it if the value is empty or starts with a blank line, because other lints report those mistakes.
+        // Ignore the error if the real value is known only on the host (`value` is `None`). Also ignore the error if
+        // the value is empty or starts with a blank line, because other lints report those mistakes.
         Err(ManualFlagError::Value(_))
             if value.is_none_or(|value| value.trim().is_empty() || value.starts_with('\n')) =>
         {

@@ -50,8 +50,8 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let (Some(release), Some(file)) = (release, host.file(PATH)) else {
         return;
     };
-    // The start script ignores the file at `PATH`, but a systemd unit, a drop-in or an Upstart job may load that file
-    // instead. Do not warn in that case.
+    // The start script ignores `/etc/default/marathon`, but a systemd unit, a drop-in or an Upstart job may load that
+    // file instead. Do not warn in that case.
     let starts_services = |path: &str| path.starts_with("/etc/init") || path.contains("/systemd/system/");
     let is_read = host
         .files()

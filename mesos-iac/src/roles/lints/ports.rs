@@ -55,8 +55,8 @@ fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Liste
     for listener in listeners {
         let address = listener.address.as_deref();
         let candidates = match address {
-            // The wildcard address (`None`) overlaps with every address, so compare with the earlier listener whose
-            // port range ends highest, regardless of its address.
+            // The wildcard address (`None`) overlaps with every address. So compare with `highest`: of all earlier
+            // listeners on any address, its port range ends highest.
             None => [highest, None],
             Some(_) => [
                 highest_by_address.get(&address).copied(),
@@ -110,8 +110,8 @@ fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // Parsing fails if the value refers to a file on the host or is invalid. Either way the ports are unknown, so
-    // return none. The lint `resource-grammar` reports invalid values.
+    // Parsing fails if the value is invalid or refers to a file on the host. Either way the ports are unknown, so
+    // return an empty list. The lint `resource-grammar` reports invalid values.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

@@ -194,8 +194,8 @@ fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
         let Some(paths) = paths_by_server.next() else { continue };
         let path = client.url.path.as_str();
         let expected = match client.is_master {
-            // Report only a stray trailing slash, such as `/mesos/` when another master uses `/mesos`. Any other
-            // difference may mean that the masters belong to different clusters.
+            // For a master, report only a stray trailing slash, such as `/mesos/` when another master uses `/mesos`.
+            // Any other difference may mean that the masters belong to different clusters.
             true => paths
                 .iter()
                 .find(|other| differs_by_slash(path, other) && path.ends_with('/')),

@@ -368,8 +368,8 @@ impl Declares for MesosAgent {
                 .add_to(&mut gate);
             defaults = defaults.set(agent::CREDENTIAL, path);
         }
-        // If the layout has a flag directory, each attribute and each resource gets its own file there. Otherwise, pass
-        // them in `--attributes` and `--resources`. Resources that need JSON (the text starts with `[`) cannot be split
+        // If the layout has a flag directory, write one file into it for each attribute and each resource. Otherwise,
+        // use the flags `--attributes` and `--resources`. Resources in JSON format (starting with `[`) cannot be split
         // into files, so they always go in `--resources`.
         let has_flag_directory = matches!(mesos.layout.flags, FlagStorage::Wrapper | FlagStorage::ApacheWrapper);
         let resources_in_directory = has_flag_directory && !self.resources.to_string().starts_with('[');
@@ -387,8 +387,8 @@ impl Declares for MesosAgent {
         {
             cx.report(finding);
         }
-        // Build the agent's identity from the merged `flags`, because a flag that the user sets overrides the role's
-        // own setting.
+        // Build the agent's identity from the merged `flags`, because the user's flags override the role's own
+        // settings.
         let flag_text = |name: &str| {
             flags.iter().find_map(|flag| match flag.value() {
                 FlagText::Text(text) if flag.name() == name => Some(text.as_str()),

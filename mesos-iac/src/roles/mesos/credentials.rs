@@ -185,7 +185,7 @@ mod tests {
                 .is_err()
         );
         assert_eq!(credential("a").secret_content().to_string(), "«env:SECRET»");
-        // Cargo sets this variable for tests, so the secret has a value that could leak.
+        // Cargo sets `CARGO_MANIFEST_DIR` for tests, so the secret has a value that could leak.
         let credential = Credential::new("a", Secret::from_env("CARGO_MANIFEST_DIR")).unwrap();
         assert!(!format!("{credential:?}").contains(env!("CARGO_MANIFEST_DIR")));
     }

@@ -156,8 +156,9 @@ impl DaemonSetup<'_> {
         if self.daemon == Daemon::Master {
             content = content.and(Content::text(format!("PORT={}\n", self.port)));
         }
-        // `mesos-init-wrapper` copies this variable to the daemon's command line, which every user of the host can see.
-        // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself.
+        // `mesos-init-wrapper` copies the value of `ZK` or `MASTER` to the daemon's command line, which every user of
+        // the host can see. If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL
+        // itself.
         content = content.and(Content::text(match self.zk_url_has_password() {
             true => format!("{variable}=file:///etc/mesos/zk\n"),
             false => format!("{variable}=`cat /etc/mesos/zk`\n"),

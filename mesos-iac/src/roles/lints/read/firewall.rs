@@ -107,9 +107,9 @@ impl<'c> Firewall<'c> {
                 id = id.or(Some(&entry.id)).filter(|_| !open.is_empty());
             }
             let is_open_zone = |zone: &FirewalldZone| zone.target() == Some("ACCEPT");
-            // The default zone may be a built-in zone such as `trusted`, which accepts connections that no declared
-            // rule allows. The open ports are known only if the default zone is `public`, or if the definition sets the
-            // zone's `target` (the action for packets that match no rule).
+            // The default zone may be a built-in zone such as `trusted`, which accepts connections even without a
+            // declared rule. The open ports are known only if the default zone is `public`, or if the definition sets
+            // the zone's `target` (the action for packets that match no rule).
             let is_unknown_zone = |default: &FirewalldDefaultZone| {
                 let target = host.get(default.name()).and_then(FirewalldZone::target);
                 default.name() != "public" && target.is_none()

@@ -56,8 +56,8 @@ pub(crate) fn read_units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
                 is_complete,
                 lines,
             }),
-            // `unit` so far holds only lines from drop-ins, and `file` is the main unit file. Put the lines of the main
-            // file first, because drop-ins override them.
+            // So far, `unit` holds only lines from drop-ins. `file` is the main unit file. Put its lines first, because
+            // drop-ins override them.
             Some(unit) if is_complete => {
                 unit.file = file;
                 unit.is_complete = true;
