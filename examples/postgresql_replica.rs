@@ -30,8 +30,8 @@ struct Primary;
 
 impl Declares for Primary {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        // `cx.observe` reads the certificate and the password from the primary after this role has been applied there.
-        // The replica needs both values, so it waits until the primary is ready.
+        // `cx.observe` reads the certificate and the password from the primary host after this role is applied. The
+        // replica needs both values, so it waits until the primary is ready.
         let primary = PrimaryEndpoint {
             address: cx.addr()?.to_owned(),
             certificate: cx.observe(content_of("/etc/ssl/certs/ssl-cert-snakeoil.pem").verbatim())?,

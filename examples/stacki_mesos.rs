@@ -84,7 +84,7 @@ impl Declares for ZooKeeper {
             let java = cx.add_when(on_red_hat.clone(), package("java-1.8.0-openjdk-headless"));
             let init = command(["service", unit, "init"]).creates("/var/lib/zookeeper/version-2");
             let init = cx.add_when(on_red_hat, init.after((java, config)));
-            // ZooKeeper reads `/var/lib/zookeeper/myid`. On Debian, that is a link to the file under `/etc`.
+            // ZooKeeper reads `/var/lib/zookeeper/myid`. On Debian, that path links to `/etc/zookeeper/conf/myid`.
             let id = file("/etc/zookeeper/conf/myid").named_on(Family::RedHat, "/var/lib/zookeeper/myid");
             let id = cx.add(id.content(format!("{}\n", self.id)).after(init));
             cx.add(service(unit).enabled().running().restart_on((config, id)));

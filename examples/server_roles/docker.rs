@@ -41,8 +41,8 @@ impl Declares for Docker {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let settings: Settings = cx.attributes()?;
         add_repository(cx, &settings)?;
-        // Remove the distribution's container packages. They conflict with the packages from Docker's repository, which
-        // contain the same programs.
+        // Remove the distribution's container packages. Docker's own packages contain the same programs, so the two
+        // sets conflict.
         let conflicts = by_family()
             .on(Family::Debian, vec!["docker.io", "docker-compose", "containerd"])
             .on(Family::RedHat, vec!["docker", "docker-engine"]);

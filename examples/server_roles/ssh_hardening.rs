@@ -74,9 +74,8 @@ impl Settings {
     /// Checks the format of `revoked_keys`. A single malformed entry makes sshd reject every key.
     fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
         for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
-            // `known_host` validates the key's encoding, but also accepts several lines and a leading host name.
-            // `is_bare` therefore requires one line of the form `TYPE BASE64`. The Base64 data of a key always starts
-            // with `AAAA`.
+            // `known_host` validates the key's encoding, but also accepts several lines and a leading host name. So
+            // `is_bare` requires one line of the form `TYPE BASE64`, where `BASE64` starts with `AAAA` as in every key.
             let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
             if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
                 let hint = "copy the line from the `.pub` file";
@@ -147,9 +146,8 @@ impl Declares for SshHardening {
             ("/etc/ssh/banner", settings.banner),
         ]
         .map(|(path, content)| {
-            // After this role is removed, `--prune` keeps `sshd_config`, which still needs these files. `--prune` would
-            // delete a file that the `file` resource created, but keeps one that already existed. So create each file
-            // with `touch` first.
+            // Create each file with `touch` first, because `--prune` deletes a file only if the `file` resource created
+            // it. These files must outlive this role: `--prune` keeps `sshd_config`, which needs them.
             let created = cx.add(command(["touch", path]).creates(path).after(server));
             cx.add(file(path).content(content).mode(0o644).after(created))
         });

@@ -308,8 +308,8 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             let doc = format!(" Attribute `{}`.", name.value());
             quote!(#[doc = #doc])
         });
-        // Create the `||` of the closures below with `quote!`, so that clippy treats them as macro-generated code. With
-        // the span of the user's expression, `default = Vec::new()` would cause a warning about a redundant closure.
+        // Create the `||` with `quote!`, so that clippy treats the closures below as macro-generated code. If the `||`
+        // had the span of the user's expression, clippy would report `default = Vec::new()` as a redundant closure.
         let bars = quote!(||);
         let default = spec.default.as_ref().map(|default| match default {
             DefaultValue::Valid(value) => quote_spanned!(value.span()=> .default(#bars #value)),

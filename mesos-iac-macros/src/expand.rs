@@ -226,7 +226,7 @@ fn invalid_input_does_not_panic() {
             "template",
         ] {
             for argument in arguments {
-                // Try the attribute on the item alone, then on both the item and its first field or variant.
+                // Put the attribute first on the item alone, then also on the item's first field or variant.
                 let attribute = format!("#[{name}{argument}]");
                 let with_inner = item.replacen("{ ", &format!("{{ {attribute} "), 1);
                 for text in [format!("{attribute} {item}"), format!("{attribute} {with_inner}")] {

@@ -123,8 +123,8 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
         }
         None => quote!(::std::string::String::new()),
     };
-    // The generated `behavior` method returns `self` as `&dyn Converge` through this variable. Give the variable the
-    // span of the struct's name, so that the error for a missing `impl Converge` points to the struct.
+    // `behavior` names the variable that holds `self` as `&dyn Converge` in the generated code. Give it the span of the
+    // struct's name, so that the error for a missing `impl Converge` points to the struct.
     let behavior = quote_spanned!(ident.span()=> kind);
     let kind = kind.to_token_stream();
     quote! {

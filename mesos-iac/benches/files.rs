@@ -170,7 +170,7 @@ fn compare_with_cfengine() -> BenchResult<()> {
     let program = std::env::current_exe()?;
     let (mut own_times, mut cfengine_times) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
     // Round 0 only warms the disk cache and is not counted. Each round writes to new directories and deletes nothing,
-    // because recent deletions slow down file creation on ext4 without a journal.
+    // because ext4 without a journal creates files more slowly after recent deletions.
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
         create_host_root(&root)?;

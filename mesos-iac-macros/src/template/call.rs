@@ -66,9 +66,8 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
     names.sort_unstable();
     names.dedup();
     let fields = quote_spanned!(attributes.span()=> <#attributes as ::mesos_iac::Attributes>::FIELDS);
-    // The generated code below wraps this call of `Attributes::field` in a closure, so that `#[track_caller]` reports
-    // the location of the `template!` call. With a plain function pointer, it would report the location of
-    // `#[derive(Attributes)]`.
+    // The generated code wraps `read` in a closure, so that `#[track_caller]` reports the location of the `template!`
+    // call. A plain pointer to `Attributes::field` would report the location of `#[derive(Attributes)]`.
     let (host, field) = (create_ident_at("host", span), create_ident_at("field", span));
     let read = quote_spanned!(span=> <#attributes as ::mesos_iac::Attributes>::field(#host, #field));
     let registration = generate_registration(template, &quote!(FIELDS));

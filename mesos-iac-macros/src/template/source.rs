@@ -183,9 +183,8 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // Do not load an included file twice. `files[0]` is the main template and does not count, because the
-            // generated code looks up includes only among the other entries. If the main template is itself included,
-            // it is loaded again.
+            // Do not load an included file twice. Skip `files[0]`, the main template, because the generated code looks
+            // up includes only among the other entries. So the main template is loaded again if a template includes it.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find_template_file(name) {

@@ -104,8 +104,8 @@ macro_rules! agent_command {
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
 /// * The name of a registered [`AgentCommand`] runs that command.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
-    // A cluster program searches the bytes of an agent executable for the source digests, to check that the agent was
-    // built from the same sources as the program. Keep the optimizer from removing the digests as unused.
+    // Keep the optimizer from removing the source digests as unused. A cluster program searches the agent executable
+    // for these digests, to check that both executables were built from the same sources.
     std::hint::black_box(source_digests());
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next()?;

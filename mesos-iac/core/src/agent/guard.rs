@@ -41,8 +41,8 @@ pub(crate) fn revert_unless_confirmed(machine: &dyn Machinery) -> Result<(), Str
         sleep(CHECK_INTERVAL);
     }
     let _hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    // The run no longer awaits confirmation, so remove the systemd unit that would revert it at boot. If a newer run
-    // now awaits confirmation, that run needs the unit, so keep it.
+    // This run no longer awaits confirmation, so remove the systemd unit that would revert it at boot. But keep the
+    // unit if a newer run now awaits confirmation.
     match armed()? {
         Some(_) => Ok(()),
         None => open_system(machine)?.end_guard().map_err(|error| error.to_string()),
@@ -79,8 +79,8 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
     if let Some(Armed { who, began, .. }) = armed {
         let mut lines = Vec::new();
         for run in hold.runs() {
-            // Kill the processes that the run left behind before restoring the files. Otherwise, they could change the
-            // files again.
+            // Before restoring the files, kill the run's leftover processes. Otherwise, they could change the files
+            // again.
             if let Err(error) = system.end_run(&run) {
                 lines.push(format!("{error}"));
             }

@@ -53,8 +53,8 @@ impl AgentCache {
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.cache_key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // The digest is cached, so `read_header_with_known_digest` reads only the start of the file. That fails if
-            // the ELF headers lie further in. In that case, rewind and read the whole file below.
+            // The digest is cached, so read only the start of the file. If that fails because the ELF headers come
+            // later in the file, rewind and read the whole file below.
             if let Ok(program) =
                 AgentProgram::read_header_with_known_digest(path, file.try_clone().map_err(unreadable)?, record.digest)
             {
@@ -66,8 +66,8 @@ impl AgentCache {
             file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
-        // An agent built from the same sources as this program contains the same source digests. Search its bytes for
-        // them instead of running it, because it may be built for another architecture.
+        // If the agent was built from the same sources as this program, it contains the same source digests. Search its
+        // bytes instead of running it, because it may be built for another architecture.
         let has_same_sources = source_digests().into_iter().all(|digest| program.contains(digest));
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()

@@ -26,8 +26,7 @@ fn quote_for_shell(word: &[u8]) -> String {
     match str::from_utf8(word) {
         Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
         Ok(text) if !text.chars().any(is_unsafe_to_display) => format!("'{}'", text.replace('\'', r"'\''")),
-        // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied as they
-        // are.
+        // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied unescaped.
         _ => format!("$'{}'", word.escape_ascii()),
     }
 }

@@ -219,7 +219,7 @@ pub(super) fn format_problems(problems: Problems) -> Vec<String> {
         let on = hosts.remove(&index).unwrap_or_default();
         let mut shown = problem.to_string();
         if !on.is_empty() {
-            // Insert the host names where `Problem` prints a single host: `[code] hosts: message`.
+            // Insert the host names at the position that `Problem` uses for a single host: `[code] hosts: message`.
             let index = shown.find("] ").map_or(0, |index| index + 2);
             shown.insert_str(index, &format!("{}: ", fold_names(&on)));
         }

@@ -213,7 +213,7 @@ fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
         match value {
             Value::Array(items) => values.extend(items),
             Value::Object(fields) => values.extend(fields.into_values()),
-            // Skip signing keys, because their comments can contain unrelated URLs.
+            // Skip a text that is a signing key, because its comments can contain unrelated URLs.
             Value::String(text) if !text.starts_with("-----BEGIN") => {
                 servers.extend(text.split([' ', '\n', '=']).flat_map(Destination::for_downloads));
             }

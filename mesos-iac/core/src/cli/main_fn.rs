@@ -126,8 +126,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
 
 /// Converts the result of a command to its exit code. Flushes the output on success, and prints any error.
 fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
-    // Flush standard output, because writing the buffered text can still fail. Skip this if the exit code is not 0, so
-    // that a write error cannot replace that code.
+    // Flush standard output, because writing the buffered text can still fail. But skip the flush if the exit code is
+    // not 0, so that a write error cannot replace that code.
     let flushed = result.and_then(|status| {
         if status == ExitCode::SUCCESS {
             std::io::stdout().flush()?;
@@ -198,9 +198,9 @@ fn run_built_in_command(
     let inputs = inputs_file::read_inputs(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // Add the addresses and host keys of launched machines to the cluster. Skip this for the lab, whose hosts have
-    // their own addresses and keys. Also skip it for `launch` and `terminate`, which compare the unmodified definition
-    // with the existing machines.
+    // Add the addresses and host keys of launched machines to the cluster. But skip this step for the lab, whose hosts
+    // have their own addresses and keys. Also skip it for `launch` and `terminate`, which compare the unmodified
+    // definition with the existing machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,
@@ -234,14 +234,15 @@ fn run_built_in_command(
     };
     match command {
         Command::Check { deny_warnings } => {
-            // Do not call `compiled`, which fails on lint errors. `check` prints those errors itself.
+            // Do not call the closure `compiled`, which fails on lint errors. The `check` command prints those errors
+            // itself.
             match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, deny_warnings),
             }
         }
-        // Compiling the cluster fails while a required attribute is unset. Commands such as `lints` and
-        // `list attributes` must still work then, so they do not call `compiled`.
+        // Commands such as `lints` and `list attributes` must work even while a required attribute is unset. Compiling
+        // the cluster would then fail, so they do not call the closure `compiled`.
         Command::Lints { name } => commands::show_lints(&terminal, name.as_deref()),
         Command::List {
             what: ListSubject::Attributes,

@@ -24,8 +24,8 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let entered = runtime.enter();
     let ignored = Environment::ignored_signals();
-    // If a signal was ignored when the program started, as SIGHUP is under `nohup`, keep ignoring it: install no
-    // handler.
+    // Install no handler for a signal that was ignored when the program started, such as SIGHUP under `nohup`. The
+    // signal then stays ignored.
     let listen_to = |kind: SignalKind| match ignored.contains(&kind.as_raw_value()) {
         true => Ok(None),
         false => signal(kind).map(Some),

@@ -130,8 +130,8 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                     self.add_edge(owner, index, Reason::Path);
                 }
                 self.add_parent_edges(index, path);
-                // A resource that only reads the file runs after all edits of the file. A resource that also writes the
-                // file gets no such edges: the file's owner must run before the edits, and `edges_between_edits` orders
+                // If this resource only reads the file, order it after all edits of the file. If it also writes the
+                // file, add no such edges: the file's owner must run before the edits, and `edges_between_edits` orders
                 // the edits among themselves.
                 let is_written = |written: &Effect| match written {
                     Effect::Path(own) | Effect::FilePart(own, _) => own == path,
@@ -162,9 +162,8 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                 for repository in self.repositories.clone() {
                     self.add_edge(repository, index, Reason::Repository);
                 }
-                // Order this resource after the resources that download the package lists. If this resource itself
-                // defines a repository, add no such edge: the download needs the repository, so the repository must
-                // come first.
+                // Order this resource after the resources that download the package lists. But add no such edge if this
+                // resource itself defines a repository, because the download needs that repository first.
                 let writes = &self.nodes[index].effects.writes;
                 if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
                     for lists in self.providers.get(effect).cloned().unwrap_or_default() {

@@ -38,7 +38,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     }
     for (path, edits) in &files {
         // Skip the next two checks if a resource owns the edited file. The owner sets the file's mode, and a
-        // synchronized directory does not overwrite owned files.
+        // synchronized directory does not overwrite a file that has an owner.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {

@@ -28,7 +28,7 @@ fn first_release_effects(resource: &dyn Resource) -> Effects {
         let settings = format!("/etc/sysconfig/{}", package.name());
         let is_settings = |effect: &Effect| matches!(effect, Effect::Path(path) if path.as_str() == settings);
         // Today a package provides `/etc/sysconfig/NAME` by default, but in release 0.1.0 it did not. Remove only one
-        // occurrence of the path. A second one comes from an explicit `.provides_path(…)` and must stay.
+        // occurrence of the path. Any second occurrence comes from an explicit `.provides_path(…)` and must stay.
         if let Some(index) = effects.provides.iter().position(is_settings) {
             effects.provides.remove(index);
         }

@@ -77,8 +77,7 @@ impl<'c> Run<'c, '_> {
         }
         let is_ended = self.switch_drain_state(rule, &rule.normal);
         // A supporting host (one that the user did not select) stores no pending refreshes, so it would forget a failed
-        // reload. If ending the drain failed on such a host, restore the drained state, so that the next run tries
-        // again.
+        // reload. If such a host cannot end the drain, restore the drained state, so that the next run tries again.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_and_report_standalone(&rule.drained).ok();
         }

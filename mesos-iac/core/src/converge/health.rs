@@ -40,8 +40,8 @@ impl RoleInspector<'_> {
     /// completed the installation, for example because another tool set up the host.
     fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
-        // Health checks can pass even where the role is not installed, so require more evidence. Either the role has
-        // services, which must all be active, or an earlier run has applied some of the role's resources.
+        // Health checks can pass even where the role is not installed, so require more evidence. If the role has
+        // services, they must all be active. Otherwise, an earlier run must have applied some of the role's resources.
         let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
         has_evidence
             && services
@@ -75,7 +75,7 @@ impl RoleInspector<'_> {
     /// Returns whether the role has services, and all of them are stopped.
     fn is_stopped(&self) -> bool {
         // Count a service as stopped only if the ledger already lists it as managed. A newly declared service may be
-        // inactive just because it has never been started, while the old service that it replaces still runs.
+        // inactive just because it has never been started, while its predecessor still runs.
         let is_stopped = |(id, unit): &(_, String)| {
             let state = self.system.unit(unit);
             self.ledger.owned.contains_key(id)

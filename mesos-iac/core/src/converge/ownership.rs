@@ -28,8 +28,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // If the definition also declares a dependency on the providing package, the declared edge replaces the
-                // `Reason::Provider` edge. So count every declared dependency on a package as a provider.
+                // Treat every declared dependency on a package as a provider. If the definition declares a dependency
+                // on the package that provides this resource, that edge replaces the `Reason::Provider` edge.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -103,8 +103,8 @@ impl<'c> Run<'c, '_> {
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }
-        // If the resource is forgotten, the next run must determine again whether it was created or adopted. Return
-        // `true` only if that answer would match the ledger.
+        // If the resource is removed from the ledger, the next run must determine again whether it was created or
+        // adopted. Return `true` only if that run would find the same ownership as the ledger holds now.
         let is_provider_created = self.was_provider_created_by_run(entry);
         let creates = call_kind_catching_panics("check", || {
             entry
@@ -134,7 +134,7 @@ pub(super) fn initial_ownership(entry: &Entry, creates: bool) -> Ownership {
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if is_package_maintenance(&entry.id) {
         // Package maintenance, such as an upgrade of all packages, creates nothing that pruning could remove. Record it
-        // as `Created` anyway, so that pruning can tell the user why it is not undone.
+        // as `Created` anyway, so that pruning can tell the user why the maintenance is not undone.
         Ownership::Created
     } else if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

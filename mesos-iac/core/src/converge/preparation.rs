@@ -32,8 +32,8 @@ impl<'c> Run<'c, '_> {
         let log = log.ok_or("cannot use `--confirm`: the host stores no state, so it could not revert the run")?;
         log.arm(armed, self.store.ledger()).map_err(|error| error.to_string())?;
         if let Err(error) = self.system.start_guard() {
-            // The process that would revert the run did not start, so undo `log.arm`. The run has not changed anything
-            // yet, so there is nothing to revert.
+            // The guard process did not start, so undo `log.arm`. The run has not changed anything yet, so there is
+            // nothing to revert.
             log.disarm().map_err(|error| error.to_string())?;
             return Err(error.to_string());
         }

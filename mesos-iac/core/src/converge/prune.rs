@@ -103,7 +103,7 @@ impl RemainingPaths {
     fn add_paths_of(&mut self, orphan: &Orphan, system: &dyn System) {
         for effect in objects_owned_by(orphan) {
             let Effect::Path(path) = effect else { continue };
-            // `entry.owner` and `entry.group` are `None` if they are unknown, as they may be in a sandbox.
+            // `entry.owner` and `entry.group` are `None` if they are unknown, which can happen in a sandbox.
             if let Ok(Some(entry)) = system.entry(&path) {
                 self.users.extend(entry.owner.map(|owner| (owner, path.clone())));
                 self.groups.extend(entry.group.map(|group| (group, path.clone())));

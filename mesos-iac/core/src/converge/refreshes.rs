@@ -141,8 +141,8 @@ impl<'c> Run<'c, '_> {
                 .prepare()
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // A revert (`--confirm`) cannot undo two kinds of refresh: rerunning a command, and a refresh that an
-            // earlier run left pending (`is_recovered`). Remember these for the report.
+            // A revert (`--confirm`) cannot undo the rerun of a command, or a refresh that an earlier run left pending
+            // (`is_recovered`). Remember such refreshes for the report.
             let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
             if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
                 self.irreversible.push(entry.id.clone());

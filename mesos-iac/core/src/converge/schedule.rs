@@ -26,8 +26,8 @@ impl Schedule {
             finished: vec![false; catalog.entries.len()],
         };
         for (index, entry) in catalog.entries.iter().enumerate() {
-            // Ignore dependencies that are not in the catalog, because the entry would wait for them forever. They can
-            // occur if the catalog was tampered with.
+            // Ignore a dependency that is not in the catalog, because the entry would wait for it forever. Such a
+            // dependency can occur if the catalog was tampered with.
             for dependency in entry.after.iter().filter_map(|edge| indices.get(&edge.on)) {
                 schedule.unfinished[index] += 1;
                 schedule.dependents[*dependency].push(index);

@@ -325,8 +325,8 @@ impl<'c> Run<'c, '_> {
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {
-        // If the run was asked to stop, that may be the cause of `error`, for example by cutting a health check short.
-        // Count the turn as interrupted, not as failed.
+        // A stop request may have caused `error`, for example by cutting a health check short. So if the run was
+        // stopped, count the turn as interrupted, not as failed.
         if self.options.control.is_stopped() {
             self.summary.stopped = true;
             return;
@@ -530,8 +530,8 @@ impl<'c> Run<'c, '_> {
     pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            // `--parallel` limits how many hosts work at once. `attempt`, such as a quorum check, may succeed only
-            // after other hosts of this batch have run. Those hosts may still be queued, so let one of them go first.
+            // Let a queued host go first, because `--parallel` limits how many hosts work at once. The call of
+            // `attempt`, such as a quorum check, may succeed only after other hosts of this batch have run.
             self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());

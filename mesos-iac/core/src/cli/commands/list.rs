@@ -100,8 +100,8 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("qualified name", Cell::text(role)),
             ("rolling update", joined(summary.updates)),
         ];
-        // Add `rollout` only to the JSON output, where scripts written for the first release may still read it. The
-        // table does not need it, because the `rolling update` column covers those settings.
+        // Add `rollout` only to the JSON output, where scripts written for the first release may still read it. In the
+        // table, the `rolling update` column covers the rollout settings.
         if session.terminal.format == Format::Json {
             cells.push(("rollout", joined(summary.rollouts)));
         }

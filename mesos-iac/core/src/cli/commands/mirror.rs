@@ -160,8 +160,8 @@ fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
 }
 
 fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, PackageChanges), CliError> {
-    // A program that embeds the lock file with `include_str!` compiles only if the file exists. Before the first
-    // `mirror lock`, the user therefore creates an empty file. Treat that placeholder as a missing file.
+    // Treat an empty lock file as missing. The user creates such a placeholder before the first `mirror lock`, because
+    // a program that embeds the file with `include_str!` compiles only if the file exists.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read_lock_file(file)).transpose()?;
     let new = directory::create_lock(directory)?;

@@ -162,8 +162,8 @@ fn write_to_directory(
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }
-        // `rendered.text` is meant for display and does not preserve binary data, so prefer the exact bytes. They are
-        // unavailable if the content refers to a secret or an observed value.
+        // Prefer the exact bytes, because `rendered.text` is meant for display and does not preserve binary data. The
+        // bytes are unavailable if the content refers to a secret or an observed value.
         let bytes = rendered.file.content().and_then(Content::plain_bytes);
         let bytes = bytes.unwrap_or_else(|| rendered.text.clone().into_bytes());
         std::fs::write(&path, bytes).map_err(|error| io_error("write", &path, &error))?;

@@ -35,8 +35,8 @@ pub(in super::super) fn trust(
         &remote,
     )?;
     let mut verdict = Verdict::new();
-    // Several hosts may share a jump host, whose key should be reviewed only once. Remember whether each hop was
-    // trusted, and identify the hop by the route that leads to it.
+    // Several hosts may share a jump host, whose key should be reviewed only once. So `decided` holds the route to each
+    // hop, and whether that hop was trusted.
     let mut decided: Vec<(Vec<Target>, bool)> = Vec::new();
     for route in &routes {
         let (hops, mut path) = (route.hops(), Vec::new());
