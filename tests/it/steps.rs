@@ -378,9 +378,9 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // Only the case "secret" needs `local_system()`, which knows the password and always redacts it. The other two
-        // cases need a system that does not know the password. They read the password from a file, and test that it is
-        // redacted only if marked with `.secret()`.
+        // `local_system()` knows the password and always redacts it, so use it only if `origin` is "secret". The other
+        // origins read the password from a file. Give them a system that does not know the password, so that only
+        // `.secret()` can cause the redaction.
         let system = || {
             if origin == "secret" {
                 local_system()

@@ -141,7 +141,7 @@ fn frameworks_use_tls_if_mesos_does() {
 /// TLS is configured in a file of environment variables. If a service's System V init script might not read that file,
 /// the role must reject TLS.
 #[test]
-fn tls_is_rejected_if_scripts_ignore_variables() {
+fn tls_needs_init_script_that_reads_env_file() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());
     let by_script = |mesos| {
         let role = Chronos::new(CHRONOS_VERSION, mesos).layout(ChronosLayout::mesosphere().init(Init::SysV));

@@ -108,8 +108,8 @@ fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&with_prelude("pg 'TABLE orders' data"));
 
-    // Create a user whose name contains a line break and then a fake row for the user `old`. The resource that manages
-    // `old` parses the list of all users, and must ignore the fake row.
+    // Create a user with a line break in its name. In the list of all users, the text after the break looks like a row
+    // for the user `old`. The resource that manages `old` must ignore this fake row.
     host.sh(&with_prelude(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&with_prelude(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));

@@ -767,8 +767,8 @@ impl Converge for Container {
             DesiredState::Absent => self.remove_if_exists(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
                 // An interrupted run may have stopped the old container while replacing it. If the declared state is
-                // `Running`, assume that the old container was running. It is then restarted if this replacement fails
-                // too.
+                // `Running`, treat the old container as running, so that it is restarted if this replacement also
+                // fails.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == DesiredState::Running;
                 self.create_or_replace(system, current.as_ref(), was_running)

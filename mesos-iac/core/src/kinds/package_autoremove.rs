@@ -108,8 +108,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // Run after the declared packages are installed or removed. If a dependency is being removed, the dependent
-        // resource normally runs first, but reading `Effect::Repositories` turns that rule off.
+        // Run after the declared packages are installed or removed. Reading only `Effect::Packages` would order this
+        // resource before package removals. Reading `Effect::Repositories` too prevents that.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

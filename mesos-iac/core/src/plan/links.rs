@@ -89,17 +89,17 @@ impl<'s> PlannedLinksView<'s> {
             let Some(parent) = prefix.parent() else { continue };
             // The loop goes from the shortest prefix to the longest, and returns at the first planned link. So `parent`
             // contains no planned link, and the real system can resolve it.
-            let location = join_for_resolving(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
+            let location = join_or_report_unresolvable(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();
-                return join_for_resolving(target, rest, path).map(Some);
+                return join_or_report_unresolvable(target, rest, path).map(Some);
             }
         }
         Ok(None)
     }
 }
 
-fn join_for_resolving(directory: &AbsPath, name: &str, path: &AbsPath) -> Result<AbsPath> {
+fn join_or_report_unresolvable(directory: &AbsPath, name: &str, path: &AbsPath) -> Result<AbsPath> {
     directory.join(name).map_err(|error| SystemError::Path {
         action: "resolve".into(),
         path: path.clone(),
@@ -116,7 +116,7 @@ impl Layer for PlannedLinksView<'_> {
     /// must see the link as it is now, to compare it with its declaration.
     fn translate_path(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
-            Some(parent) => join_for_resolving(&self.resolve_all_links(&parent)?, path.file_name(), path),
+            Some(parent) => join_or_report_unresolvable(&self.resolve_all_links(&parent)?, path.file_name(), path),
             None => Ok(path.clone()),
         }
     }

@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn printable_escapes_and_shortens_host_output() {
+    fn host_output_is_escaped_and_shortened() {
         assert_eq!(printable(" a\u{1b}[31mb\r\nc "), "a\\u{1b}[31mb\\u{d}\\u{a}c");
         assert_eq!(printable("a\u{202e}b"), "a\\u{202e}b");
         assert_eq!(printable(&"x".repeat(1000)).chars().count(), 301);

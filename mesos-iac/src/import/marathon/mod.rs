@@ -234,9 +234,9 @@ fn convert_dependencies<'e>(entry: &'e AppOrGroup<'_>, imported: &[&str]) -> BTr
             found.insert(id.as_str());
         }
     }
-    // The generated program must not change the dependency list of a running app. If the set `found` lacks the exact
-    // text of any list item, mark the whole list as not converted. A later step then copies the list verbatim with
-    // `unchecked_json`.
+    // The generated program must not change the dependency list of a running app. If at least one dependency is a
+    // relative ID or is not imported, mark the whole list as not converted. A later step then copies the list verbatim
+    // with `unchecked_json`.
     let is_exact = |item: &Node| item.text().is_some_and(|id| found.contains(id.as_str()));
     if let Some(list) = entry
         .node

@@ -248,8 +248,8 @@ impl Database {
             // In Stacki 5, if at least one host defines the attribute NAME, a condition may use `&NAME;` on every host.
             // The other hosts therefore need no fallback value.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // If an attribute such as `master` is undefined, the condition `&master;` expands to empty text, which
-            // counts as true. To prevent this, fall back to `False` if the entity is a whole operand.
+            // If the attribute `master` is undefined, the condition `&master;` expands to empty text, which counts as
+            // true. So fall back to `False` if `&NAME;` appears as a word of its own.
             _ => cond
                 .text
                 .split([' ', '(', ')'])

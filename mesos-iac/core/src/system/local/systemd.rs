@@ -206,8 +206,8 @@ impl Systemd {
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. But watch for the
-        // full time if the caller passed a `time`, or if the service had failed before.
+        // Stop watching early once the processes in the service's cgroup are idle. If the caller passed a `time` or the
+        // service had failed before, set `cgroup` to `None`, so that the watch lasts the full time.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,

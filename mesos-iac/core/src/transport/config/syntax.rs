@@ -201,7 +201,7 @@ fn split_arguments(text: &str) -> Option<Vec<String>> {
     quote.is_none().then_some(words)
 }
 
-/// Replaces tokens such as `%h` in an argument of `line`.
+/// Replaces tokens such as `%h` in `text`, which is an argument on the configuration line `line`.
 pub(super) fn expand_tokens(line: &Line, text: &str, tokens: &[(char, &str)]) -> Result<String, SshConfigError> {
     let (mut expanded, mut characters) = (String::new(), text.chars());
     while let Some(character) = characters.next() {
