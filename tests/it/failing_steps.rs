@@ -1,5 +1,6 @@
 //! Injects a failure at each step of a run, and then repeats the run. The host must reach the same state as without the
-//! failure, and no restart or rerun may be lost. `tests/kills` checks the same after killing a run.
+//! failure. Every refresh that a change triggers, such as a restart, must still happen. `tests/kills` checks the same
+//! after killing a run.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;

@@ -487,9 +487,9 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // The current app has two health checks, with delays of 5 s and 6 s. The desired check with a delay of 5 s is
-        // paired with the first current check. The other two desired checks are identical and set no delay. Both are
-        // paired with the second current check, so they get 6 s.
+        // Identical desired items share one current item. Of the three desired checks, the middle one matches the
+        // current check with a delay of 5 s. The other two are identical, so both take their delay from the remaining
+        // current check (6 s).
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             fill_in_current_values(

@@ -25,8 +25,8 @@ fn is_below_any(path: &AbsPath, directories: &[&str]) -> bool {
     directories.iter().any(is_below)
 }
 
-/// Returns whether a symbolic link at this path is itself a setting, as with systemd aliases, masked units and
-/// `/etc/localtime`. A declared file replaces such a link instead of following it.
+/// Returns whether a symbolic link at this path configures the system through its choice of target. Examples are
+/// systemd aliases, masked units and `/etc/localtime`. A declared file replaces such a link instead of following it.
 pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
     let is_named = |directory: &AbsPath| SYSTEMD_DIRECTORIES.contains(&directory.as_str());
     let Some(parent) = path.parent() else { return false };

@@ -55,7 +55,9 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
         );
         for entry in &host.catalog.entries {
             let shape = match entry.is_anchor() {
-                true if entry.id.is_condition() => format!("shape=diamond, label={}", quote_for_dot(&entry.id.key)),
+                true if entry.id.is_observed_condition() => {
+                    format!("shape=diamond, label={}", quote_for_dot(&entry.id.key))
+                }
                 true => format!("shape=point, tooltip={}", quote_for_dot(&entry.id.key)),
                 false => format!("label={}", quote_for_dot(&entry.id.to_string())),
             };

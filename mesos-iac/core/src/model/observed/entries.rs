@@ -79,7 +79,7 @@ impl ResourceId {
         [ValueReader::KIND, RemoteValue::KIND].contains(&self.kind.as_str())
     }
 
-    pub(crate) fn is_condition(&self) -> bool {
+    pub(crate) fn is_observed_condition(&self) -> bool {
         self.kind.as_str() == Branches::KIND
     }
 }
@@ -94,7 +94,7 @@ impl Entry {
     /// after an observation does not count.
     pub(crate) fn uses_observed_values(&self) -> bool {
         let json = serde_json::to_value(&self.resource).unwrap_or_default();
-        self.after.iter().any(|edge| edge.on.is_condition())
+        self.after.iter().any(|edge| edge.on.is_observed_condition())
             || observed_value_references(&json).next().is_some()
             || !placeholders_in_json(&json).is_empty()
     }
@@ -103,7 +103,7 @@ impl Entry {
     pub(crate) fn depends_on_observed_values(&self) -> bool {
         self.after
             .iter()
-            .any(|edge| edge.on.is_observed_value() || edge.on.is_condition())
+            .any(|edge| edge.on.is_observed_value() || edge.on.is_observed_condition())
     }
 }
 
@@ -166,7 +166,7 @@ impl Catalog {
     /// selects it. An unconditional entry has one state, whose condition is `None`.
     #[must_use]
     pub fn variants<'c>(&'c self, entry: &'c Entry) -> Vec<(Option<String>, &'c dyn Resource)> {
-        let edge = entry.after.iter().find(|edge| edge.on.is_condition());
+        let edge = entry.after.iter().find(|edge| edge.on.is_observed_condition());
         let Some(conditional) = edge.and_then(|edge| self.get::<Branches>(&edge.on.key)) else {
             return vec![(None, &*entry.resource)];
         };
