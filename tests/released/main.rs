@@ -1,4 +1,5 @@
-//! Compatibility tests: the public names, programs, state and saved plans of release 0.1.0 must keep working.
+//! Compatibility tests: the public names, programs, state and saved plans of each release must keep working.
+//! `README.md` describes the pins. This file tests release 0.1.0 (commit 137d23b), and `cf2cff53/` tests the next one.
 //!
 //! `programs/` holds the examples of release 0.1.0. One of them, `stacki_mesos`, generated the host state in `lab/` and
 //! the saved plan `plan.json`. Never edit these files. Two hosts in `lab/` have a pending restart: on `backend-0-0` a
@@ -11,26 +12,22 @@
     reason = "a test fails by panicking"
 )]
 
+mod frozen;
 mod paths;
-#[expect(dead_code, unreachable_pub, reason = "compiling them is the test")]
+/// The one program of 137d23b that `program.rs` cannot hold.
+#[expect(dead_code, reason = "compiling it is the test")]
 mod programs {
-    mod ansible_mesos;
-    mod cloud_native_stack;
-    mod marathon_apps;
-    mod photon_agents;
-    mod secrets;
-    mod stacki_appliances;
-    mod stacki_mesos;
-    mod storage_profiles;
+    mod rpm_settings;
 }
 #[expect(dead_code, reason = "shared with the other tests")]
 #[path = "../it/support.rs"]
 mod support;
 
+use frozen::Frozen;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use support::{Lab, repository};
+use support::repository;
 
 /// Copies a directory and gives only the owner access to the copy. A state directory must be private, but Git does not
 /// preserve permissions.
@@ -49,8 +46,8 @@ fn copy_as_private(from: &Path, to: &Path) {
     }
 }
 
-fn lab_with_old_release_state() -> Lab {
-    let lab = Lab::new("released_stacki_mesos");
+fn lab_with_old_release_state() -> Frozen {
+    let lab = Frozen::new("137d23b/stacki_mesos");
     copy_as_private(&repository().join("tests/released/lab"), &lab.path("lab"));
     fs::copy(repository().join("tests/released/plan.json"), lab.path("plan.json")).unwrap();
     lab
@@ -100,7 +97,7 @@ fn plan_saved_by_old_release_is_applied() {
 /// Applies a plan that release 0.1.0 saved for `programs/rpm_settings.rs`.
 #[test]
 fn saved_plan_survives_new_automatic_dependencies() {
-    let lab = Lab::new("released_rpm_settings");
+    let lab = Frozen::new("137d23b/rpm_settings");
     let plan = repository().join("tests/released/rpm-settings-plan.json");
     let apply = ["apply", plan.to_str().unwrap(), "--sandbox", "{lab}/lab"];
     let edited = lab.run(&[&apply[..], &["--set", "note=edited"]].concat()).expect(1);
