@@ -12,6 +12,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod cf2cff53;
 mod frozen;
 mod paths;
 /// The one program of 137d23b that `program.rs` cannot hold.
