@@ -6,8 +6,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
 
-/// Paths that are not checked for wording. The programs of the first release are exempt because they must not change.
-const EXEMPT_PATHS: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
+/// Paths that are not checked for wording. The programs of earlier releases are exempt because they must not change.
+const EXEMPT_PATHS: [&str; 4] = [
+    "tests/released/programs",
+    "tests/released/cf2cff53/examples",
+    "tests/it/wording.rs",
+    "target",
+];
 
 /// Maximum number of findings (uses of discouraged wording) in each folder. Folders that are not listed allow none.
 /// Never raise a maximum.

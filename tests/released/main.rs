@@ -15,6 +15,7 @@
 mod cf2cff53;
 mod frozen;
 mod paths;
+mod pins;
 /// The one program of 137d23b that `program.rs` cannot hold.
 #[expect(dead_code, reason = "compiling it is the test")]
 mod programs {

@@ -16,6 +16,23 @@ mod programs {
     mod storage_profiles;
 }
 
+#[allow(warnings, clippy::all, reason = "frozen code")]
+#[rustfmt::skip]
+mod cf2cff53 {
+    pub(crate) mod examples {
+        pub(crate) mod k3s_join_token;
+        pub(crate) mod rolling_apps;
+    }
+    pub(crate) mod programs {
+        pub(crate) mod kinds;
+        pub(crate) mod machines;
+        pub(crate) mod roles;
+        pub(crate) mod site;
+    }
+}
+
+use cf2cff53::examples::{k3s_join_token, rolling_apps};
+use cf2cff53::programs::{kinds, machines, roles, site};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
@@ -27,6 +44,15 @@ fn main() -> ExitCode {
     mesos_iac::main(|| match name.as_str() {
         "137d23b/stacki_mesos" => programs::stacki_mesos::cluster(),
         "137d23b/rpm_settings" => rpm_settings::cluster(),
+        "cf2cff53/k3s_join_token" => k3s_join_token::cluster(),
+        "cf2cff53/kinds" => kinds::cluster(),
+        "cf2cff53/kinds_emptied" => kinds::emptied(),
+        "cf2cff53/launched" => machines::launched(),
+        "cf2cff53/mirror" => roles::mirror(),
+        "cf2cff53/providers" => machines::providers(),
+        "cf2cff53/rolling_apps" => rolling_apps::cluster(),
+        "cf2cff53/site" => site::cluster(),
+        "cf2cff53/workloads" => roles::workloads(),
         _ => Err(mesos_iac::Error::message(format!("unknown program `{name}`"))),
     })
 }
