@@ -2,6 +2,7 @@
 
 mod catalogs;
 mod macros;
+mod stored_data;
 
 #[rustfmt::skip]
 mod api {
