@@ -1,6 +1,7 @@
 //! Pins of the release at commit cf2cff53.
 
 mod catalogs;
+mod command_line;
 mod macros;
 mod stored_data;
 
