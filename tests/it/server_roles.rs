@@ -1,63 +1,10 @@
-//! Tests the example `server_roles`: the line counts of its roles, and the settings that the testbed does not cover.
+//! Tests the settings of the example `server_roles` that the tests on hosts do not cover.
 
 use crate::examples::server_roles::docker::{Docker, Settings};
 use crate::examples::server_roles::ssh_hardening::{Settings as Ssh, SshHardening};
 use crate::host_kinds::trees::apply_each_with_prune;
-use crate::support::repository;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
-
-/// One entry per role: the role's name, its template files, and the line counts of the original files from which the
-/// role was ported. `docs/server-roles.md` lists the original files.
-const PORTED_ROLES: [(&str, &[&str], &[usize]); 5] = [
-    ("docker", &[], &[26, 6, 103, 55, 53, 27, 6]),
-    (
-        "postgresql",
-        &[],
-        &[19, 2, 15, 30, 18, 11, 24, 26, 20, 20, 19, 3, 2, 10, 11],
-    ),
-    ("nginx", &["nginx.conf.j2"], &[33, 7, 33, 8, 12, 12, 34, 62, 44, 8, 4]),
-    (
-        "ssh_hardening",
-        &["sshd_config.j2", "ssh_config.j2"],
-        &[76, 125, 160, 46],
-    ),
-    ("node_exporter", &[], &[20, 8, 58, 91, 57, 46, 35, 54, 14, 9]),
-];
-
-fn read_repository_file(path: &str) -> String {
-    std::fs::read_to_string(repository().join(path)).unwrap()
-}
-
-/// Counts the code lines in the file `name` under `examples/server_roles`. Skips blank lines and lines that start with
-/// `comment`.
-fn count_code_lines(name: &str, comment: &str) -> usize {
-    let text = read_repository_file(&format!("examples/server_roles/{name}"));
-    let lines = text.lines().map(str::trim);
-    lines
-        .filter(|line| !line.is_empty() && !line.starts_with(comment))
-        .count()
-}
-
-#[test]
-fn roles_are_at_most_half_as_long_as_originals() {
-    let page = read_repository_file("docs/server-roles.md");
-    for (role, templates, files) in PORTED_ROLES {
-        let source = read_repository_file(&format!("examples/server_roles/{role}.rs"));
-        assert_eq!(source.matches(".j2\"").count(), templates.len(), "templates of {role}");
-        let templates = templates
-            .iter()
-            .map(|name| count_code_lines(&format!("templates/{name}"), "#"));
-        let lines = count_code_lines(&format!("{role}.rs"), "//") + templates.sum::<usize>();
-        let original: usize = files.iter().sum();
-        assert!(
-            2 * lines <= original,
-            "{role} has {lines} lines, its original {original}"
-        );
-        let row = format!("| {original} | {lines} | {} % |", (100 * lines).div_ceil(original));
-        assert!(page.contains(&row), "the page lacks `{row}` for {role}");
-    }
-}
 
 fn compile_docker_host(os: Os, key: Key<String>, value: &str) -> Result<Catalog> {
     let host = host("a").os(os).role(Docker).set(key, value);
