@@ -132,7 +132,7 @@ def read_with_ansible(path, playbook=None):
 
 
 def read_with_mesos_iac(*paths):
-    return json.loads(subprocess.check_output([TARGET / "debug/examples/inventories", "dump", *paths]))
+    return json.loads(subprocess.check_output([TARGET / "debug/examples/clusters", "dump-inventory", *paths]))
 
 
 def compare(ours, theirs):
@@ -174,7 +174,7 @@ def main():
     if not (TOOLS / "pip").exists():
         subprocess.run([sys.executable, "-m", "venv", TOOLS.parent], check=True)
     pip("install", ANSIBLE)
-    subprocess.run(["cargo", "build", "--quiet", "--example", "inventories"], cwd=HERE, check=True)
+    subprocess.run(["cargo", "build", "--quiet", "--example", "clusters"], cwd=HERE, check=True)
 
     samples = sorted((HERE / "samples").iterdir()) if options.record else []
     inventories = [[path.absolute()] for path in options.inventories + samples]

@@ -144,7 +144,7 @@ fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
 
 #[test]
 fn at_most_one_batch_is_unconfirmed() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
     let armed = lab.read("armed");
     let armed: Vec<&str> = armed.lines().collect();
@@ -162,7 +162,7 @@ fn at_most_one_batch_is_unconfirmed() {
 
 #[test]
 fn lockout_reverts_only_the_unreachable_host() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
     assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
     assert!(
@@ -176,7 +176,7 @@ fn lockout_reverts_only_the_unreachable_host() {
 
 #[test]
 fn revert_covers_only_unconfirmed_changes() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
     // The hosts take turns to update the role `app`. During the turn of `app-4`, the fake `ssh` copied the state of
     // every app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4`
@@ -198,7 +198,7 @@ fn revert_covers_only_unconfirmed_changes() {
 
 #[test]
 fn untested_changes_stay_revertible_after_a_turn() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let settings = ["--set=has_neighbors=true", "--set=has_ssh_extras=true"];
     let ran = run_apply_with_fake_ssh(
         &lab,
@@ -220,7 +220,7 @@ fn untested_changes_stay_revertible_after_a_turn() {
 
 #[test]
 fn host_stays_unconfirmed_after_failed_ssh_test() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let options = [
         "--confirm=5s",
         "--format=json",
@@ -238,7 +238,7 @@ fn host_stays_unconfirmed_after_failed_ssh_test() {
 
 #[test]
 fn turn_is_not_confirmed_if_disk_flush_fails() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     std::fs::write(lab.path("broken-disks"), "").unwrap();
     let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
     assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");

@@ -86,25 +86,8 @@ const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
     ("volume_group", "real tools on loop devices, without activation"),
 ];
 
-/// Resource kinds that CI does not test on a host. Their tests are in testbed areas that are marked `.on_request()`,
-/// and CI skips those areas.
-const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
-    "firewalld_default_zone",
-    "firewalld_rule",
-    "firewalld_zone",
-    "logical_volume",
-    "mysql_variable",
-    "npm_package",
-    "postgres_schema",
-    "selinux_boolean",
-    "selinux_context",
-    "ufw",
-    "ufw_rule",
-    "volume_group",
-];
-
 /// Directories with the definitions and roles that the tests apply to real hosts.
-const HOST_DEFINITION_DIRECTORIES: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
+const HOST_DEFINITION_DIRECTORIES: [&str; 3] = ["examples", "tests/clusters", "mesos-iac/src/roles/haproxy"];
 
 /// Describes where a resource kind is tested. `definitions` is the source code of the definitions for test hosts.
 /// Panics if that code never declares the kind.
@@ -113,7 +96,7 @@ fn describe_test_coverage(name: &str, definitions: &str) -> String {
     let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
     assert!(
         is_declared,
-        "`{name}` has no test on a host: add one to tests/testbed/life_cycles"
+        "`{name}` has no test on a host: add one to tests/hosts/life_cycles"
     );
     let partly = PARTLY_TESTED_KINDS.iter().find(|(kind, _)| *kind == name);
     let limits = partly.map(|(_, limits)| *limits);
@@ -122,12 +105,7 @@ fn describe_test_coverage(name: &str, definitions: &str) -> String {
     } else {
         ""
     };
-    match (KINDS_TESTED_OUTSIDE_CI.contains(&name), limits) {
-        (true, Some(limits)) => format!("real host, outside CI: {limits}"),
-        (true, None) => format!("real host{server}, outside CI"),
-        (false, Some(limits)) => limits.to_owned(),
-        (false, None) => format!("real host{server}"),
-    }
+    limits.map_or_else(|| format!("real host{server}"), str::to_owned)
 }
 
 /// Documentation of a function that declares a resource, such as `file`.

@@ -87,7 +87,8 @@ fn tests_named_in_measurements_md_exist() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
-    let testbed_tests = testbed_test_names();
+    let mut host_tests = String::new();
+    read_sources(&repository().join("tests/hosts"), &mut host_tests);
     let page = read_page("measurements.md");
     let (mut local, mut on_hosts) = (0, 0);
     for command in page.lines().flat_map(code_spans) {
@@ -96,30 +97,14 @@ fn tests_named_in_measurements_md_exist() {
                 assert!(tests.contains(filter), "no test matches {filter}");
                 local += 1;
             }
-        } else if let Some(name) = command.strip_prefix("tests/testbed/suite.sh ") {
-            let is_known = testbed_tests.iter().any(|test| test.contains(name));
+        } else if let Some(name) = command.strip_prefix("cargo hosts ") {
+            let mut parts = name.split(['\'', '[', ']', ' ', ':']);
+            let is_known = parts.all(|part| host_tests.contains(part));
             assert!(is_known, "no test on hosts matches {name}");
             on_hosts += 1;
         }
     }
     assert!(local > 5 && on_hosts > 10, "{local} {on_hosts}");
-}
-
-/// Returns the names of the testbed tests, such as `hosts::second_apply_changes_nothing`.
-fn testbed_test_names() -> Vec<String> {
-    let source = fs::read_to_string(repository().join("tests/testbed/main.rs")).unwrap();
-    let mut names = Vec::new();
-    for list in source.split("= tests![\n").skip(1) {
-        let (list, _) = list.split_once("];").unwrap();
-        let mut module = "";
-        for line in list.lines().map(str::trim) {
-            match line.strip_suffix(':') {
-                Some(name) => module = name,
-                None => names.push(format!("{module}::{}", line.trim_end_matches([',', ';']))),
-            }
-        }
-    }
-    names
 }
 
 /// The tables in `troubleshooting.md` quote messages in their first column. Each of these messages must still occur in

@@ -10,7 +10,7 @@ use serde_json::json;
 
 /// Returns a lab with sandboxes for two hosts. Each host needs the other's token.
 fn lab_with_peers() -> Lab {
-    let lab = Lab::new("ordinary_hosts");
+    let lab = Lab::of_cluster("ordinary");
     for number in [1, 2] {
         let directory = lab.path(&format!("hosts/peer-{number}/etc"));
         std::fs::create_dir_all(&directory).unwrap();

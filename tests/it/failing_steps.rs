@@ -1,5 +1,5 @@
 //! Injects a failure at each step of a run, and then repeats the run. The host must reach the same state as without the
-//! failure. Every refresh that a change triggers, such as a restart, must still happen. `tests/kills` checks the same
+//! failure. Every refresh that a change triggers, such as a restart, must still happen. `tests/tools/kills` checks the same
 //! after killing a run.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};

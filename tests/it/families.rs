@@ -149,7 +149,7 @@ fn cron_file_names_may_contain_dots_on_rpm_hosts() {
 
 #[test]
 fn explain_shows_family_specific_names() {
-    let lab = Lab::new("mistakes");
+    let lab = Lab::of_cluster("mistakes");
     let explain = |subject| lab.run(&["explain", "alone", subject]).expect(0).stdout;
     assert_snapshot("families__explain", explain("ufw") + &explain("apache2"));
 }

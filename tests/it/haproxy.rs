@@ -1,5 +1,5 @@
 //! Tests of the HAProxy bridge and the role that installs it. The bridge generates an HAProxy configuration from
-//! Marathon's tasks. These tests use a fake Marathon and no HAProxy; `tests/haproxy` and the testbed use a real
+//! Marathon's tasks. These tests use a fake Marathon and no HAProxy; `tests/tools` and `tests/hosts` use a real
 //! HAProxy.
 
 use crate::marathon::{ResponseSettings, serve};

@@ -17,7 +17,7 @@ fn error_blocks_only_hosts_that_may_depend_on_it() {
         ("include", &["broken", "by-endpoint", "by-role"]),
         ("conflict", &["broken", "alone"]),
     ] {
-        let lab = Lab::new("mistakes");
+        let lab = Lab::of_cluster("mistakes");
         run_with_mistake(&lab, mistake, &["apply"]).expect(1);
         assert!(!lab.exists("hosts"), "{mistake}");
         for host in ["alone", "broken", "by-role", "by-endpoint"] {
@@ -37,7 +37,7 @@ fn error_blocks_only_hosts_that_may_depend_on_it() {
 
 #[test]
 fn saved_plan_of_valid_hosts_is_applied() {
-    let lab = Lab::new("mistakes");
+    let lab = Lab::of_cluster("mistakes");
     run_with_mistake(&lab, "declare", &["plan", "by-role", "-o", "plan.json"]).expect(0);
     assert_snapshot(
         "limited__apply",
@@ -47,13 +47,13 @@ fn saved_plan_of_valid_hosts_is_applied() {
 
 #[test]
 fn error_explains_why_a_valid_host_is_blocked() {
-    let ran = run_with_mistake(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
+    let ran = run_with_mistake(&Lab::of_cluster("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
     assert_snapshot("limited__dependent", ran.expect(1));
 }
 
 #[test]
 fn lint_findings_are_hidden_for_partial_cluster() {
-    let ran = run_with_mistake(&Lab::new("mistakes"), "both", &["plan", "alone"]).expect(1);
+    let ran = run_with_mistake(&Lab::of_cluster("mistakes"), "both", &["plan", "alone"]).expect(1);
     assert!(
         ran.stderr.contains("without these hosts, the cluster fails the lints"),
         "{ran}"

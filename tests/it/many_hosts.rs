@@ -101,7 +101,7 @@ fn explain_accepts_limit_option_instead_of_host() {
 
 #[test]
 fn explain_hints_at_an_if_statement_in_the_role() {
-    let lab = Lab::new("ordinary_hosts");
+    let lab = Lab::of_cluster("ordinary");
     let explain = |host: &str, subject: &str| {
         let ran = lab.run(&["explain", host, subject, "--set", "ordinary.case=notice"]);
         ran.expect(i32::from(host != "login"))

@@ -124,7 +124,7 @@ fn independent_hosts_exchange_no_extra_messages() {
             .map(|stream| record_messages(stream.unwrap()))
             .collect::<Vec<_>>()
     });
-    let lab = Lab::new("testbed_reference_workload");
+    let lab = Lab::new("reference_workload");
     let fake_ssh = format!("#!/bin/bash -e\nexec 3<>/dev/tcp/127.0.0.1/{port}\ncat <&3 &\nexec cat >&3\n");
     write_program(&lab.path("ssh"), fake_ssh.as_bytes());
     std::fs::write(

@@ -1,7 +1,7 @@
 //! Tests the `mirror` command. Also tests that a definition that uses a mirror needs only the mirror's lock file, not
-//! its packages. `tests/testbed/families/mirror.rs` tests mirrors on real hosts.
+//! its packages. `tests/hosts/families/mirror.rs` tests mirrors on real hosts.
 
-#[path = "../testbed/deb.rs"]
+#[path = "../hosts/deb.rs"]
 mod deb;
 
 use crate::support::{Lab, assert_snapshot};
@@ -218,7 +218,7 @@ fn failed_upload_keeps_the_old_packages() {
 
 #[test]
 fn sandbox_needs_only_the_lock_file() {
-    let lab = Lab::new("families");
+    let lab = Lab::of_cluster("families");
     fs::write(
         lab.path("packages.lock"),
         fake_lock_file("httpd-like", DEB_AND_RPM_VERSIONS),

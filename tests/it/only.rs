@@ -168,7 +168,7 @@ fn selecting_a_role_selects_its_included_roles() {
 
 #[test]
 fn provider_host_outside_limit_is_not_changed() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     assert_snapshot("only__value", run(&lab, "apply --only /etc/backup"));
     assert!(!lab.exists("hosts/db/etc/schema") && !lab.exists("hosts/lb"));
     run(&lab, "apply --only role=backup --limit store --set database_port=1").expect(0);
@@ -202,7 +202,7 @@ fn partial_rolling_update_resumes_after_failure() {
 
 #[test]
 fn saved_plan_remembers_the_selection() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     run(&lab, "plan --only /etc/backup -o plan").expect(0);
     let shown = lab.run(&["show", "plan", "--as", "markdown"]).expect(0);
     assert!(
@@ -224,7 +224,7 @@ fn saved_plan_remembers_the_selection() {
 
 #[test]
 fn render_and_graph_show_only_the_selection() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let render = lab.run(&["render", "app-1,db", "--only", " service[app]\r"]);
     let graph = lab.run(&["graph", "--as", "mermaid", "--only", "/etc/backup"]);
     assert_snapshot("only__render_and_graph", format!("{render}{graph}"));
@@ -232,7 +232,7 @@ fn render_and_graph_show_only_the_selection() {
 
 #[test]
 fn invalid_selections_change_nothing() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let errors = [
         "file[/etc/relaese]",
         "file[/etc/release",

@@ -14,7 +14,7 @@ pub(crate) fn run(lab: &Lab, arguments: &str) -> ProgramOutput {
 
 /// Returns a test directory whose sandboxes already have release 1 of the app. The host `app-2` is the leader.
 pub(crate) fn installed_lab() -> Lab {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     run(&lab, "apply").expect(0);
     std::fs::write(lab.path("hosts/app-2/etc/leader"), "yes").unwrap();
     lab
@@ -52,7 +52,7 @@ fn plans_show_batches_in_all_formats() {
 
 #[test]
 fn list_of_roles_shows_rolling_updates() {
-    let lab = Lab::new("coordinated");
+    let lab = Lab::of_cluster("coordinated");
     let expected = "1 at a time, then 2 at a time, leader last, 2 health checks";
     let table = lab.run(&["list", "roles"]).expect(0).stdout;
     assert!(
@@ -63,7 +63,7 @@ fn list_of_roles_shows_rolling_updates() {
     );
     let json = lab.run(&["list", "roles", "--format", "json"]).expect(0).stdout;
     let app = json!({
-        "role": "app", "hosts": "app-[1-4]", "qualified_name": "coordinated.app", "rolling_update": expected, "rollout": null,
+        "role": "app", "hosts": "app-[1-4]", "qualified_name": "clusters.app", "rolling_update": expected, "rollout": null,
     });
     assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[1], app);
 }
@@ -152,7 +152,8 @@ fn printed_command_continues_a_paused_update() {
         let mut shell = Command::new("bash");
         shell
             .args(["-c", &command])
-            .arg(example_program_path("coordinated"))
+            .arg(example_program_path("clusters"))
+            .env("CLUSTER", "coordinated")
             .current_dir(lab.path(""));
         let continued = ProgramOutput::new(&shell.output().unwrap(), "{lab}").expect(0);
         assert!(!continued.stdout.contains("left undone"), "{continued}");
@@ -186,7 +187,8 @@ fn update_on_terminal(kind: &str, rows: usize, columns: usize) -> String {
     script
         .args(["--quiet", "--return", "--command", &command, "/dev/null"])
         .envs([("TERM", kind), ("NO_COLOR", "1"), ("SHELL", "/bin/sh")])
-        .env("PROGRAM", example_program_path("coordinated"))
+        .env("PROGRAM", example_program_path("clusters"))
+        .env("CLUSTER", "coordinated")
         .current_dir(lab.path(""));
     ProgramOutput::new(&script.output().expect("cannot run `script`"), "{lab}")
         .expect(0)

@@ -638,7 +638,7 @@ fn groups_and_environments_have_separate_limits() {
 
 #[test]
 fn saved_plan_can_be_paused_and_continued() {
-    let lab = Lab::new("ordinary_hosts");
+    let lab = Lab::of_cluster("ordinary");
     let run = |line: &str, release: u8| {
         let line = format!("{line} --sandbox hosts --set ordinary.case=release-{release}");
         lab.run(&line.split(' ').collect::<Vec<_>>())

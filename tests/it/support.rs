@@ -36,6 +36,8 @@ pub(crate) fn example_program_path(name: &str) -> PathBuf {
 pub(crate) struct Lab {
     pub(crate) directory: TempDir,
     program: PathBuf,
+    /// Name of the definition that the program `clusters` uses.
+    cluster: Option<&'static str>,
 }
 
 impl Lab {
@@ -43,6 +45,15 @@ impl Lab {
         Self {
             directory: tempfile::tempdir().expect("cannot create a temporary directory"),
             program: example_program_path(program),
+            cluster: None,
+        }
+    }
+
+    /// Creates a lab for a definition in `tests/clusters`.
+    pub(crate) fn of_cluster(name: &'static str) -> Self {
+        Self {
+            cluster: Some(name),
+            ..Self::new("clusters")
         }
     }
 
@@ -73,6 +84,7 @@ impl Lab {
             .env_clear()
             .env("HOME", self.directory.path())
             .env("PATH", "/usr/bin:/bin")
+            .envs(self.cluster.map(|name| ("CLUSTER", name)))
             .current_dir(self.directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());

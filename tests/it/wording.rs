@@ -1,8 +1,8 @@
 //! Rejects unclear phrases, unclear openings of doc comments and overlong function names in the sources and docs.
 
 use crate::support::repository;
-use std::path::{Path, PathBuf};
 use std::fs;
+use std::path::{Path, PathBuf};
 
 /// Paths that are not checked for wording. The programs of earlier releases are exempt because they must not change.
 const EXEMPT_PATHS: [&str; 4] = [
@@ -137,7 +137,11 @@ fn scan_file(file: &Path, content: &str) -> Vec<String> {
             }
         }
         is_in_doc_comment = comment.is_some();
-        findings.extend(found.iter().map(|text| format!("{}:{number}: `{text}`", file.display())));
+        findings.extend(
+            found
+                .iter()
+                .map(|text| format!("{}:{number}: `{text}`", file.display())),
+        );
     }
     findings
 }

@@ -1,4 +1,4 @@
-//! Tests of yum repositories on fake hosts. For a test with the real dnf, see `tests/testbed/yum.rs`.
+//! Tests of yum repositories on fake hosts. For a test with the real dnf, see `tests/hosts/examples/yum.rs`.
 
 use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::YumRepositoryBuilder;

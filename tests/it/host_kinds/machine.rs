@@ -6,7 +6,7 @@ use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeHost, FakeSystem};
 
-const CA_CERTIFICATE_PEM: &str = include_str!("../../testbed/definitions/life_cycles/authority.crt");
+const CA_CERTIFICATE_PEM: &str = include_str!("../../clusters/life_cycles/authority.crt");
 
 type Recipe = fn(&mut Cx<'_>);
 

@@ -48,7 +48,7 @@ fn values_convert_to_the_type_of_the_attribute() {
 
 #[test]
 fn commands_show_the_inventory_line_of_a_value() {
-    let lab = Lab::new("inventories");
+    let lab = Lab::of_cluster("inventories");
     let explain = lab
         .run(&["explain", "web-2", "version", "--set", "version=2.0"])
         .expect(0);

@@ -38,11 +38,11 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("tests/it"), &mut tests);
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
-    // The table may also name tests from `tests/testbed`. Those test functions take a `&Suite`, so `is_a_test` accepts
+    // The table may also name tests from `tests/hosts`. Those test functions take a `&Bed`, so `is_a_test` accepts
     // two signatures.
-    read_sources(&repository().join("tests/testbed"), &mut tests);
+    read_sources(&repository().join("tests/hosts"), &mut tests);
     let is_a_test = |name: &str| {
-        ["()", "(suite: &Suite) -> String"]
+        ["()", "(bed: &Bed)"]
             .iter()
             .any(|form| tests.contains(&format!("fn {name}{form}")))
     };

@@ -1,4 +1,4 @@
-//! Tests rolling updates of the roles on fake hosts. Real daemons and failed drains are tested in `tests/testbed`.
+//! Tests rolling updates of the roles on fake hosts. Real daemons and failed drains are tested in `tests/hosts`.
 
 use super::compile_errors;
 use base64::Engine as _;

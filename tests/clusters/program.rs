@@ -1,0 +1,62 @@
+//! The cluster definitions of the tests, as one program. The environment variable `CLUSTER` selects the definition.
+//!
+//! Add no custom kind here: the program would then no longer use the standard agent.
+
+mod canary;
+mod coordinated;
+mod families;
+mod haproxy;
+mod inventories;
+mod kills;
+mod kind_workload;
+mod kinds;
+mod lab;
+mod life_cycles;
+mod lockout;
+mod machines;
+mod mistakes;
+mod ordinary;
+mod os;
+mod plans;
+mod storage_profiles_before;
+mod yum;
+mod zookeeper;
+
+use mesos_iac::prelude::*;
+use std::process::ExitCode;
+
+/// A test case: its name, and the function that declares its resources.
+type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
+
+fn selected_cluster() -> Result<Cluster> {
+    match std::env::var("CLUSTER").unwrap_or_default().as_str() {
+        "canary" => canary::cluster(),
+        "coordinated" => coordinated::cluster(),
+        "families" => families::cluster(),
+        "haproxy" => haproxy::cluster(),
+        "inventories" => inventories::cluster(),
+        "kills" => kills::cluster(),
+        "kind_workload" => kind_workload::cluster(),
+        "kinds" => kinds::cluster(),
+        "lab" => lab::cluster(),
+        "life_cycles" => life_cycles::cluster(),
+        "lockout" => lockout::cluster(),
+        "machines" => machines::cluster(),
+        "mistakes" => mistakes::cluster(),
+        "ordinary" => ordinary::cluster(),
+        "plans" => plans::cluster(),
+        "storage_profiles_before" => storage_profiles_before::cluster(),
+        "yum" => yum::cluster(),
+        "zookeeper" => zookeeper::cluster(),
+        name => Err(Error::message(format!(
+            "unknown CLUSTER {name:?}: expected a name from tests/clusters/program.rs"
+        ))),
+    }
+}
+
+fn main() -> ExitCode {
+    match &std::env::args().collect::<Vec<_>>()[..] {
+        [_, command, path, directories @ ..] if command == "dump-inventory" => inventories::dump(path, directories),
+        _ => mesos_iac::main(selected_cluster),
+    }
+}

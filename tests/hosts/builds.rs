@@ -1,0 +1,92 @@
+//! Builds the cluster programs and the agent with cargo. Each is built at most once per test run.
+
+use crate::support::{example_program_path, repository};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+/// Greeting that is compiled into the definition `lab` of [`edited_clusters`].
+pub(crate) const EDITED_GREETING: &str = "edited";
+
+/// Returns a copy of an example program without its symbols. A smaller file speeds up the tests: each run hashes the
+/// program, and uploads it to the hosts unless `cargo agent` has built a separate agent.
+pub(crate) fn example(name: &str) -> PathBuf {
+    static STRIPPED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let program = example_program_path(name);
+    let mut stripped = STRIPPED.lock().unwrap_or_else(PoisonError::into_inner);
+    if !stripped.contains(name) {
+        strip(&program, "stripped");
+        stripped.insert(name.to_owned());
+    }
+    program.with_extension("stripped")
+}
+
+/// Returns the program with the definitions in `tests/clusters`.
+pub(crate) fn clusters() -> PathBuf {
+    example("clusters")
+}
+
+/// Returns a build of [`clusters`] with [`EDITED_GREETING`].
+pub(crate) fn edited_clusters() -> &'static Path {
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    PROGRAM.get_or_init(|| build_variant("edited", cargo("build").env("LAB_GREETING", EDITED_GREETING), &[]))
+}
+
+/// Returns a statically linked build of [`clusters`].
+pub(crate) fn static_clusters() -> &'static Path {
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    // `cargo rustc` applies `+crt-static` only to the program's own crate, so its dependencies need no rebuild.
+    PROGRAM.get_or_init(|| build_variant("static", &mut cargo("rustc"), &["--", "-Ctarget-feature=+crt-static"]))
+}
+
+/// Returns the statically linked agent, which contains no cluster definition.
+pub(crate) fn agent() -> &'static Path {
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    PROGRAM.get_or_init(|| build(&mut cargo("agent")))
+}
+
+/// Builds a variant of [`clusters`], and returns the path of a copy. Cargo writes each variant to the path of the normal
+/// build, so the normal build is restored afterwards.
+fn build_variant(variant: &str, cargo_command: &mut Command, options: &[&str]) -> PathBuf {
+    let copy = strip(
+        &build(cargo_command.args(["--example", "clusters"]).args(options)),
+        variant,
+    );
+    build(cargo("build").args(["--example", "clusters"]));
+    copy
+}
+
+/// Writes a stripped copy next to a program, and returns its path. Replaces the file atomically, because another test
+/// run may be using it.
+fn strip(program: &Path, extension: &str) -> PathBuf {
+    let new = program.with_extension(format!("{}.new", std::process::id()));
+    let status = Command::new("strip").arg("-o").args([&new, program]).status();
+    assert!(status.unwrap().success(), "cannot strip {}", program.display());
+    let copy = program.with_extension(extension);
+    std::fs::rename(new, &copy).unwrap();
+    copy
+}
+
+/// Returns a cargo command for [`build`].
+pub(crate) fn cargo(subcommand: &str) -> Command {
+    let mut command = Command::new(env!("CARGO"));
+    command
+        .args([subcommand, "--quiet", "--message-format", "json-render-diagnostics"])
+        .current_dir(repository())
+        .stderr(Stdio::inherit());
+    command
+}
+
+/// Runs a cargo command that builds one executable, and returns the path of the executable.
+pub(crate) fn build(command: &mut Command) -> PathBuf {
+    let output = command.output().expect("cannot start cargo");
+    assert!(output.status.success(), "{command:?} failed");
+    let messages = String::from_utf8_lossy(&output.stdout);
+    let mut messages = messages
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let executable = messages.find_map(|message| message["executable"].as_str().map(PathBuf::from));
+    executable.expect("cargo reported no executable")
+}

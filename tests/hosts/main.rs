@@ -1,0 +1,61 @@
+//! Tests on test hosts, which are containers with systemd and sshd. They need root, Debian 12 and the packages of
+//! `tests/images/install.sh`. `tests/testbed/README.md` explains how to run them and how to add one.
+//!
+//! Each folder is an area. An area consists of groups of tests, and each group has its own hosts.
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a test fails by panicking, and prints its measurements"
+)]
+
+mod bed;
+mod builds;
+mod comparison;
+mod deb;
+mod examples;
+mod families;
+mod group;
+mod host;
+mod lab;
+mod life_cycles;
+mod machines;
+mod ordinary;
+mod packages;
+mod program;
+mod rolling;
+mod runner;
+mod runs;
+#[expect(dead_code, reason = "the tests in `it` use the rest")]
+#[path = "../it/support.rs"]
+mod support;
+#[path = "../testbed/testbed.rs"]
+mod testbed;
+
+use std::process::ExitCode;
+
+/// The areas, in the order in which their groups start. Areas with long groups come first, so that the run does not end
+/// with one busy processor.
+const AREAS: &[runner::Area] = &[
+    ("examples", examples::groups),
+    ("rolling", rolling::groups),
+    ("life_cycles", life_cycles::groups),
+    ("families", families::groups),
+    ("runs", runs::groups),
+    ("ordinary", ordinary::groups),
+    ("machines", machines::groups),
+    ("lab", lab::groups),
+];
+
+fn main() -> ExitCode {
+    // The tests start this program again for work that needs its own process.
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
+        Some((examples::haproxy::SIMULATE_OPTION, rest)) => examples::haproxy::simulate_marathon_or_tasks(rest),
+        Some((examples::clusters::SIMULATE_OPTION, rest)) => examples::clusters::simulate_marathon(rest),
+        Some((bed::CLEAN_UP_OPTION, [prefix])) => bed::clean_up_after_parent(prefix),
+        _ => runner::run(AREAS),
+    }
+}

@@ -1,0 +1,313 @@
+use crate::host::Host;
+use crate::host::Test;
+use mesos_iac::lab::Lab;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("first_drop_in_takes_effect", first_drop_in_takes_effect),
+    (
+        "declared_unit_file_overrides_packaged_one",
+        declared_unit_file_overrides_packaged_one,
+    ),
+    ("timer_starts_changed_job", timer_starts_changed_job),
+    (
+        "required_unit_starts_with_its_new_unit_file",
+        required_unit_starts_with_its_new_unit_file,
+    ),
+    (
+        "links_follow_changed_wanted_by_setting",
+        links_follow_changed_wanted_by_setting,
+    ),
+    (
+        "enabling_requires_an_install_section",
+        enabling_requires_an_install_section,
+    ),
+    ("linked_unit_is_enabled", linked_unit_is_enabled),
+    ("crashing_service_fails_apply", crashing_service_fails_apply),
+    ("late_service_crash_fails_apply", late_service_crash_fails_apply),
+    ("restart_error_shows_the_real_cause", restart_error_shows_the_real_cause),
+    (
+        "new_service_causes_one_daemon_reload",
+        new_service_causes_one_daemon_reload,
+    ),
+    (
+        "apply_fails_if_service_exits_after_start",
+        apply_fails_if_service_exits_after_start,
+    ),
+    ("unit_can_be_stopped_by_its_alias", unit_can_be_stopped_by_its_alias),
+    (
+        "socket_of_disabled_service_is_stopped",
+        socket_of_disabled_service_is_stopped,
+    ),
+    (
+        "timer_of_disabled_service_is_stopped",
+        timer_of_disabled_service_is_stopped,
+    ),
+    ("socket_listens_on_changed_port", socket_listens_on_changed_port),
+    (
+        "plan_rejects_oneshot_declared_as_running",
+        plan_rejects_oneshot_declared_as_running,
+    ),
+    ("template_unit_is_planned", template_unit_is_planned),
+    ("masked_unit_fails_plan", masked_unit_fails_plan),
+    ("unit_file_in_etc_cannot_be_masked", unit_file_in_etc_cannot_be_masked),
+    ("impossible_reload_fails_plan", impossible_reload_fails_plan),
+    (
+        "error_quotes_the_invalid_calendar_event",
+        error_quotes_the_invalid_calendar_event,
+    ),
+    ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
+];
+
+/// Writes a unit file to `/usr/lib/systemd/system`, as a package would, and reloads systemd.
+fn install_packaged_unit(host: &Host<'_>, name: &str, text: &str) {
+    host.sh(&format!(
+        "mkdir -p /usr/lib/systemd/system; printf '{text}' >/usr/lib/systemd/system/{name}; systemctl daemon-reload"
+    ));
+}
+
+fn main_process_command_line(host: &Host<'_>, unit: &str) -> String {
+    host.sh(&format!(
+        "tr '\\0' ' ' </proc/$(systemctl show --property MainPID --value {unit})/cmdline"
+    ))
+}
+
+fn is_port_open(host: &Host<'_>, port: u16) -> bool {
+    host.succeeds(&format!("bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'"))
+}
+
+fn first_drop_in_takes_effect(host: &Host<'_>) {
+    install_packaged_unit(host, "packaged.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    host.sh("systemctl start packaged");
+    host.apply("first-drop-in");
+    host.sh("grep -qz '^A=1$' /proc/$(systemctl show --property MainPID --value packaged)/environ");
+}
+
+fn declared_unit_file_overrides_packaged_one(host: &Host<'_>) {
+    let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
+    install_packaged_unit(host, "shadowed.service", text);
+    host.sh("systemctl enable --now shadowed");
+    host.apply("shadowed");
+    assert_eq!(main_process_command_line(host, "shadowed").trim(), "/bin/sleep 2000");
+}
+
+fn timer_starts_changed_job(host: &Host<'_>) {
+    host.apply("job-1");
+    host.apply("job-2");
+    // Start the job directly instead of waiting for the timer. `systemctl start` does not reload unit files, so the new
+    // version of the job runs only if `apply` has reloaded systemd.
+    host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
+}
+
+fn required_unit_starts_with_its_new_unit_file(host: &Host<'_>) {
+    host.apply("helper-1");
+    host.apply("helper-2");
+    host.sh("test -e /run/helper-2");
+}
+
+fn links_follow_changed_wanted_by_setting(host: &Host<'_>) {
+    let links = || {
+        host.sh("cd /etc/systemd/system && ls -d *.wants/moving.service")
+            .replace('\n', " ")
+    };
+    host.apply("wanted-by-a");
+    assert_eq!(links(), "a.target.wants/moving.service ");
+    let plan = host
+        .program("wanted-by-b")
+        .run_and_parse_report(&["plan"], 0)
+        .planned_resources();
+    assert!(plan.contains(&"systemd: service[moving]".to_owned()), "{plan:?}");
+    host.apply("wanted-by-b");
+    assert_eq!(links(), "b.target.wants/moving.service ");
+    host.apply("wanted-by-ab");
+    assert_eq!(links(), "a.target.wants/moving.service b.target.wants/moving.service ");
+    host.apply("wanted-by-a");
+    assert_eq!(links(), "a.target.wants/moving.service ");
+}
+
+fn enabling_requires_an_install_section(host: &Host<'_>) {
+    install_packaged_unit(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    host.assert_plan_fails("static", "has no [Install] section");
+    // A unit without `[Install]` counts as enabled if a boot target already depends on it.
+    host.sh("mkdir -p /usr/lib/systemd/system/multi-user.target.wants
+        ln -s ../static.service /usr/lib/systemd/system/multi-user.target.wants; systemctl daemon-reload");
+    host.assert_converged("static");
+}
+
+fn linked_unit_is_enabled(host: &Host<'_>) {
+    host.sh(
+        "printf '[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n' \
+             | tee /opt/linked.service >/usr/lib/systemd/system/runtime.service
+        systemctl link /opt/linked.service; systemctl enable --runtime runtime",
+    );
+    for name in ["linked", "runtime"] {
+        host.apply(name);
+        host.sh(&format!(
+            "test -e /etc/systemd/system/multi-user.target.wants/{name}.service"
+        ));
+    }
+}
+
+fn crashing_service_fails_apply(host: &Host<'_>) {
+    for case in ["crash", "crash-loop"] {
+        host.assert_apply_fails(case, "no database");
+        host.assert_apply_fails(case, "no database");
+    }
+    // Restart the unit until it hits systemd's start limit. systemd then refuses to start the unit, so `apply` must
+    // first reset its failed state.
+    host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
+    host.apply("repaired");
+}
+
+fn late_service_crash_fails_apply(host: &Host<'_>) {
+    host.assert_apply_fails("late-crash", "no license");
+}
+
+fn restart_error_shows_the_real_cause(host: &Host<'_>) {
+    host.apply("not-enabled");
+    host.assert_apply_fails("not-enabled-ends", "ended right after its start");
+    host.apply("not-enabled");
+    host.assert_apply_fails("silent-crash", "status=1/FAILURE");
+    host.apply("not-enabled");
+}
+
+fn new_service_causes_one_daemon_reload(host: &Host<'_>) {
+    // Install a generator that counts the reloads of systemd. This works because each reload runs all generators.
+    host.sh("mkdir -p /run/systemd/system-generators /usr/local/lib; cd /usr/local/lib
+        printf '#!/bin/sh\\necho reload >>/run/reloads\\n' >count; chmod +x count; ln -s $PWD/count /run/systemd/system-generators/");
+    host.apply("new");
+    let reloads = host.sh("rm /run/systemd/system-generators/count; cat /run/reloads");
+    assert_eq!(reloads.lines().count(), 1);
+}
+
+fn apply_fails_if_service_exits_after_start(host: &Host<'_>) {
+    host.assert_apply_fails("ends", "ended right after its start");
+    host.apply("lasts");
+    host.assert_apply_fails("ends", "cannot restart ends.service: it ended right after its start");
+    host.apply("lasts");
+}
+
+fn unit_can_be_stopped_by_its_alias(host: &Host<'_>) {
+    let text =
+        "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\nAlias=nickname.service\\n";
+    install_packaged_unit(host, "formal.service", text);
+    host.sh("systemctl enable --now formal");
+    host.apply("alias-off");
+    assert!(!host.succeeds("systemctl is-active formal || systemctl is-enabled formal"));
+}
+
+fn socket_of_disabled_service_is_stopped(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "door.service",
+        "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n",
+    );
+    install_packaged_unit(
+        host,
+        "door.socket",
+        "[Socket]\\nListenStream=7100\\n[Install]\\nWantedBy=sockets.target\\n",
+    );
+    host.sh("systemctl enable --now door.socket door.service");
+    host.apply("triggered-on-demand");
+    host.sh("systemctl is-active door.socket");
+    host.apply("triggered-off");
+    assert!(!host.succeeds("systemctl is-active door.socket || systemctl is-enabled door.socket"));
+    assert!(!is_port_open(host, 7100));
+}
+
+/// Installs a service, and enables a timer that starts the service immediately.
+fn install_service_with_timer(host: &Host<'_>, name: &str) {
+    install_packaged_unit(
+        host,
+        &format!("{name}.service"),
+        "[Service]\\nExecStart=/bin/sleep 1000\\n",
+    );
+    let timer = "[Timer]\\nOnActiveSec=0\\nAccuracySec=1ms\\n[Install]\\nWantedBy=timers.target\\n";
+    install_packaged_unit(host, &format!("{name}.timer"), timer);
+    host.sh(&format!(
+        "systemctl enable --now {name}.timer && systemctl start {name}"
+    ));
+}
+
+fn timer_of_disabled_service_is_stopped(host: &Host<'_>) {
+    install_service_with_timer(host, "timed");
+    host.apply("timed-off");
+    assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
+}
+
+/// This test imitates Ubuntu, where a systemd generator derives the port of `ssh.socket` from `sshd_config`.
+fn socket_listens_on_changed_port(host: &Host<'_>) {
+    install_packaged_unit(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    install_packaged_unit(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");
+    host.sh(r#"mkdir -p /etc/systemd/system-generators
+        cat >/etc/systemd/system-generators/ported <<'END'
+#!/bin/sh
+mkdir "$1/ported.socket.d"
+port=$(sed -n 's/^Port //p' /etc/ported.conf)
+printf '[Socket]\nListenStream=\nListenStream=%s\n' "${port:-7103}" >"$1/ported.socket.d/port.conf"
+END
+        chmod +x /etc/systemd/system-generators/ported
+        systemctl daemon-reload; systemctl start ported.socket ported.service"#);
+    host.apply("port-1");
+    assert!(is_port_open(host, 7101) && !is_port_open(host, 7103));
+    host.sh("systemctl is-active ported.service && systemctl stop ported.service");
+    host.apply("port-2");
+    assert!(is_port_open(host, 7102) && !is_port_open(host, 7101));
+}
+
+fn plan_rejects_oneshot_declared_as_running(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "packaged-job.service",
+        "[Service]\\nType=oneshot\\nExecStart=/bin/true\\n",
+    );
+    host.assert_plan_fails("one-shot", "RemainAfterExit");
+}
+
+fn template_unit_is_planned(host: &Host<'_>) {
+    host.program("template").run(&["plan"], 0);
+    host.apply("template");
+    host.sh("systemctl is-active worker@a && systemctl is-enabled worker@a");
+}
+
+fn masked_unit_fails_plan(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "hidden.service",
+        "[Service]\\nExecStart=/bin/sleep 1\\n[Install]\\nWantedBy=multi-user.target\\n",
+    );
+    host.sh("systemctl mask hidden");
+    host.assert_plan_fails("masked-enabled", "unmasked()");
+}
+
+fn unit_file_in_etc_cannot_be_masked(host: &Host<'_>) {
+    host.sh("printf '[Service]\\nExecStart=/bin/sleep 1\\n' >/etc/systemd/system/local.service");
+    host.assert_plan_fails("own-masked", "/etc/systemd/system/local.service");
+}
+
+fn impossible_reload_fails_plan(host: &Host<'_>) {
+    install_packaged_unit(host, "stubborn.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
+    host.apply("reload-1");
+    host.assert_plan_fails("reload-2", "restart_on");
+    host.assert_apply_fails("reload-2", "restart_on");
+    host.apply("reload-as-restart");
+}
+
+fn error_quotes_the_invalid_calendar_event(host: &Host<'_>) {
+    host.assert_apply_fails("calendar", "every monday");
+}
+
+fn units_are_as_declared_after_reboot(host: &Host<'_>) {
+    install_service_with_timer(host, "boot-timed");
+    let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
+    install_packaged_unit(host, "boot-runtime.service", text);
+    host.sh(&format!(
+        "printf '{text}' >/opt/boot-linked.service &&
+         systemctl link /opt/boot-linked.service && systemctl enable --runtime boot-runtime"
+    ));
+    host.apply("boot-rescue");
+    host.apply("boot");
+    host.bed.operate(Lab::reboot, &[host.name]);
+    let states = host.sh("systemctl is-active boot-moved boot-linked boot-runtime boot-timed || true");
+    assert_eq!(states, "active\nactive\nactive\ninactive\n");
+    host.assert_converged("boot");
+}

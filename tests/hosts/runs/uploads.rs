@@ -1,0 +1,292 @@
+//! Tests the upload of the agent, including the errors that make an upload fail.
+
+use super::LAB_HOSTS;
+use super::lab_program;
+use crate::bed::Bed;
+use crate::builds;
+use crate::builds::EDITED_GREETING;
+use crate::program::TRANSPORTS;
+use mesos_iac::fleet::{AgentProgram, Elf};
+use std::path::Path;
+use std::process::Command;
+
+/// Default directory for uploaded agents on a host.
+const AGENT_DIRECTORY: &str = "/var/lib/mesos-iac/agents";
+
+/// Removes all agents from a host.
+fn remove_agents(bed: &Bed, host: &str) {
+    bed.run_on(
+        host,
+        "rm -rf /var/lib/mesos-iac /opt/mesos-iac /usr/local/lib/mesos-iac /root/.mesos-iac",
+    );
+}
+
+/// Asserts that `directory` contains exactly `count` agent files, and that each file is named after the SHA-256 digest
+/// of its content.
+#[track_caller]
+fn assert_intact_agent_count(bed: &Bed, host: &str, directory: &str, count: usize) {
+    let script =
+        format!("cd {directory} && for file in $(ls -A); do echo $file $(sha256sum <$file | cut -c 1-64); done");
+    let files = bed.run_on(host, &script);
+    assert_eq!(files.lines().count(), count, "{host}: {files}");
+    for line in files.lines() {
+        let (name, digest) = line.split_once(' ').unwrap();
+        assert_eq!(name, digest, "{host}: the digest does not match the file name");
+    }
+}
+
+fn is_statically_linked(program: &Path) -> bool {
+    Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
+}
+
+/// Copies a program by running `cp`, so that this process never opens the copy for writing. Otherwise a child process
+/// of a concurrent test could inherit the open file descriptor, and starting the copy would fail with "text file busy".
+fn copy_program(from: &Path, to: &Path) {
+    let copied = Command::new("cp")
+        .args(["--remove-destination", "--"])
+        .args([from, to])
+        .status()
+        .unwrap();
+    assert!(copied.success());
+}
+
+pub(crate) fn program_without_agent_uploads_itself(bed: &Bed) -> String {
+    let mut figures = Vec::new();
+    for (host, build, linked) in [
+        (LAB_HOSTS[1], builds::clusters().as_path(), "dynamic"),
+        (LAB_HOSTS[2], builds::static_clusters(), "static"),
+    ] {
+        assert_eq!(is_statically_linked(build), linked == "static");
+        remove_agents(bed, host);
+        // The program uploads itself only if it finds no separately built agent. It would find one in Cargo's target
+        // directory, so run a copy from an empty directory.
+        let alone = bed.path(linked);
+        std::fs::create_dir(&alone).unwrap();
+        let program = alone.join("lab");
+        copy_program(build, &program);
+        let lab = lab_program(bed)
+            .with_executable(&program)
+            .without_agent()
+            .limit(&[host]);
+        let greeting = format!("lab.greeting={linked}");
+        let first = lab
+            .clone()
+            .with_options(["--set", &greeting])
+            .run_and_parse_report(&["apply"], 0);
+        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 1);
+        assert_eq!(bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
+        let second = lab.run_and_parse_report(&["apply"], 0);
+        assert!(first.summary_number("agent_bytes") > 0 && second.summary_number("agent_bytes") == 0);
+        if linked == "dynamic" {
+            copy_program(builds::edited_clusters(), &program);
+            assert_eq!(lab.run_and_parse_report(&["apply"], 0).summary_number("agent_bytes"), 0);
+            assert_eq!(
+                bed.run_on(host, "cat /etc/lab/greeting"),
+                format!("{EDITED_GREETING}\n")
+            );
+        }
+        figures.push(format!("{linked} {} bytes", first.summary_number("agent_bytes")));
+    }
+    assert!(is_statically_linked(builds::agent()));
+    format!(
+        "the program as its own agent: {}, then 0, also after an edit",
+        figures.join(", ")
+    )
+}
+
+pub(crate) fn agent_of_other_version_is_not_selected(bed: &Bed) -> String {
+    let (host, directory) = (LAB_HOSTS[1], bed.path("outdated"));
+    std::fs::create_dir(&directory).unwrap();
+    let [program, agent] = ["lab", "mesos-iac-agent"].map(|name| directory.join(name));
+    copy_program(&builds::clusters(), &program);
+    copy_program(builds::agent(), &agent);
+    let lab = lab_program(bed)
+        .with_executable(&program)
+        .without_agent()
+        .limit(&[host]);
+    let is_uploaded = || {
+        let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
+        bed.succeeds_on(host, &format!("test -e {AGENT_DIRECTORY}/{digest}"))
+    };
+    remove_agents(bed, host);
+    let current = lab.run(&["apply"], 0);
+    assert!(is_uploaded() && !current.stderr.contains("another version"));
+
+    let mut change_digests = Command::new("sed");
+    change_digests
+        .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
+        .arg(&agent);
+    assert!(change_digests.status().unwrap().success());
+    lab.run(&["apply"], 0).assert_output_contains("so it is not used");
+    assert!(!is_uploaded());
+    lab.with_agent(&agent)
+        .run(&["apply"], 0)
+        .assert_output_contains("may ignore settings");
+    assert!(is_uploaded());
+    "an agent from other sources: ignored next to the program, used with a warning after `--agent`".to_owned()
+}
+
+pub(crate) fn concurrent_uploads_leave_one_complete_agent(bed: &Bed) -> String {
+    let hosts = &LAB_HOSTS[1..5];
+    let lab = lab_program(bed).limit(hosts);
+    let (mut converged, mut locked) = (0, 0);
+    // Each round starts two runs at once. In the second round, the runs pause for 4 seconds, so one run probably finds
+    // the host locked by the other.
+    let pauses = ["0", "4"];
+    for (round, pause) in pauses.into_iter().enumerate() {
+        hosts.iter().for_each(|host| remove_agents(bed, host));
+        let greeting = format!("round {round}");
+        let set = [format!("lab.pause={pause}"), format!("lab.greeting={greeting}")];
+        let lab = lab.clone().with_options(["--set", &set[0], "--set", &set[1]]);
+        // Start two runs at once, one per transport, so that both upload the same agent.
+        let running = TRANSPORTS.map(|transport| {
+            lab.clone()
+                .with_transport(transport)
+                .start(&["apply", "--format", "json"])
+        });
+        let reports = running.map(|program| {
+            let ran = program.wait().expect_one_of(&[0, 6]);
+            let (status, report) = (ran.status, ran.parse_report());
+            let was_locked = report.summary_number("hosts_locked") > 0;
+            assert_eq!(
+                status,
+                Some(if was_locked { 6 } else { 0 }),
+                "exit status 6 is for locked hosts only"
+            );
+            report
+        });
+        for host in hosts {
+            let results = [&reports[0], &reports[1]].map(|report| report.result(host));
+            let well = results.iter().filter(|result| **result == "converged").count();
+            let refused = results.iter().filter(|result| **result == "locked").count();
+            assert!(well > 0 && well + refused == TRANSPORTS.len(), "{host}: {results:?}");
+            (converged, locked) = (converged + well, locked + refused);
+            assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 1);
+            assert_eq!(bed.run_on(host, "cat /etc/lab/greeting"), format!("{greeting}\n"));
+        }
+        // Both transports find the agent, regardless of which one uploaded it.
+        for transport in TRANSPORTS {
+            let report = lab
+                .clone()
+                .with_transport(transport)
+                .run_and_parse_report(&["apply"], 0);
+            assert_eq!(report.summary_number("agent_bytes"), 0);
+        }
+    }
+    format!(
+        "{} times two concurrent first applies on {} hosts: {converged} converged, {locked} locked, 1 complete agent \
+         on each host",
+        pauses.len(),
+        hosts.len()
+    )
+}
+
+pub(crate) fn upload_skips_noexec_directory(bed: &Bed) -> String {
+    let host = LAB_HOSTS[5];
+    remove_agents(bed, host);
+    bed.run_on(
+        host,
+        "mkdir /var/lib/mesos-iac && mount -t tmpfs -o noexec none /var/lib/mesos-iac",
+    );
+    let lab = lab_program(bed).limit(&[host]);
+    for (transport, sends) in TRANSPORTS.into_iter().zip([true, false]) {
+        let report = lab
+            .clone()
+            .with_transport(transport)
+            .run_and_parse_report(&["apply"], 0);
+        assert_eq!(report.summary_number("agent_bytes") > 0, sends);
+        assert_intact_agent_count(bed, host, "/opt/mesos-iac/agents", 1);
+        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 0);
+    }
+    bed.unmount(host, "/var/lib/mesos-iac");
+    "with /var/lib/mesos-iac mounted noexec the agent is uploaded to /opt/mesos-iac, exit 0".to_owned()
+}
+
+pub(crate) fn upload_to_full_disk_fails_cleanly(bed: &Bed) -> String {
+    let host = LAB_HOSTS[6];
+    remove_agents(bed, host);
+    bed.run_on(
+        host,
+        "mkdir /var/lib/mesos-iac && mount -t tmpfs -o size=256k none /var/lib/mesos-iac",
+    );
+    for transport in TRANSPORTS {
+        let ran = lab_program(bed)
+            .limit(&[host])
+            .with_transport(transport)
+            .run(&["apply"], 5);
+        ran.assert_output_contains("cannot upload the mesos-iac agent")
+            .assert_output_contains("no space")
+            .assert_no_control_characters();
+        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 0);
+    }
+    bed.unmount(host, "/var/lib/mesos-iac");
+    lab_program(bed).limit(&[host]).run(&["apply"], 0);
+    "a full disk: exit 5, no files left behind; with free space: exit 0".to_owned()
+}
+
+pub(crate) fn upload_ignores_login_messages(bed: &Bed) -> String {
+    let host = LAB_HOSTS[7];
+    remove_agents(bed, host);
+    let noise = "printf 'Welcome to \\033[2J\\033]0;owned\\007 %s\\n' \"$HOSTNAME\"; echo 'and again' >&2\n";
+    for home in ["/root", "/home/deploy"] {
+        let before = bed.run_on(host, &format!("cat {home}/.bashrc"));
+        bed.write_file(
+            host,
+            &format!("{home}/.bashrc"),
+            "644",
+            format!("{noise}{before}").as_bytes(),
+        );
+    }
+    for transport in TRANSPORTS {
+        let lab = lab_program(bed).limit(&[host]).with_transport(transport);
+        lab.run(&["apply"], 0).assert_no_control_characters();
+        lab.run(&["apply", "--detailed-exitcode"], 0)
+            .assert_no_control_characters();
+        // The checks above prove nothing unless a login really prints the `Welcome` message with its escape sequences.
+        // Verify this with the subcommand `run`, whose output includes the message.
+        lab.run(&["run", "--", "echo", "through"], 0)
+            .assert_output_contains("through")
+            .assert_output_contains("Welcome")
+            .assert_no_control_characters();
+    }
+    "a login that prints escape sequences: exit 0 over both transports, no escape sequences in the output".to_owned()
+}
+
+pub(crate) fn upload_fails_without_sudo_rights(bed: &Bed) -> String {
+    let host = LAB_HOSTS[1];
+    for (transport, _) in TRANSPORTS {
+        let lab = lab_program(bed).limit(&[host]).with_transport((transport, "nosudo"));
+        lab.run(&["apply"], 5)
+            .assert_output_contains("sudo: a password is required")
+            .assert_output_contains("NOPASSWD")
+            .assert_no_control_characters();
+    }
+    "a user without sudo rights: exit 5 over both transports, with a hint".to_owned()
+}
+
+pub(crate) fn edited_program_uploads_no_agent(bed: &Bed) -> String {
+    let host = LAB_HOSTS[6];
+    lab_program(bed).limit(&[host]).run(&["apply"], 0);
+    let edited = lab_program(bed)
+        .with_executable(builds::edited_clusters())
+        .limit(&[host]);
+    let [before, after] =
+        [&builds::clusters(), builds::edited_clusters()].map(|program| std::fs::read(program).unwrap());
+    assert!(before != after, "both programs are identical");
+    let report = edited.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(report.changed_resources(host), ["file[/etc/lab/greeting] content"]);
+    assert_eq!(
+        bed.run_on(host, "cat /etc/lab/greeting"),
+        format!("{EDITED_GREETING}\n")
+    );
+    let (agents, messages) = (
+        report.summary_number("agent_bytes"),
+        report.summary_number("message_bytes"),
+    );
+    assert_eq!(agents, 0);
+    lab_program(bed).limit(&[host]).run(&["apply"], 0);
+    format!(
+        "an edited program of {} bytes: {agents} bytes sent for agents, {messages} for messages",
+        after.len()
+    )
+}

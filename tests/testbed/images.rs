@@ -1,0 +1,201 @@
+//! Builds the root file systems of test hosts from the recipes in `tests/images`.
+
+use mesos_iac::Os;
+use mesos_iac::lab::{Image, Recipe, Upstream};
+use rustix::fs::{FlockOperation, flock};
+use sha2::{Digest as _, Sha256};
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Instant;
+use std::{env, io};
+
+use super::Result;
+
+/// System of a host whose name has no `:SYSTEM` suffix.
+pub(crate) const DEFAULT_SYSTEM: &str = "debian12";
+
+/// Source from which a system is built.
+enum Source {
+    /// The lab's image of this Debian release, completed by `debian.sh`.
+    Debian(&'static str),
+    /// A parent system, and the scripts in `layers/` that change it.
+    Layer(&'static str, &'static [&'static str]),
+}
+
+const RPM_SCRIPTS: &[&str] = &["rpm-distribution.sh", "rpm-packages.sh", "rpm-repository.sh"];
+
+const SYSTEMS: [(&str, Source); 12] = [
+    ("debian11", Source::Debian("11")),
+    ("debian12", Source::Debian("12")),
+    ("debian13", Source::Debian("13")),
+    ("debian-sid", Source::Debian("sid")),
+    ("java", Source::Layer("debian12", &["java.sh"])),
+    ("rpm", Source::Layer("debian12", &["rpm-tools.sh"])),
+    // No stable release of Debian has dnf 5.
+    ("rpm-sid", Source::Layer("debian-sid", &["rpm-tools.sh"])),
+    ("rocky9", Source::Layer("rpm", RPM_SCRIPTS)),
+    ("centos7", Source::Layer("rpm", RPM_SCRIPTS)),
+    ("photon5", Source::Layer("rpm", RPM_SCRIPTS)),
+    ("opensuse15", Source::Layer("rpm", RPM_SCRIPTS)),
+    ("fedora41", Source::Layer("rpm-sid", RPM_SCRIPTS)),
+];
+
+/// A built system.
+pub(crate) struct System {
+    /// Directories that make up the root file system, topmost first.
+    pub(crate) layers: Vec<PathBuf>,
+    /// Offline package repository.
+    pub(crate) repository: PathBuf,
+}
+
+impl System {
+    /// Returns the image for hosts, which have the repository at `/srv/apt`.
+    pub(crate) fn image(&self) -> Result<Image> {
+        Ok(Image::layered(&self.layers)?.mount(&self.repository, "/srv/apt")?)
+    }
+}
+
+/// Cache of built systems. Each is in a directory `SYSTEM.DIGEST`, where the digest covers all inputs of the build.
+pub(crate) struct Images {
+    pub(crate) directory: PathBuf,
+    /// SSH key that the test users accept.
+    pub(crate) public_key: PathBuf,
+}
+
+impl Images {
+    /// Checks the name of a system without building it.
+    pub(crate) fn check_name(name: &str) -> Result<()> {
+        source_of(name).map(drop)
+    }
+
+    /// Builds a system and its parents, unless they are up to date.
+    pub(crate) fn system(&self, name: &str) -> Result<System> {
+        match *source_of(name)? {
+            Source::Debian(version) => self.debian(name, version),
+            Source::Layer(parent, scripts) => self.layer(name, self.system(parent)?, scripts),
+        }
+    }
+
+    fn debian(&self, name: &str, version: &str) -> Result<System> {
+        let upstream = Upstream::new(env::var("http_proxy").ok(), env::var("no_proxy").ok());
+        let recipe = Recipe::of(&Os::debian(version))?.offline_base().upstream(upstream);
+        let mut inputs = Sha256::new_with_prefix(recipe.name());
+        inputs.update(fs::read(&self.public_key)?);
+        hash_recipes(
+            &mut inputs,
+            &["debian.sh", "repository.sh", "fixtures"].map(PathBuf::from),
+        )?;
+        let directory = self.build_once(name, inputs, |directory| {
+            recipe.build(&directory.join("root"))?;
+            let mut script = Command::new(recipes().join("debian.sh"));
+            run_script(script.arg(directory).arg(version).arg(&self.public_key), directory)
+        })?;
+        Ok(System {
+            layers: vec![directory.join("root")],
+            repository: directory.join("repo"),
+        })
+    }
+
+    fn layer(&self, name: &str, mut parent: System, scripts: &[&str]) -> Result<System> {
+        let parent_layers = env::join_paths(&parent.layers)?;
+        let mut inputs = Sha256::new_with_prefix(parent_layers.as_encoded_bytes());
+        let files = scripts.iter().map(|script| Path::new("layers").join(script));
+        hash_recipes(&mut inputs, &files.chain(["layer.sh".into()]).collect::<Vec<_>>())?;
+        let directory = self.build_once(name, inputs, |directory| {
+            let mut script = Command::new(recipes().join("layer.sh"));
+            script.arg(directory).arg(name).arg(&parent_layers);
+            run_script(script.arg(&parent.repository).args(scripts), directory)
+        })?;
+        parent.layers.insert(0, directory.join("root"));
+        Ok(parent)
+    }
+
+    /// Returns the directory of a system. Calls `build` with the empty directory, unless an earlier build has finished.
+    fn build_once(&self, name: &str, inputs: Sha256, build: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+        let digest = u32::from_be_bytes(inputs.finalize()[..4].try_into()?);
+        let directory = self.directory.join(format!("{name}.{digest:08x}"));
+        let marker = directory.join("complete");
+        fs::create_dir_all(&self.directory)?;
+        let lock = File::create(self.directory.join(format!("{name}-lock")))?;
+        flock(&lock, FlockOperation::LockExclusive)?;
+        if !marker.exists() {
+            let started = Instant::now();
+            self.remove_unused_builds(name)?;
+            fs::create_dir(&directory)?;
+            eprintln!("testbed: building {name} in {}", directory.display());
+            build(&directory)?;
+            fs::write(marker, "")?;
+            eprintln!("testbed: built {name} in {} s", started.elapsed().as_secs());
+        }
+        Ok(directory)
+    }
+
+    /// Removes the outdated and the unfinished builds of a system, except those that a host still uses.
+    fn remove_unused_builds(&self, name: &str) -> Result<()> {
+        let mounts = fs::read_to_string("/proc/self/mounts")?;
+        for entry in fs::read_dir(&self.directory)? {
+            let path = entry?.path();
+            if path.file_stem().is_some_and(|stem| stem == name) && !mounts.contains(&*path.to_string_lossy()) {
+                fs::remove_dir_all(path)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn source_of(name: &str) -> Result<&'static Source> {
+    let found = SYSTEMS.iter().find(|(known, _)| *known == name);
+    let names = SYSTEMS.map(|(known, _)| known).join(", ");
+    Ok(&found
+        .ok_or(format!("unknown system {name:?}: expected one of {names}"))?
+        .1)
+}
+
+fn recipes() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/images")
+}
+
+/// Hashes the names, contents and executable bits of files and directories in `tests/images`.
+fn hash_recipes(digest: &mut Sha256, paths: &[PathBuf]) -> io::Result<()> {
+    for path in paths.iter().filter(|path| !path.ends_with("README.md")) {
+        let absolute = recipes().join(path);
+        let metadata = fs::symlink_metadata(&absolute)?;
+        digest.update(format!(
+            "\0{}\0{}",
+            path.display(),
+            metadata.permissions().mode() & 0o100
+        ));
+        if metadata.is_dir() {
+            let children = fs::read_dir(absolute)?.map(|entry| Ok(path.join(entry?.file_name())));
+            let mut children = children.collect::<io::Result<Vec<_>>>()?;
+            children.sort();
+            hash_recipes(digest, &children)?;
+        } else if metadata.is_symlink() {
+            digest.update(fs::read_link(absolute)?.as_os_str().as_encoded_bytes());
+        } else {
+            digest.update(fs::read(absolute)?);
+        }
+    }
+    Ok(())
+}
+
+/// Runs a recipe, and writes its output to `build.log` in `directory`.
+fn run_script(script: &mut Command, directory: &Path) -> Result<()> {
+    let path = directory.join("build.log");
+    let log = File::create(&path)?;
+    script.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").stdin(Stdio::null());
+    if script.stdout(log.try_clone()?).stderr(log).status()?.success() {
+        return Ok(());
+    }
+    let log = String::from_utf8_lossy(&fs::read(&path)?).into_owned();
+    let lines: Vec<&str> = log.lines().collect();
+    Err(format!(
+        "{} failed: if a program is missing, run tests/images/install.sh; {} ends with:\n{}",
+        script.get_program().display(),
+        path.display(),
+        lines[lines.len().saturating_sub(20)..].join("\n")
+    )
+    .into())
+}

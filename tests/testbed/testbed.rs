@@ -1,0 +1,144 @@
+//! The testbed: a state directory with the images of test hosts, and labs that run such hosts. The tests in
+//! `tests/hosts` and the command `cargo testbed` share this module.
+
+#[path = "images.rs"]
+mod images;
+
+pub(crate) use images::{DEFAULT_SYSTEM, System};
+
+use images::Images;
+use mesos_iac::HostName;
+use mesos_iac::lab::{HostSpec, Lab, LabError};
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, fs};
+
+pub(crate) type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+/// Environment variable with the path of the state directory.
+pub(crate) const DIRECTORY_VARIABLE: &str = "MESOS_IAC_TESTBED_DIR";
+
+pub(crate) struct Testbed {
+    pub(crate) directory: PathBuf,
+    /// Lab without hosts that only holds the SSH key. The images contain that key, so all labs log in with it.
+    key_holder: Lab,
+}
+
+impl Testbed {
+    /// Opens the state directory. Creates nothing.
+    pub(crate) fn open() -> Result<Self> {
+        let directory = env::var_os(DIRECTORY_VARIABLE).map_or("/var/lib/mesos-iac-testbed".into(), PathBuf::from);
+        let key_holder = Lab::new(directory.join("key"))?;
+        Ok(Self { directory, key_holder })
+    }
+
+    /// Builds a system, such as `rocky9`, unless it is up to date.
+    pub(crate) fn system(&self, name: &str) -> Result<System> {
+        Images::check_name(name)?;
+        self.key_holder.create_key()?;
+        let images = Images {
+            directory: self.directory.join("images"),
+            public_key: self.key_holder.key_file().with_extension("pub"),
+        };
+        images.system(name)
+    }
+
+    /// Opens a lab. Each lab has its own network, so hosts of different labs can have the same names and addresses.
+    pub(crate) fn lab(&self, name: &str) -> Result<Lab> {
+        HostName::new(name).map_err(|_| format!("invalid name of a lab {name:?}: expected letters, digits and `-`"))?;
+        let seconds = env::var("MESOS_IAC_TESTBED_TIMEOUT").map_or(Ok(120), |text| text.parse());
+        let seconds = seconds.map_err(|_| "invalid MESOS_IAC_TESTBED_TIMEOUT: expected a number of seconds")?;
+        let lab = Lab::new(self.directory.join("labs").join(name))?.boot_timeout(Duration::from_secs(seconds));
+        let namespace = lab.namespace_file();
+        Ok(lab.single_subnet(&HostName::new(
+            &namespace.file_name().unwrap_or_default().to_string_lossy(),
+        )?))
+    }
+
+    /// Creates and boots hosts, each given as `NAME` or `NAME:SYSTEM`. Without a system, an existing host keeps its
+    /// image, and a new host gets [`DEFAULT_SYSTEM`].
+    pub(crate) fn up(&self, lab: &Lab, hosts: &[&str]) -> Result<()> {
+        let names = parse_host_names(hosts.iter().copied().map(host_name))?;
+        hosts
+            .iter()
+            .copied()
+            .filter_map(system_of)
+            .try_for_each(Images::check_name)?;
+        let existing = lab.hosts()?;
+        let mut specs = Vec::new();
+        for (name, host) in names.into_iter().zip(hosts) {
+            let image = match (system_of(host), existing.iter().find(|host| host.name == name)) {
+                (None, Some(host)) => host.image.clone(),
+                (system, _) => self.system(system.unwrap_or(DEFAULT_SYSTEM))?.image()?,
+            };
+            specs.push(HostSpec::new(name, image).with_rsa_key());
+        }
+        self.copy_key_to(lab)?;
+        Ok(lab.up(&specs)?)
+    }
+
+    fn copy_key_to(&self, lab: &Lab) -> Result<()> {
+        lab.create_key()?;
+        for extension in ["", "pub"] {
+            let [from, to] = [&self.key_holder, lab].map(|lab| lab.key_file().with_extension(extension));
+            if fs::read(&from)? != fs::read(&to)? {
+                fs::copy(from, to)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the labs whose names start with `prefix`. Also works after a crash.
+    pub(crate) fn destroy_labs(&self, prefix: &str) -> Result<()> {
+        for entry in fs::read_dir(self.directory.join("labs")).into_iter().flatten() {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if name.starts_with(prefix) {
+                self.lab(&name)?.destroy()?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the `NAME` part of a host that is given as `NAME` or `NAME:SYSTEM`.
+pub(crate) fn host_name(host: &str) -> &str {
+    host.split_once(':').map_or(host, |(name, _)| name)
+}
+
+/// Returns the `SYSTEM` part of a host that is given as `NAME:SYSTEM`.
+pub(crate) fn system_of(host: &str) -> Option<&str> {
+    host.split_once(':').map(|(_, system)| system)
+}
+
+pub(crate) fn parse_host_names<'t>(texts: impl IntoIterator<Item = &'t str>) -> Result<Vec<HostName>> {
+    let mut names = Vec::new();
+    for text in texts {
+        if !text.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-')) {
+            return Err(format!("invalid host name {text:?}: expected a-z, 0-9 and `-`").into());
+        }
+        let name = HostName::new(text)?;
+        if names.contains(&name) {
+            return Err(format!("the host {name} is named twice").into());
+        }
+        names.push(name);
+    }
+    Ok(names)
+}
+
+/// Formats an error. An error of the lab also gets the output of the failed command and its hint.
+pub(crate) fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+    let Some(error) = error.downcast_ref::<LabError>() else {
+        return error.to_string();
+    };
+    let hint = error.hint().map(|hint| format!("hint: {hint}"));
+    let parts = [
+        error.to_string(),
+        error.output().trim_end().to_owned(),
+        hint.unwrap_or_default(),
+    ];
+    parts
+        .into_iter()
+        .filter(|part| !part.is_empty())
+        .collect::<Vec<_>>()
+        .join("\n")
+}

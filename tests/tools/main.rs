@@ -1,0 +1,15 @@
+//! Tests with real programs on this machine. They need `sshd`, `haproxy` and `strace`, but no test hosts. Run them with
+//! `cargo test --test tools`; `-- --include-ignored` adds the slow ones.
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test fails by panicking"
+)]
+
+mod haproxy;
+mod kills;
+mod sshd;
+#[expect(dead_code, reason = "the tests in `it` use the rest")]
+#[path = "../it/support.rs"]
+mod support;
