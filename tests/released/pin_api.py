@@ -264,6 +264,36 @@ def implement(crate, path, trait, with_defaults):
     return "\n    ".join([head] + body) + "\n}"
 
 
+def is_exhaustive(it): return "non_exhaustive" not in json.dumps(it["attrs"])
+
+
+def exhaustive_pattern(crate, path, it, layout):
+    """Returns a pattern that names all fields of a struct or variant, or None if users cannot write such a pattern."""
+    form, shape = split(layout)
+    ids = shape["fields"] if isinstance(shape, dict) else shape or []
+    fields = children(crate, ids)
+    if not is_exhaustive(it) or len(fields) < len(ids) or isinstance(shape, dict) and shape["has_stripped_fields"]:
+        return None
+    if form == "tuple":
+        return f"{path}({', '.join('_' for _ in fields)})"
+    return f"{path} {{ {', '.join(field['name'] + ': _' for field in fields)} }}" if shape else path
+
+
+def pin_exhaustiveness(crate, path, it, head):
+    """Rejects new fields and variants where they would break a user's struct literal or `match`."""
+    kind, v = split(it["inner"])
+    if kind == "struct":
+        if pattern := exhaustive_pattern(crate, path, it, v["kind"]):
+            pin("exhaustive structs", path, lambda: f"{head()} {{ let {pattern} = a; }}")
+        return
+    variants = children(crate, v["variants"])
+    patterns = [exhaustive_pattern(crate, f"{path}::{variant['name']}", variant, variant["inner"]["variant"]["kind"])
+                or f"{path}::{variant['name']} {{ .. }}" for variant in variants]
+    is_closed = is_exhaustive(it) and not v["has_stripped_variants"] and len(variants) == len(v["variants"])
+    arms = "".join(f"{pattern} => {{}} " for pattern in patterns + ["_"] * (not is_closed))
+    pin("exhaustive enums" if is_closed else "open enums", path, lambda: f"{head()} {{ match *a {{ {arms}}} }}")
+
+
 def pin_item(key):
     crate, path, (kind, v) = key[0], public_path(key), split(item(key)["inner"])
     p = Printer(crate)
@@ -303,6 +333,7 @@ def pin_item(key):
             pattern = {"plain": "", "tuple": f"({', '.join(names)})", "struct": f" {{ {named}.. }}"}[form]
             checks = lambda: " ".join(typed(field, "*" + name) for field, name in zip(fields(shape), names))
             pin("variants", path, lambda: f"{head()} {{ if let {path}::{variant['name']}{pattern} = a {{ {checks()} }} }}")
+        pin_exhaustiveness(crate, path, item(key), head)
         pin_impls(crate, v["impls"])
 
 
