@@ -9,7 +9,9 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("access", &["access-1"], TESTS),
+        CASES
+            .group("access", &["access-1"], TESTS)
+            .quick_tests(&["certificates_follow_keys_names_and_time"]),
         CASES.group(
             "access-rpm",
             &["access-2:rocky9"],

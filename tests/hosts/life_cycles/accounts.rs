@@ -9,7 +9,9 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("accounts", &["accounts-1"], TESTS),
+        CASES
+            .group("accounts", &["accounts-1"], TESTS)
+            .quick_tests(&["life_cycle_of_new_user_with_credentials"]),
         CASES.group("accounts-rocky", &["accounts-2:rocky9"], TESTS),
     ]
 }

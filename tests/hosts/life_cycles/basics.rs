@@ -7,7 +7,7 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("basics", &["basics-1"], TESTS),
+        CASES.group("basics", &["basics-1"], TESTS).quick(),
         CASES.group("basics-rocky", &["basics-2:rocky9"], RPM_TESTS),
     ]
 }

@@ -12,49 +12,51 @@ use crate::host::Host;
 pub(super) fn groups() -> Vec<Group> {
     vec![
         // All Docker tests share one host, because installing Docker and uploading the agent take most of the time.
-        CASES.group(
-            "containers",
-            &["containers-1"],
-            &[
-                ("docker_life_cycle", docker_life_cycle),
-                ("compose_life_cycle", compose_life_cycle),
-                ("recreates_only_after_changes", docker_recreates_only_after_changes),
-                (
-                    "interrupted_replacement_is_cleaned_up",
-                    interrupted_replacement_is_cleaned_up,
-                ),
-                (
-                    "only_symlinks_owned_by_root_are_followed",
-                    only_symlinks_owned_by_root_are_followed,
-                ),
-                (
-                    "image_is_pulled_with_registry_login",
-                    image_is_pulled_with_registry_login,
-                ),
-                ("options_reach_the_container", options_reach_the_container),
-                (
-                    "sidecar_rejoins_namespace_of_its_parent",
-                    sidecar_rejoins_namespace_of_its_parent,
-                ),
-                ("pruning_keeps_a_network_in_use", pruning_keeps_a_network_in_use),
-                (
-                    "apply_waits_until_container_is_healthy",
-                    apply_waits_until_container_is_healthy,
-                ),
-                (
-                    "pending_restart_recovers_stuck_container",
-                    pending_restart_recovers_stuck_container,
-                ),
-                (
-                    "running_one_shot_container_is_not_killed",
-                    running_one_shot_container_is_not_killed,
-                ),
-                (
-                    "one_shot_container_reruns_until_it_succeeds",
-                    one_shot_container_reruns_until_it_succeeds,
-                ),
-            ],
-        ),
+        CASES
+            .group(
+                "containers",
+                &["containers-1"],
+                &[
+                    ("docker_life_cycle", docker_life_cycle),
+                    ("compose_life_cycle", compose_life_cycle),
+                    ("recreates_only_after_changes", docker_recreates_only_after_changes),
+                    (
+                        "interrupted_replacement_is_cleaned_up",
+                        interrupted_replacement_is_cleaned_up,
+                    ),
+                    (
+                        "only_symlinks_owned_by_root_are_followed",
+                        only_symlinks_owned_by_root_are_followed,
+                    ),
+                    (
+                        "image_is_pulled_with_registry_login",
+                        image_is_pulled_with_registry_login,
+                    ),
+                    ("options_reach_the_container", options_reach_the_container),
+                    (
+                        "sidecar_rejoins_namespace_of_its_parent",
+                        sidecar_rejoins_namespace_of_its_parent,
+                    ),
+                    ("pruning_keeps_a_network_in_use", pruning_keeps_a_network_in_use),
+                    (
+                        "apply_waits_until_container_is_healthy",
+                        apply_waits_until_container_is_healthy,
+                    ),
+                    (
+                        "pending_restart_recovers_stuck_container",
+                        pending_restart_recovers_stuck_container,
+                    ),
+                    (
+                        "running_one_shot_container_is_not_killed",
+                        running_one_shot_container_is_not_killed,
+                    ),
+                    (
+                        "one_shot_container_reruns_until_it_succeeds",
+                        one_shot_container_reruns_until_it_succeeds,
+                    ),
+                ],
+            )
+            .quick_tests(&["docker_life_cycle"]),
         CASES.group(
             "containers-podman",
             &["containers-2"],

@@ -6,23 +6,27 @@ use crate::group::Group;
 use crate::host::Host;
 
 pub(super) fn groups() -> Vec<Group> {
-    vec![CASES.group(
-        "databases",
-        &["databases-1"],
-        &[
-            ("postgres_life_cycle", postgres_life_cycle),
-            (
-                "postgres_keeps_data_and_md5_passwords",
-                postgres_keeps_data_and_md5_passwords,
-            ),
-            ("mariadb_life_cycle", mariadb_life_cycle),
-            ("mariadb_keeps_data_and_logins", mariadb_keeps_data_and_logins),
-            (
-                "login_uses_given_port_and_option_file",
-                login_uses_given_port_and_option_file,
-            ),
-        ],
-    )]
+    vec![
+        CASES
+            .group(
+                "databases",
+                &["databases-1"],
+                &[
+                    ("postgres_life_cycle", postgres_life_cycle),
+                    (
+                        "postgres_keeps_data_and_md5_passwords",
+                        postgres_keeps_data_and_md5_passwords,
+                    ),
+                    ("mariadb_life_cycle", mariadb_life_cycle),
+                    ("mariadb_keeps_data_and_logins", mariadb_keeps_data_and_logins),
+                    (
+                        "login_uses_given_port_and_option_file",
+                        login_uses_given_port_and_option_file,
+                    ),
+                ],
+            )
+            .quick_tests(&["postgres_life_cycle"]),
+    ]
 }
 
 const PASSWORD: &str = "hunter2 'ä\\$";

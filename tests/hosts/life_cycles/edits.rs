@@ -7,7 +7,9 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("edits", &["edits-1"], TESTS),
+        CASES
+            .group("edits", &["edits-1"], TESTS)
+            .quick_tests(&["line", "block", "ini_setting"]),
         CASES.group("edits-rocky", &["edits-2:rocky9"], TESTS),
     ]
 }

@@ -11,7 +11,9 @@ use std::time::Duration;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("firewalls-nftables", &["firewalls-1"], NFTABLES_TESTS),
+        CASES
+            .group("firewalls-nftables", &["firewalls-1"], NFTABLES_TESTS)
+            .quick_tests(&["life_cycle"]),
         CASES.group("firewalls-ufw", &["firewalls-2"], UFW_TESTS),
         CASES.group("firewalls-firewalld", &["firewalls-3"], FIREWALLD_TESTS),
     ]

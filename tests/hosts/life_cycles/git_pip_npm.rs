@@ -7,18 +7,20 @@ use crate::host::Host;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group(
-            "git_pip_npm",
-            &["code-1"],
-            &[
-                ("checkout_follows_branch", checkout_follows_branch),
-                ("checkout_keeps_local_changes", checkout_keeps_local_changes),
-                (
-                    "checkout_authenticates_with_token_or_key",
-                    checkout_authenticates_with_token_or_key,
-                ),
-            ],
-        ),
+        CASES
+            .group(
+                "git_pip_npm",
+                &["code-1"],
+                &[
+                    ("checkout_follows_branch", checkout_follows_branch),
+                    ("checkout_keeps_local_changes", checkout_keeps_local_changes),
+                    (
+                        "checkout_authenticates_with_token_or_key",
+                        checkout_authenticates_with_token_or_key,
+                    ),
+                ],
+            )
+            .quick_tests(&["checkout_follows_branch"]),
         CASES.group(
             "git_pip_npm-pip",
             &["code-2"],

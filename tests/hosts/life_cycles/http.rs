@@ -7,28 +7,32 @@ use crate::host::Host;
 use std::os::unix::fs::PermissionsExt as _;
 
 pub(super) fn groups() -> Vec<Group> {
-    vec![CASES.group(
-        "http",
-        &["http-1"],
-        &[
-            ("request_life_cycle", request_life_cycle),
-            ("request_sends_header_and_login", request_sends_header_and_login),
-            (
-                "request_requires_the_declared_status",
-                request_requires_the_declared_status,
-            ),
-            ("download_life_cycles", download_life_cycles),
-            (
-                "request_uses_client_and_server_certificates",
-                request_uses_client_and_server_certificates,
-            ),
-            ("failed_assertion_skips_dependents", failed_assertion_skips_dependents),
-            (
-                "fetch_copies_files_within_size_limit",
-                fetch_copies_files_within_size_limit,
-            ),
-        ],
-    )]
+    vec![
+        CASES
+            .group(
+                "http",
+                &["http-1"],
+                &[
+                    ("request_life_cycle", request_life_cycle),
+                    ("request_sends_header_and_login", request_sends_header_and_login),
+                    (
+                        "request_requires_the_declared_status",
+                        request_requires_the_declared_status,
+                    ),
+                    ("download_life_cycles", download_life_cycles),
+                    (
+                        "request_uses_client_and_server_certificates",
+                        request_uses_client_and_server_certificates,
+                    ),
+                    ("failed_assertion_skips_dependents", failed_assertion_skips_dependents),
+                    (
+                        "fetch_copies_files_within_size_limit",
+                        fetch_copies_files_within_size_limit,
+                    ),
+                ],
+            )
+            .quick_tests(&["request_life_cycle", "download_life_cycles"]),
+    ]
 }
 
 /// Perl script for an HTTP server that reads, writes and deletes the files in `/srv/www`. The path `/private` requires

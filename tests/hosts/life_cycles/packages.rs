@@ -8,19 +8,21 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group(
-            "packages",
-            &["packages-1"],
-            &[
-                ("latest_recommends_and_purge", latest_version_life_cycle),
-                ("hold", hold_life_cycle),
-                ("package_file_and_autoremove", package_file_life_cycle),
-                ("lists_and_upgrade", upgrade_life_cycle),
-                ("diversion", diversion_life_cycle),
-                ("debconf", debconf_life_cycle),
-                ("alternative", update_alternatives_life_cycle),
-            ],
-        ),
+        CASES
+            .group(
+                "packages",
+                &["packages-1"],
+                &[
+                    ("latest_recommends_and_purge", latest_version_life_cycle),
+                    ("hold", hold_life_cycle),
+                    ("package_file_and_autoremove", package_file_life_cycle),
+                    ("lists_and_upgrade", upgrade_life_cycle),
+                    ("diversion", diversion_life_cycle),
+                    ("debconf", debconf_life_cycle),
+                    ("alternative", update_alternatives_life_cycle),
+                ],
+            )
+            .quick_tests(&["latest_recommends_and_purge"]),
         CASES.group("packages-dnf", &["packages-2:rocky9"], RPM_TESTS),
         CASES.group("packages-zypper", &["packages-3:opensuse15"], RPM_TESTS),
     ]

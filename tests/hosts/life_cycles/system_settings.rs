@@ -9,7 +9,9 @@ use mesos_iac::lab::Lab;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("machine", &["machine-1"], TESTS),
+        CASES
+            .group("machine", &["machine-1"], TESTS)
+            .quick_tests(&["mount", "hostname_and_timezone"]),
         CASES.group("machine-rocky", &["machine-5:rocky9"], TESTS),
         CASES.group(
             "machine-tools",

@@ -7,7 +7,9 @@ use crate::host::Test;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
-        CASES.group("trees", &["trees-1"], TESTS),
+        CASES
+            .group("trees", &["trees-1"], TESTS)
+            .quick_tests(&["copy_follows_its_source", "local_directory_is_synchronized"]),
         CASES.group("trees-rocky", &["trees-2:rocky9"], TESTS),
     ]
 }
