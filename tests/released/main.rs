@@ -16,11 +16,6 @@ mod cf2cff53;
 mod frozen;
 mod paths;
 mod pins;
-/// The one program of 137d23b that `program.rs` cannot hold.
-#[expect(dead_code, reason = "compiling it is the test")]
-mod programs {
-    mod rpm_settings;
-}
 #[expect(dead_code, reason = "shared with the other tests")]
 #[path = "../it/support.rs"]
 mod support;
@@ -29,7 +24,7 @@ use frozen::Frozen;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use support::repository;
+use support::{Lab, repository};
 
 /// Copies a directory and gives only the owner access to the copy. A state directory must be private, but Git does not
 /// preserve permissions.
@@ -99,7 +94,7 @@ fn plan_saved_by_old_release_is_applied() {
 /// Applies a plan that release 0.1.0 saved for `programs/rpm_settings.rs`.
 #[test]
 fn saved_plan_survives_new_automatic_dependencies() {
-    let lab = Frozen::new("137d23b/rpm_settings");
+    let lab = Lab::new("released_rpm_settings");
     let plan = repository().join("tests/released/rpm-settings-plan.json");
     let apply = ["apply", plan.to_str().unwrap(), "--sandbox", "{lab}/lab"];
     let edited = lab.run(&[&apply[..], &["--set", "note=edited"]].concat()).expect(1);

@@ -1,8 +1,6 @@
 //! Runs the frozen cluster program that the environment variable `RELEASED_PROGRAM` names. One executable holds all of
 //! them, because each target costs link time.
 
-mod rpm_settings;
-
 /// The examples of 137d23b. Their role names are also those of later examples, so the test executable cannot hold them.
 #[allow(warnings, clippy::all, reason = "frozen code")]
 mod programs {
@@ -43,7 +41,6 @@ fn main() -> ExitCode {
     }
     mesos_iac::main(|| match name.as_str() {
         "137d23b/stacki_mesos" => programs::stacki_mesos::cluster(),
-        "137d23b/rpm_settings" => rpm_settings::cluster(),
         "cf2cff53/k3s_join_token" => k3s_join_token::cluster(),
         "cf2cff53/kinds" => kinds::cluster(),
         "cf2cff53/kinds_emptied" => kinds::emptied(),

@@ -1,9 +1,7 @@
 //! Pins the results of the frozen definitions: snapshot texts, digests, workloads and the files on the hosts.
 
 use super::{examples, programs};
-use crate::frozen::EXECUTABLE;
-use crate::pins::{self, ADVICE, assert_unchanged};
-use crate::support::example_program_path;
+use crate::pins::{ADVICE, assert_unchanged};
 use mesos_iac::bridge::{self, BridgeConfig};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::Init;
@@ -155,26 +153,4 @@ fn bridge_renders_the_same_configuration() {
         }
     }
     assert_unchanged([("cf2cff53/pins/bridge.txt".to_owned(), text)]);
-}
-
-/// Covers the texts that only a real host gets, by searching the executable for their constant parts.
-#[test]
-fn executable_has_the_texts_for_real_hosts() {
-    let pin = "cf2cff53/pins/embedded.txt";
-    let executable = std::fs::read(example_program_path(EXECUTABLE)).unwrap();
-    let (executable, pinned) = (String::from_utf8_lossy(&executable), pins::read(pin));
-    let sections: Vec<&str> = pinned.split("\n== ").skip(1).collect();
-    assert!(!sections.is_empty(), "missing pin {pin}");
-    let mut reports = Vec::new();
-    for section in sections {
-        let (title, text) = section.split_once('\n').unwrap();
-        for part in text.split("{}").filter(|part| !executable.contains(part)) {
-            reports.push(format!("{title} no longer contains this text:\n{part}\n"));
-        }
-    }
-    assert!(
-        reports.is_empty(),
-        "tests/released/{pin}:\n{}{ADVICE}",
-        reports.concat()
-    );
 }

@@ -2,6 +2,7 @@
 
 mod catalogs;
 mod command_line;
+mod literals;
 mod macros;
 mod stored_data;
 
