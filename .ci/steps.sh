@@ -2,6 +2,9 @@
 # Runs the steps of `.ci/run`, and records their times and results in $SCRATCH/times. A step is a name and a command. It
 # ends at its first failing command.
 
+# Process IDs of the background steps.
+background_jobs=()
+
 # Prints the processor seconds that the whole machine has used since its boot.
 machine_seconds() {
     awk -v ticks="$(getconf CLK_TCK)" '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / ticks) }' /proc/stat
@@ -14,9 +17,10 @@ step() {
     shift
     file=$(mktemp -p "$SCRATCH") machine_before=$(machine_seconds)
     printf '\n== %s\n' "$name"
-    # In a condition such as `|| status=$?`, bash would ignore `set -e` in the whole step.
+    # In a condition such as `|| status=$?`, bash would ignore `set -e` in the whole step. Without the inner
+    # braces, a failing function would make `time` print to the step's output.
     set +e
-    { time (set -e && "$@" 2>&3 3>&-); } 3>&2 2>"$file"
+    { time { (set -e && "$@") 2>&3 3>&-; }; } 3>&2 2>"$file"
     status=$?
     set -e
     read -r user system < <(tail -n 1 "$file")
@@ -47,13 +51,17 @@ start_in_background() {
             shift 2
         done
     ) </dev/null >"$log" 2>&1 &
+    background_jobs+=("$!")
     set +m
 }
 
 # Waits for the background steps, and prints their output.
 wait_for_background() {
-    local log
-    wait
+    local log job
+    for job in "${background_jobs[@]}"; do
+        wait "$job" || printf '%-34s %7d %9d  FAILED\n' 'background steps' 0 0 >>"$SCRATCH/times"
+    done
+    background_jobs=()
     for log in "$SCRATCH"/*.log; do
         [ -e "$log" ] || continue
         grep -v '^ *\(Checking\|Compiling\|Documenting\|Downloaded\) ' "$log" || true
