@@ -72,12 +72,6 @@ impl Bed {
         &self.addresses[host]
     }
 
-    /// Writes an inputs file with the addresses of these hosts and returns its path.
-    pub(crate) fn write_inputs_file(&self, name: &str, hosts: &[&str]) -> String {
-        let of_host = |host: &&str| format!("[host.{host}]\naddress = \"{}\"\n", self.address(host));
-        self.write_temp_file(&format!("{name}.toml"), hosts.iter().map(of_host).collect::<String>())
-    }
-
     /// Writes a file to the group's temporary directory and returns its path.
     pub(crate) fn write_temp_file(&self, name: &str, content: impl AsRef<[u8]>) -> String {
         let path = self.path(name);
@@ -287,7 +281,10 @@ pub(crate) const CLEAN_UP_OPTION: &str = "--clean-up";
 /// Waits until standard input is closed, and then removes the labs whose names start with `prefix`.
 pub(crate) fn clean_up_after_parent(prefix: &str) -> ExitCode {
     io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
-    Testbed::open().unwrap().destroy_labs(prefix).unwrap();
+    Testbed::open()
+        .unwrap()
+        .destroy_labs(|name| name.starts_with(prefix))
+        .unwrap();
     ExitCode::SUCCESS
 }
 
@@ -296,7 +293,12 @@ pub(crate) fn clean_up_after_parent(prefix: &str) -> ExitCode {
 pub(crate) struct Cleanup(Child);
 
 impl Cleanup {
+    /// Starts the process. First removes the labs of earlier tests that were killed together with their own cleanup.
     pub(crate) fn start() -> Result<Self> {
+        Testbed::open()?.destroy_labs(|name| {
+            let owner = name.strip_prefix("tests-").and_then(|rest| rest.split_once('-'));
+            owner.is_some_and(|(pid, _)| pid.parse::<u32>().is_ok() && !Path::new("/proc").join(pid).exists())
+        })?;
         let mut command = Command::new(std::env::current_exe()?);
         command.args([CLEAN_UP_OPTION, &lab_prefix()]);
         Ok(Self(command.stdin(Stdio::piped()).process_group(0).spawn()?))

@@ -11,6 +11,7 @@ mod testbed;
 use clap::{Args, Parser};
 use mesos_iac::HostName;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, fs};
 use testbed::{DEFAULT_SYSTEM, DIRECTORY_VARIABLE, Result, Testbed, describe, parse_host_names};
@@ -123,30 +124,24 @@ fn run(subcommand: Subcommand) -> Result<()> {
         }
         Subcommand::Env => {
             let namespace = lab.namespace_file();
-            let namespace = namespace.file_name().unwrap_or_default();
-            println!("{DIRECTORY_VARIABLE}={}", testbed.directory.display());
-            println!("MESOS_IAC_TESTBED_NETNS={}", namespace.display());
-            println!("MESOS_IAC_TESTBED_KEY={}", lab.key_file().display());
-            println!("MESOS_IAC_TESTBED_KNOWN_HOSTS={}", lab.known_hosts_file().display());
-            println!("MESOS_IAC_TESTBED_INPUTS={}", lab.inputs_file().display());
+            print_assignment(DIRECTORY_VARIABLE, &testbed.directory);
+            print_assignment(
+                "MESOS_IAC_TESTBED_NETNS",
+                namespace.file_name().unwrap_or_default().as_ref(),
+            );
+            print_assignment("MESOS_IAC_TESTBED_KEY", &lab.key_file());
+            print_assignment("MESOS_IAC_TESTBED_KNOWN_HOSTS", &lab.known_hosts_file());
+            print_assignment("MESOS_IAC_TESTBED_INPUTS", &lab.inputs_file());
         }
         Subcommand::Inputs => print!("{}", fs::read_to_string(lab.inputs_file()).unwrap_or_default()),
-        Subcommand::Destroy => destroy(&testbed)?,
+        Subcommand::Destroy => testbed.destroy()?,
     }
     Ok(())
 }
 
-/// Removes only the entries that the testbed creates, because the state directory may be a directory with other files.
-fn destroy(testbed: &Testbed) -> Result<()> {
-    testbed.destroy_labs("")?;
-    for name in ["labs", "images", "key"] {
-        let path = testbed.directory.join(name);
-        if path.exists() {
-            fs::remove_dir_all(path)?;
-        }
-    }
-    let _has_other_files = fs::remove_dir(&testbed.directory);
-    Ok(())
+/// Prints a shell assignment.
+fn print_assignment(name: &str, value: &Path) {
+    println!("{name}='{}'", value.display().to_string().replace('\'', r"'\''"));
 }
 
 fn exec(command: &mut Command) -> Result<()> {

@@ -2,12 +2,14 @@
 
 use mesos_iac::Os;
 use mesos_iac::lab::{Image, Recipe, Upstream};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, flock, syncfs};
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 use std::{env, io};
 
@@ -15,6 +17,9 @@ use super::Result;
 
 /// System of a host whose name has no `:SYSTEM` suffix.
 pub(crate) const DEFAULT_SYSTEM: &str = "debian12";
+
+/// Name of the file that marks a build as finished.
+const COMPLETE_MARKER: &str = "complete";
 
 /// Source from which a system is built.
 enum Source {
@@ -87,10 +92,14 @@ impl Images {
             &mut inputs,
             &["debian.sh", "repository.sh", "fixtures"].map(PathBuf::from),
         )?;
-        let directory = self.build_once(name, inputs, |directory| {
+        let directory = self.build_once(name, inputs, |directory, lock| {
             recipe.build(&directory.join("root"))?;
             let mut script = Command::new(recipes().join("debian.sh"));
-            run_script(script.arg(directory).arg(version).arg(&self.public_key), directory)
+            run_script(
+                script.arg(directory).arg(version).arg(&self.public_key),
+                directory,
+                lock,
+            )
         })?;
         Ok(System {
             layers: vec![directory.join("root")],
@@ -103,46 +112,95 @@ impl Images {
         let mut inputs = Sha256::new_with_prefix(parent_layers.as_encoded_bytes());
         let files = scripts.iter().map(|script| Path::new("layers").join(script));
         hash_recipes(&mut inputs, &files.chain(["layer.sh".into()]).collect::<Vec<_>>())?;
-        let directory = self.build_once(name, inputs, |directory| {
+        let directory = self.build_once(name, inputs, |directory, lock| {
             let mut script = Command::new(recipes().join("layer.sh"));
             script.arg(directory).arg(name).arg(&parent_layers);
-            run_script(script.arg(&parent.repository).args(scripts), directory)
+            run_script(script.arg(&parent.repository).args(scripts), directory, lock)
         })?;
         parent.layers.insert(0, directory.join("root"));
         Ok(parent)
     }
 
-    /// Returns the directory of a system. Calls `build` with the empty directory, unless an earlier build has finished.
-    fn build_once(&self, name: &str, inputs: Sha256, build: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+    /// Returns the directory of a system. Unless an earlier build has finished, calls `build` with the empty directory
+    /// and the lock of the system.
+    fn build_once(
+        &self,
+        name: &str,
+        inputs: Sha256,
+        build: impl FnOnce(&Path, &File) -> Result<()>,
+    ) -> Result<PathBuf> {
         let digest = u32::from_be_bytes(inputs.finalize()[..4].try_into()?);
         let directory = self.directory.join(format!("{name}.{digest:08x}"));
-        let marker = directory.join("complete");
+        let marker = directory.join(COMPLETE_MARKER);
         fs::create_dir_all(&self.directory)?;
-        let lock = File::create(self.directory.join(format!("{name}-lock")))?;
+        let lock = File::options()
+            .create(true)
+            .append(true)
+            .read(true)
+            .open(self.lock_file(name))?;
         flock(&lock, FlockOperation::LockExclusive)?;
         if !marker.exists() {
             let started = Instant::now();
-            self.remove_unused_builds(name)?;
+            for build in self.builds_of(name)?.into_iter().filter(|build| !is_in_use(build)) {
+                fs::remove_dir_all(build)?;
+            }
             fs::create_dir(&directory)?;
             eprintln!("testbed: building {name} in {}", directory.display());
-            build(&directory)?;
-            fs::write(marker, "")?;
+            build(&directory, &lock)?;
+            syncfs(&lock)?;
+            fs::write(&marker, "")?;
             eprintln!("testbed: built {name} in {} s", started.elapsed().as_secs());
         }
+        mark_as_in_use(&marker)?;
         Ok(directory)
     }
 
-    /// Removes the outdated and the unfinished builds of a system, except those that a host still uses.
-    fn remove_unused_builds(&self, name: &str) -> Result<()> {
-        let mounts = fs::read_to_string("/proc/self/mounts")?;
-        for entry in fs::read_dir(&self.directory)? {
-            let path = entry?.path();
-            if path.file_stem().is_some_and(|stem| stem == name) && !mounts.contains(&*path.to_string_lossy()) {
-                fs::remove_dir_all(path)?;
+    fn lock_file(&self, name: &str) -> PathBuf {
+        self.directory.join(format!("{name}-lock"))
+    }
+
+    /// Returns the directories of all builds of a system, including outdated and unfinished ones.
+    fn builds_of(&self, name: &str) -> io::Result<Vec<PathBuf>> {
+        let is_digest = |text: &str| text.len() == 8 && text.chars().all(|c| c.is_ascii_hexdigit());
+        let mut builds = Vec::new();
+        for entry in fs::read_dir(&self.directory).into_iter().flatten() {
+            let entry = entry?;
+            let file_name = entry.file_name();
+            let parts = file_name.to_str().and_then(|text| text.split_once('.'));
+            if parts.is_some_and(|(system, digest)| system == name && is_digest(digest)) {
+                builds.push(entry.path());
             }
+        }
+        Ok(builds)
+    }
+
+    /// Removes the builds of all systems.
+    pub(crate) fn remove_all(&self) -> io::Result<()> {
+        for (name, _) in SYSTEMS {
+            self.builds_of(name)?.iter().try_for_each(fs::remove_dir_all)?;
+            let _was_never_built = fs::remove_file(self.lock_file(name));
         }
         Ok(())
     }
+}
+
+/// Locks the marker of a build until this process ends. A checkout with other recipes then keeps the build.
+fn mark_as_in_use(marker: &Path) -> io::Result<()> {
+    static LOCKS: Mutex<BTreeMap<PathBuf, File>> = Mutex::new(BTreeMap::new());
+    let file = File::open(marker)?;
+    flock(&file, FlockOperation::LockShared)?;
+    LOCKS
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .insert(marker.to_owned(), file);
+    Ok(())
+}
+
+/// Returns whether a host or a running process uses a build.
+fn is_in_use(build: &Path) -> bool {
+    let is_locked = |marker: File| flock(marker, FlockOperation::NonBlockingLockExclusive).is_err();
+    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+    mounts.contains(&*build.to_string_lossy()) || File::open(build.join(COMPLETE_MARKER)).is_ok_and(is_locked)
 }
 
 fn source_of(name: &str) -> Result<&'static Source> {
@@ -181,11 +239,14 @@ fn hash_recipes(digest: &mut Sha256, paths: &[PathBuf]) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs a recipe, and writes its output to `build.log` in `directory`.
-fn run_script(script: &mut Command, directory: &Path) -> Result<()> {
+/// Runs a recipe, and writes its output to `build.log` in `directory`. The recipe inherits the lock as its standard
+/// input, so that no other build starts while it runs, even if this process is killed.
+fn run_script(script: &mut Command, directory: &Path, lock: &File) -> Result<()> {
     let path = directory.join("build.log");
     let log = File::create(&path)?;
-    script.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").stdin(Stdio::null());
+    script
+        .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
+        .stdin(lock.try_clone()?);
     if script.stdout(log.try_clone()?).stderr(log).status()?.success() {
         return Ok(());
     }

@@ -29,6 +29,8 @@ impl Testbed {
     pub(crate) fn open() -> Result<Self> {
         let directory = env::var_os(DIRECTORY_VARIABLE).map_or("/var/lib/mesos-iac-testbed".into(), PathBuf::from);
         let key_holder = Lab::new(directory.join("key"))?;
+        // The lab has resolved symbolic links. The names of images depend on the path, and mounts show the resolved one.
+        let directory = key_holder.directory().parent().unwrap_or(&directory).to_owned();
         Ok(Self { directory, key_holder })
     }
 
@@ -36,11 +38,14 @@ impl Testbed {
     pub(crate) fn system(&self, name: &str) -> Result<System> {
         Images::check_name(name)?;
         self.key_holder.create_key()?;
-        let images = Images {
+        self.images().system(name)
+    }
+
+    fn images(&self) -> Images {
+        Images {
             directory: self.directory.join("images"),
             public_key: self.key_holder.key_file().with_extension("pub"),
-        };
-        images.system(name)
+        }
     }
 
     /// Opens a lab. Each lab has its own network, so hosts of different labs can have the same names and addresses.
@@ -88,13 +93,31 @@ impl Testbed {
         Ok(())
     }
 
-    /// Removes the labs whose names start with `prefix`. Also works after a crash.
-    pub(crate) fn destroy_labs(&self, prefix: &str) -> Result<()> {
+    /// Removes the labs whose names pass the filter. Also works after a crash. Continues after an error, and returns the
+    /// first one.
+    pub(crate) fn destroy_labs(&self, filter: impl Fn(&str) -> bool) -> Result<()> {
+        let mut result = Ok(());
         for entry in fs::read_dir(self.directory.join("labs")).into_iter().flatten() {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            if name.starts_with(prefix) {
-                self.lab(&name)?.destroy()?;
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if entry.path().is_dir() && HostName::new(&name).is_ok() && filter(&name) {
+                result = result.and(self.lab(&name).and_then(|lab| Ok(lab.destroy()?)));
             }
+        }
+        result
+    }
+
+    /// Removes all labs and images. Keeps other files, because the state directory may be a directory of the user.
+    #[allow(dead_code, reason = "only `cargo testbed` removes the images")]
+    pub(crate) fn destroy(&self) -> Result<()> {
+        if !self.key_holder.key_file().exists() {
+            return Ok(());
+        }
+        self.destroy_labs(|_| true)?;
+        self.images().remove_all()?;
+        self.key_holder.destroy()?;
+        for directory in ["labs", "images", ""] {
+            let _has_other_files = fs::remove_dir(self.directory.join(directory));
         }
         Ok(())
     }
