@@ -1,4 +1,4 @@
-//! A cluster with three secrets, which come from an environment variable, a file and a command. The test suite checks
+//! A cluster with three secrets, which come from an environment variable, a file and a command. The tests check
 //! that their values do not leak.
 
 use mesos_iac::prelude::*;

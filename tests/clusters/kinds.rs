@@ -3,7 +3,7 @@
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// Attributes that the suite changes between runs.
+/// Attributes that the tests change between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "kinds")]
 struct KindsAttributes {

@@ -2,7 +2,7 @@
 
 use mesos_iac::prelude::*;
 
-/// Attributes that the suite changes between runs.
+/// Attributes that the tests change between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "lockout")]
 struct LockoutAttributes {

@@ -4,7 +4,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::zookeeper::{AdminServer, ZooKeeper, ZooKeeperHost};
 use std::time::Duration;
 
-/// Attributes that the suite sets.
+/// Attributes that the tests set.
 #[derive(Attributes)]
 #[attributes(prefix = "ensemble")]
 struct EnsembleAttributes {

@@ -150,7 +150,11 @@ fn run_job(Job { area, group, tests }: &Job) {
             .and_then(|bed| run_test(name, test, bed));
         // Print the time before the last result, which may be followed by the summary of all tests.
         if index + 1 == tests.len() {
-            eprintln!("[{area}] {}: {} s", group.name, started.elapsed().as_secs());
+            let seconds = started.elapsed().as_secs();
+            eprintln!(
+                "[{area}] the group of {}::{} took {seconds} s",
+                group.name, tests[0].0.name
+            );
         }
         trial.send(outcome).ok();
     }

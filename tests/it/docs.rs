@@ -121,11 +121,13 @@ fn generate_resources_page() -> String {
     let kinds = read_kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
     // To check that every resource kind is tested, read the definitions that the tests apply to hosts. Skip the
-    // `*_workload.rs` files: they are benchmarks and do not verify the state of a host.
+    // `*_workload.rs` files: they are benchmarks and do not verify the state of a host. Also skip the definitions that
+    // only run in sandboxes.
+    let skipped = ["_workload.rs", "/coordinated.rs", "/inventories.rs", "/mistakes.rs"];
     let files = HOST_DEFINITION_DIRECTORIES
         .iter()
         .flat_map(|directory| rust_files(&repository().join(directory)))
-        .filter(|file| !file.to_string_lossy().ends_with("_workload.rs"));
+        .filter(|file| !skipped.iter().any(|name| file.to_string_lossy().ends_with(name)));
     let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
     page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
     for KindDocumentation { name, summary, .. } in &kinds {

@@ -81,30 +81,23 @@ fn field_names(value: &Value) -> impl Iterator<Item = String> {
 }
 
 /// Finds outdated test names in the commands of `measurements.md`. Running such a command would not reveal the mistake,
-/// because Cargo succeeds if a name matches no test.
+/// because Cargo succeeds if a name matches no test. `tests/hosts/lab/manual.rs` checks the tests on hosts.
 #[test]
 fn tests_named_in_measurements_md_exist() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
-    let mut host_tests = String::new();
-    read_sources(&repository().join("tests/hosts"), &mut host_tests);
     let page = read_page("measurements.md");
-    let (mut local, mut on_hosts) = (0, 0);
+    let mut count = 0;
     for command in page.lines().flat_map(code_spans) {
         if let Some((_, arguments)) = command.split_once("cargo test --test it ") {
             for filter in arguments.split(' ').filter(|word| !word.starts_with('-')) {
                 assert!(tests.contains(filter), "no test matches {filter}");
-                local += 1;
+                count += 1;
             }
-        } else if let Some(name) = command.strip_prefix("cargo hosts ") {
-            let mut parts = name.split(['\'', '[', ']', ' ', ':']);
-            let is_known = parts.all(|part| host_tests.contains(part));
-            assert!(is_known, "no test on hosts matches {name}");
-            on_hosts += 1;
         }
     }
-    assert!(local > 5 && on_hosts > 10, "{local} {on_hosts}");
+    assert!(count > 5, "{count} filters");
 }
 
 /// The tables in `troubleshooting.md` quote messages in their first column. Each of these messages must still occur in

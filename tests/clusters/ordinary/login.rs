@@ -10,7 +10,7 @@ fn declare_notice_file(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Declares resources of the most common kinds. The script `arm64.sh` applies them.
+/// Declares resources of the most common kinds. `tests/hosts/lab/arm64.rs` applies them.
 fn declare_typical_server(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(package("hello"));
     cx.add(user("greeter"));

@@ -111,7 +111,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     );
 }
 
-const STORAGE_HOSTS: [&str; 7] = [
+pub(super) const STORAGE_HOSTS: [&str; 7] = [
     "master-0", "master-1", "master-2", "shared-0", "shared-1", "local-0", "local-1",
 ];
 
@@ -192,7 +192,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(bed: &Bed) -> String
     )
 }
 
-const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
+pub(super) const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
 /// Script that stops Docker from enabling packet forwarding. The test hosts are containers, in which Docker lacks the
 /// permission to do so.
@@ -302,7 +302,7 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(bed: &Bed) -> String {
     )
 }
 
-const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
+pub(super) const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 
 pub(crate) fn photon_agents_start_without_packages(bed: &Bed) -> String {
     let stage = Stage::new(bed, Program::example(bed, "photon_agents"), &PHOTON_HOSTS);
@@ -349,7 +349,7 @@ pub(crate) fn photon_agents_start_without_packages(bed: &Bed) -> String {
     )
 }
 
-const APPLIANCE_HOSTS: [&str; 5] = [
+pub(super) const APPLIANCE_HOSTS: [&str; 5] = [
     "backend-0-0",
     "backend-0-1",
     "backend-0-2",
@@ -377,7 +377,7 @@ pub(crate) fn stacki_appliances_converge(bed: &Bed) -> String {
     format!("stacki_appliances: {changed} changes on 5 hosts, then 0; 1 ZooKeeper server, 4 slaves use it")
 }
 
-const CLOUD_HOSTS: [&str; 10] = [
+pub(super) const CLOUD_HOSTS: [&str; 10] = [
     "retail-master-1",
     "retail-master-2",
     "retail-master-3",
@@ -458,7 +458,7 @@ pub(crate) fn cloud_native_stack_separates_tenants(bed: &Bed) -> String {
     )
 }
 
-const ENSEMBLE_HOSTS: [&str; 4] = ["voter-1", "voter-2", "voter-3", "observer"];
+pub(super) const ENSEMBLE_HOSTS: [&str; 4] = ["voter-1", "voter-2", "voter-3", "observer"];
 
 /// Digest that ZooKeeper's `DigestAuthenticationProvider.generateDigest` returns for the user `super` with the password
 /// `sesame`.
@@ -541,7 +541,7 @@ pub(crate) fn zookeeper_accepts_every_setting(bed: &Bed) -> String {
     )
 }
 
-const SHOP_HOSTS: [&str; 4] = ["lb", "app-1", "app-2", "db"];
+pub(super) const SHOP_HOSTS: [&str; 4] = ["lb", "app-1", "app-2", "db"];
 
 /// Script that creates packages for two versions of the app. The app is an HTTP server that answers with its version.
 const CREATE_SHOP_PACKAGES: &str = r#"for version in 1.4.0 1.5.0; do

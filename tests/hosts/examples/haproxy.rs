@@ -3,7 +3,6 @@
 use super::STAGE_HOSTS;
 use super::marathon::{ResponseSettings, serve};
 use crate::bed::{Bed, eventually};
-use crate::builds;
 use crate::program::Program;
 use mesos_iac::lab::Lab;
 use std::cell::Cell;
@@ -140,12 +139,7 @@ fn exit_status_of_bridge(bed: &Bed, host: &str) -> String {
 }
 
 pub(crate) fn haproxy_serves_apps_while_marathon_is_down(bed: &Bed) -> String {
-    let program = Program::cluster(bed, "haproxy")
-        .with_options([
-            "--inputs",
-            &bed.write_inputs_file("haproxy", &[PORT_ROUTING_HOST, NAME_ROUTING_HOST]),
-        ])
-        .with_agent(builds::agent());
+    let program = Program::cluster(bed, "haproxy").with_hosts_and_agent();
     for host in [PORT_ROUTING_HOST, NAME_ROUTING_HOST] {
         bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     }

@@ -1,7 +1,6 @@
 //! Tests of the cluster `examples/stacki_mesos.rs` on five hosts.
 
-use crate::bed::Bed;
-use crate::bed::eventually;
+use crate::bed::{Bed, eventually};
 use crate::program::{Program, Report};
 use mesos_iac::lab::Lab;
 use std::collections::BTreeMap;

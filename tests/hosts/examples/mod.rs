@@ -25,7 +25,7 @@ fn with_java(hosts: &[&str]) -> Vec<String> {
 }
 
 pub(crate) fn groups() -> Vec<Group> {
-    let stage = |count: usize| with_java(&STAGE_HOSTS[..count]);
+    let stage = |hosts: &[&str]| with_java(&STAGE_HOSTS[..hosts.len()]);
     // The Mesos master starts without Java, and installs it during the test.
     let mut stacki = with_java(&hosts::STACKI_HOSTS);
     hosts::STACKI_HOSTS[0].clone_into(&mut stacki[0]);
@@ -46,14 +46,14 @@ pub(crate) fn groups() -> Vec<Group> {
             "apply_reverts_manual_edit",
             "edited_definition_uploads_no_agent",
         ]),
-        measured_group!(&stage(7), clusters: storage_profiles_survive_upgrade_and_failover),
-        measured_group!(&stage(5), clusters: ansible_mesos_is_updated_and_deploys_an_app),
-        measured_group!(&stage(4), clusters: zookeeper_accepts_every_setting),
-        measured_group!(&stage(4), clusters: web_shop_upgrades_its_app),
-        measured_group!(&stage(10), clusters: cloud_native_stack_separates_tenants),
-        measured_group!(&stage(3), clusters: photon_agents_start_without_packages),
-        measured_group!(&stage(5), clusters: stacki_appliances_converge),
-        measured_group!(&stage(1), yum: dnf_installs_from_declared_repository),
+        measured_group!(&stage(&clusters::STORAGE_HOSTS), clusters: storage_profiles_survive_upgrade_and_failover),
+        measured_group!(&stage(&clusters::ANSIBLE_HOSTS), clusters: ansible_mesos_is_updated_and_deploys_an_app),
+        measured_group!(&stage(&clusters::ENSEMBLE_HOSTS), clusters: zookeeper_accepts_every_setting),
+        measured_group!(&stage(&clusters::SHOP_HOSTS), clusters: web_shop_upgrades_its_app),
+        measured_group!(&stage(&clusters::CLOUD_HOSTS), clusters: cloud_native_stack_separates_tenants),
+        measured_group!(&stage(&clusters::PHOTON_HOSTS), clusters: photon_agents_start_without_packages),
+        measured_group!(&stage(&clusters::APPLIANCE_HOSTS), clusters: stacki_appliances_converge),
+        measured_group!(&with_java(&STAGE_HOSTS[..1]), yum: dnf_installs_from_declared_repository),
         measured_group!(&with_java(&STAGE_HOSTS[8..]), haproxy: haproxy_serves_apps_while_marathon_is_down).timed(),
     ];
     groups.into_iter().map(Group::needs_agent).collect()

@@ -1,8 +1,7 @@
 //! Runs the examples on test hosts, and checks the daemons that the examples start.
 
 use super::STAGE_HOSTS;
-use crate::bed::Bed;
-use crate::bed::eventually;
+use crate::bed::{Bed, eventually};
 use crate::builds;
 use crate::program::{Program, Report};
 use std::time::Duration;

@@ -44,7 +44,7 @@ fn dnf_command(words: &str) -> String {
 pub(crate) fn dnf_installs_from_declared_repository(bed: &Bed) -> String {
     let host = STAGE_HOSTS[0];
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
-    let hosts = std::fs::read_to_string(bed.write_inputs_file("yum-hosts", &[host])).unwrap();
+    let hosts = std::fs::read_to_string(bed.inputs_file()).unwrap();
     let with = |key: &str| {
         let inputs = bed.write_temp_file("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
         Program::cluster(bed, "yum")

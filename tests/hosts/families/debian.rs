@@ -1,8 +1,7 @@
 //! Tests on Debian releases other than 12. Some tests imitate Ubuntu's default settings.
 
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::ordinary::packages as apt_packages;
 use mesos_iac::lab::Lab;
 use std::process::Command;

@@ -1,8 +1,7 @@
 //! Tests on hosts with limitations. Some hosts imitate old systems like CentOS 7, which lack newer system calls and
 //! command-line options. Others refuse to start the agent.
 
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(crate) const TESTS: &[Test] = &[
     (

@@ -2,8 +2,7 @@
 
 use crate::bed::eventually;
 use crate::deb;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::program::{Program, Report};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;

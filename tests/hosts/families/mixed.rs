@@ -1,7 +1,6 @@
 //! Applies one definition to four hosts: Debian 12, Debian 13, and imitations of Rocky Linux and openSUSE.
 
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(crate) const TESTS: &[Test] = &[(
     "upgrade_keeps_edits_and_restarts_once",

@@ -1,8 +1,7 @@
 //! Tests the role library and the examples on rpm hosts, with fixture packages and the real HAProxy.
 
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::support::repository;
 use std::process::Command;
 use std::time::Duration;

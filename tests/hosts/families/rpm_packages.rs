@@ -1,8 +1,7 @@
 //! Tests packages and repositories on rpm hosts. The same tests run with each package manager.
 
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[

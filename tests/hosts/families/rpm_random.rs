@@ -1,8 +1,7 @@
 //! Randomized tests on rpm hosts. They apply random sets of resources (catalogs), or kill runs at random moments.
 
 use crate::comparison::Totals;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 pub(crate) const TESTS: &[Test] = &[

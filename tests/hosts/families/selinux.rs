@@ -1,8 +1,7 @@
 //! Tests SELinux labels, using Debian's `matchpathcon` and file contexts. The kernel stores the labels, but enforces no
 //! policy.
 
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(crate) const TESTS: &[Test] = &[
     (

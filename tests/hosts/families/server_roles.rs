@@ -2,8 +2,7 @@
 //! download sites.
 
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::program::Program;
 use std::path::Path;
 use std::process::Output;

@@ -1,7 +1,6 @@
 //! Checks that each test host matches its declared operating system.
 
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(crate) const TESTS: &[Test] = &[
     (

@@ -30,7 +30,7 @@ echo "ForceCommand exec nsenter --target $pid --user sh -c \"\$SSH_ORIGINAL_COMM
 systemctl restart ssh"#;
 
 fn tools_directory() -> PathBuf {
-    repository().join("target/arm64")
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join("arm64")
 }
 
 fn agent() -> &'static Path {

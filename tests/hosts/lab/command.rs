@@ -81,11 +81,16 @@ impl Project {
     #[track_caller]
     fn assert_down_leaves_nothing(&self) {
         self.expect(0, "", "lab down");
+        self.assert_no_traces();
+    }
+
+    #[track_caller]
+    fn assert_no_traces(&self) {
         assert_eq!(traces_of(&self.lab), "");
         let entries = fs::read_dir(self.directory.path().join("labs")).into_iter().flatten();
         assert_eq!(
             entries.map(|entry| entry.unwrap().path()).collect::<Vec<_>>(),
-            [PathBuf::new(); 0]
+            Vec::<PathBuf>::new()
         );
     }
 
@@ -127,6 +132,7 @@ pub(super) fn bad_input_changes_nothing() {
     ] {
         project.expect(1, text, arguments);
     }
+    project.expect(0, "", "lab down");
     // Run the program through a file descriptor, because the unprivileged user may be unable to enter its directory.
     let unprivileged = "setpriv --reuid 65534 /proc/self/fd/3 lab up 3<\"$PROGRAM\"";
     let output = project.command(unprivileged).output().unwrap();
@@ -134,7 +140,7 @@ pub(super) fn bad_input_changes_nothing() {
         String::from_utf8_lossy(&output.stderr).contains("the lab needs root"),
         "{output:?}"
     );
-    project.assert_down_leaves_nothing();
+    project.assert_no_traces();
 }
 
 pub(super) fn five_hosts_converge() {
@@ -161,6 +167,7 @@ pub(super) fn five_hosts_converge() {
         "not running in the lab: lab-0-9",
         "facts --lab lab-0-9 --connect-timeout 1s",
     );
+    project.assert_down_leaves_nothing();
 }
 
 /// Serves the files of a directory over HTTP on the loopback interface, until the tests end. Returns the port.
@@ -198,6 +205,7 @@ pub(super) fn proxy_reaches_only_allowed_servers() {
     );
     project.expect(0, "up", &format!("lab up lab-0-0 --allow {server}"));
     project.expect(0, "Hello, world!", &format!("run --lab lab-0-0 -- {install}"));
+    project.assert_down_leaves_nothing();
 }
 
 pub(super) fn single_hosts_are_reset_and_removed() {
@@ -210,6 +218,7 @@ pub(super) fn single_hosts_are_reset_and_removed() {
     project.expect(0, "", "lab down lab-0-4");
     project.expect(1, "the lab has no host lab-0-4", "lab shell lab-0-4");
     project.expect(0, "hello", "lab exec lab-0-3 cat /etc/lab/greeting");
+    project.assert_down_leaves_nothing();
 }
 
 pub(super) fn down_leaves_nothing() {

@@ -15,8 +15,10 @@ fn wait_for(bed: &Bed, script: &str) {
 /// Waits until a daemon has started with exactly these arguments, given as one string with spaces between them.
 #[track_caller]
 fn wait_for_arguments(bed: &Bed, daemon: &str, arguments: &str) {
-    let recorded = format!("$(paste -s -d ' ' /run/mesos-fixture/{daemon}.argv)");
-    wait_for(bed, &format!("test \"{recorded}\" = '{arguments}'"));
+    wait_for(
+        bed,
+        &format!("printf '%s\\n' {arguments} | cmp - /run/mesos-fixture/{daemon}.argv"),
+    );
 }
 
 pub(super) fn zookeeper_installs_and_starts_at_boot(bed: &Bed) {

@@ -1,10 +1,11 @@
-//! Tests the lab that runs the test hosts, the command `lab` of cluster programs, and the agent on an emulated arm64
-//! host.
+//! Tests the lab and the testbed that run the test hosts, the command `lab` of cluster programs, and the agent on an
+//! emulated arm64 host.
 
 mod arm64;
 mod command;
 mod fixtures;
 mod hosts;
+mod manual;
 mod testbed_command;
 
 use crate::group::{Group, with_tests};
@@ -43,11 +44,14 @@ pub(crate) fn groups() -> Vec<Group> {
         .quick_tests(&["bad_input_changes_nothing", "proxy_reaches_only_allowed_servers"]),
         with_tests!(Group::without_hosts("testbed_command"), testbed_command:
             bad_arguments_are_rejected,
+            destroy_keeps_other_files,
             subcommands_operate_hosts,
+            subcommands_renew_different_parts,
             down_leaves_nothing_after_a_crash,
         ),
         with_tests!(Group::new("arm64", &["login"]), on arm64: agent_applies_a_definition_under_qemu)
             .prepare(arm64::build_agent),
+        with_tests!(Group::without_hosts("manual"), manual: commands_name_existing_tests).quick(),
     ]
 }
 

@@ -69,6 +69,21 @@ pub(super) fn bad_arguments_are_rejected() {
     assert_eq!(traces_of(&own.lab), "");
 }
 
+pub(super) fn destroy_keeps_other_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = format!(
+        "export MESOS_IAC_TESTBED_DIR={}; cd $MESOS_IAC_TESTBED_DIR
+         mkdir -p key/controller images/java.0123abcd/root images/java.old labs/thesis
+         touch key/controller/id_ed25519 key/own.pem images/java-lock images/java.old/own labs/README labs/thesis/own
+         testbed destroy; find . -mindepth 2 | LC_ALL=C sort | xargs",
+        directory.path().display()
+    );
+    assert_eq!(
+        OwnLab::new().sh(0, &script),
+        "./images/java.old ./images/java.old/own ./key/own.pem ./labs/README ./labs/thesis ./labs/thesis/own\n"
+    );
+}
+
 pub(super) fn subcommands_operate_hosts() {
     let own = OwnLab::new();
     own.sh(0, "testbed up self-0 self-1");
@@ -97,6 +112,32 @@ pub(super) fn subcommands_operate_hosts() {
     assert_eq!(own.list(), "self-1 198.18.0.12 up");
     own.sh(0, "testbed up self-0");
     assert_eq!(own.list(), "self-0 198.18.0.11 up self-1 198.18.0.12 up");
+}
+
+pub(super) fn subcommands_renew_different_parts() {
+    const PARTS: [(&str, &str); 4] = [
+        ("boot", "cat /proc/sys/kernel/random/boot_id"),
+        ("files", "ls /root"),
+        ("machine", "cat /etc/machine-id"),
+        ("keys", "cat /etc/ssh/ssh_host_ed25519_key.pub"),
+    ];
+    let own = OwnLab::new();
+    own.sh(0, "testbed up self-0");
+    let read = || PARTS.map(|(_, command)| own.sh(0, &format!("testbed exec self-0 {command}")));
+    for (subcommand, expected) in [
+        ("rekey", "keys"),
+        ("reboot", "boot"),
+        ("reset", "boot files"),
+        ("reimage", "boot files machine keys"),
+    ] {
+        own.sh(0, "testbed exec self-0 touch /root/kept");
+        let before = read();
+        own.sh(0, &format!("testbed {subcommand} self-0"));
+        let after = read();
+        let changed = (0..PARTS.len()).filter(|part| before[*part] != after[*part]);
+        let changed: Vec<&str> = changed.map(|part| PARTS[part].0).collect();
+        assert_eq!(changed.join(" "), expected, "{subcommand}");
+    }
 }
 
 pub(super) fn down_leaves_nothing_after_a_crash() {

@@ -4,8 +4,7 @@
 use super::CASES;
 use super::life_cycle::{LifeCycle, Pruning};
 use crate::group::Group;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(super) fn groups() -> Vec<Group> {
     vec![

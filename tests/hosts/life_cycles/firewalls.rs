@@ -4,8 +4,7 @@ use super::CASES;
 use super::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 use crate::bed::eventually;
 use crate::group::Group;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use mesos_iac::lab::Lab;
 use std::time::Duration;
 

@@ -3,8 +3,7 @@
 use super::CASES;
 use super::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 use crate::group::Group;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(super) fn groups() -> Vec<Group> {
     vec![

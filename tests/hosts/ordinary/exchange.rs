@@ -1,6 +1,5 @@
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::program::{Program, RunningProgram};
 use std::time::Duration;
 

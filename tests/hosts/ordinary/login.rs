@@ -1,5 +1,4 @@
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::program::Program;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

@@ -2,8 +2,7 @@
 //! reboot the machine that runs the tests.
 
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use mesos_iac::lab::Lab;
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use mesos_iac::lab::Lab;
 
 pub(crate) const TESTS: &[Test] = &[

@@ -5,8 +5,7 @@ use super::example::{
     TIME_LIMIT, assert_converged, connect, enter_network_namespace, release_of, repeat_during, send_and_read_reply,
 };
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 use crate::program::Program;
 use std::collections::{BTreeSet, VecDeque};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};

@@ -5,8 +5,7 @@ use super::example::{
     TIME_LIMIT, assert_converged, build_example_program, enter_network_namespace, install_fake_dependencies, release_of,
 };
 use crate::bed::eventually;
-use crate::host::Host;
-use crate::host::Test;
+use crate::host::{Host, Test};
 
 pub(crate) const TESTS: &[Test] = &[
     (

@@ -1,11 +1,9 @@
 //! Tests that secrets do not leak, by searching for their values in output, processes and files.
 
 use super::LAB_HOSTS;
-use crate::bed::Bed;
-use crate::bed::eventually;
+use crate::bed::{Bed, eventually};
 use crate::builds;
-use crate::program::Program;
-use crate::program::TRANSPORTS;
+use crate::program::{Program, TRANSPORTS};
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;

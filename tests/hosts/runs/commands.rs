@@ -1,9 +1,7 @@
 //! Tests of `run -- CMD` and `facts`.
 
-use super::LAB_HOSTS;
-use super::lab_program;
-use crate::bed::Bed;
-use crate::bed::{CUT, MEND};
+use super::{LAB_HOSTS, lab_program};
+use crate::bed::{Bed, CUT, MEND};
 use crate::program::TRANSPORTS;
 use serde_json::Value;
 

@@ -1,8 +1,7 @@
 //! Tests that programs do not crash when they open their first connections concurrently. OpenSSL initializes its global
 //! tables on first use. Static builds have crashed when several threads triggered that initialization at once.
 
-use super::LAB_HOSTS;
-use super::lab_program;
+use super::{LAB_HOSTS, lab_program};
 use crate::bed::Bed;
 use crate::builds;
 use crate::program::FinishedRun;

@@ -1,11 +1,9 @@
 //! Tests with agents that send invalid or malicious output. The program must report such output in escaped form, so
 //! that the output cannot control the terminal.
 
-use super::LAB_HOSTS;
-use super::lab_program;
+use super::{LAB_HOSTS, lab_program};
 use crate::bed::Bed;
-use crate::program::Program;
-use crate::program::TRANSPORTS;
+use crate::program::{Program, TRANSPORTS};
 use mesos_iac::agent::{Frame, GREETING, PROTOCOL, encode};
 use serde_json::{Value, json};
 use std::time::Duration;

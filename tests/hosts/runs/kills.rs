@@ -2,8 +2,7 @@
 //! changes and leave no temporary files or stray processes behind.
 
 use super::LAB_HOSTS;
-use crate::bed::{Bed, eventually};
-use crate::bed::{CUT, MEND};
+use crate::bed::{Bed, CUT, MEND, eventually};
 use crate::program::Program;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -40,13 +39,13 @@ impl<'b> InterruptedHost<'b> {
         let program = Program::cluster(bed, "kills").with_hosts_and_agent().limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         // Seed the generator of random delays from the clock, so that the delays differ between hosts and between runs
-        // of the suite.
+        // of the group.
         let state = u64::from(now.subsec_nanos()) | 1;
         // Remove the agent binary and the state directory that earlier tests left on the host.
         bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
         program.run(&["apply"], 0);
         Self {
-            bed: bed,
+            bed,
             program,
             host,
             edition: 1,

@@ -1,8 +1,7 @@
 //! Tests of resource kinds other than files, packages and services.
 
 use super::LAB_HOSTS;
-use crate::bed::Bed;
-use crate::bed::eventually;
+use crate::bed::{Bed, eventually};
 use crate::builds;
 use crate::packages::PackageRepository;
 use crate::program::Program;
@@ -21,8 +20,7 @@ const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
 done";
 
 fn kinds_program<'s>(bed: &'s Bed, host: &str, key: &str) -> Program<'s> {
-    let inputs = bed.write_inputs_file("kinds-hosts", &[host]);
-    let hosts = std::fs::read_to_string(inputs).unwrap();
+    let hosts = std::fs::read_to_string(bed.inputs_file()).unwrap();
     let inputs = bed.write_temp_file("kinds.toml", format!("[set]\n\"kinds.key\" = '''\n{key}'''\n\n{hosts}"));
     Program::cluster(bed, "kinds")
         .with_options(["--inputs", &inputs])

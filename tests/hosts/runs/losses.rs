@@ -1,11 +1,8 @@
 //! Tests of runs in which a host is powered off, hangs or disconnects. The report must still list every host, and the
 //! unaffected hosts must converge.
 
-use super::LAB_HOSTS;
-use super::lab_program;
-use crate::bed::Bed;
-use crate::bed::eventually;
-use crate::bed::{CUT, MEND};
+use super::{LAB_HOSTS, lab_program};
+use crate::bed::{Bed, CUT, MEND, eventually};
 use crate::program::TRANSPORTS;
 use mesos_iac::lab::Lab;
 use std::time::{Duration, Instant};
@@ -110,6 +107,8 @@ pub(crate) fn silent_host_is_reported_as_unreachable(bed: &Bed) -> String {
 
 pub(crate) fn hang_during_upload_is_reported(bed: &Bed) -> String {
     let (hanging, other) = (LAB_HOSTS[5], LAB_HOSTS[1]);
+    // Upload the agent to the other host first, so that only one host has an upload during the short timeout.
+    lab_program(bed).limit(&[other]).run(&["apply"], 0);
     bed.run_on(hanging, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     // Replace `gzip` with a script that hangs, so that unpacking the agent never finishes.
     bed.write_file(hanging, "/usr/local/bin/gzip", "755", b"#!/bin/sh\nexec sleep 600\n");

@@ -1,10 +1,8 @@
 //! Tests that `apply` does not change a host whose operating system or address differs from the definition.
 
-use super::LAB_HOSTS;
-use super::lab_program;
+use super::{LAB_HOSTS, lab_program};
 use crate::bed::Bed;
-use crate::program::Program;
-use crate::program::TRANSPORTS;
+use crate::program::{Program, TRANSPORTS};
 
 /// Test host for which the tests declare a wrong operating system or address.
 const HOST: &str = LAB_HOSTS[9];

@@ -1,9 +1,7 @@
 //! Tests of the state that each host stores between runs, and of the lock that protects this state.
 
-use super::LAB_HOSTS;
-use super::lab_program;
-use crate::bed::Bed;
-use crate::bed::eventually;
+use super::{LAB_HOSTS, lab_program};
+use crate::bed::{Bed, eventually};
 use crate::program::Program;
 use std::time::Duration;
 

@@ -1,10 +1,8 @@
 //! Tests of SSH host keys. If a host presents an unexpected key, the program must not log in.
 
-use super::LAB_HOSTS;
-use super::lab_program;
+use super::{LAB_HOSTS, lab_program};
 use crate::bed::Bed;
-use crate::program::Program;
-use crate::program::TRANSPORTS;
+use crate::program::{Program, TRANSPORTS};
 use mesos_iac::lab::Lab;
 
 const HOST: &str = LAB_HOSTS[0];

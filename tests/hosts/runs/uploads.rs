@@ -1,7 +1,6 @@
 //! Tests the upload of the agent, including the errors that make an upload fail.
 
-use super::LAB_HOSTS;
-use super::lab_program;
+use super::{LAB_HOSTS, lab_program};
 use crate::bed::Bed;
 use crate::builds;
 use crate::builds::EDITED_GREETING;

@@ -39,10 +39,10 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
     // The table may also name tests from `tests/hosts`. Those test functions take a `&Bed`, so `is_a_test` accepts
-    // two signatures.
+    // more signatures.
     read_sources(&repository().join("tests/hosts"), &mut tests);
     let is_a_test = |name: &str| {
-        ["()", "(bed: &Bed)"]
+        ["()", "(bed: &Bed) {", "(bed: &Bed) -> String"]
             .iter()
             .any(|form| tests.contains(&format!("fn {name}{form}")))
     };
