@@ -81,7 +81,7 @@ impl<'b> Host<'b> {
     /// Runs a shell script on the host, without SSH, and returns its output.
     ///
     /// # Panics
-    /// The script fails.
+    /// The last command of the script fails. Join several checks with `&&`.
     #[track_caller]
     pub(crate) fn sh(&self, script: &str) -> String {
         self.bed.run_on(self.name, script)

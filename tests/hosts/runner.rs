@@ -89,7 +89,9 @@ fn select(areas: &[Area], arguments: &Arguments) -> (Vec<Trial>, Vec<Job>) {
 /// Builds the images and programs that the jobs need.
 fn prepare(jobs: &[Job]) -> Result<bed::Cleanup> {
     if jobs.is_empty() {
-        return Err("the arguments select no test: see `--list`, and add `--include-ignored` for slow tests".into());
+        return Err(
+            "the arguments select no test: see `cargo hosts --list`; only `cargo hosts` runs slow tests".into(),
+        );
     }
     let testbed = Testbed::open()?;
     if !std::fs::read_to_string("/etc/os-release")?.contains("VERSION_CODENAME=bookworm\n") {
@@ -100,6 +102,7 @@ fn prepare(jobs: &[Job]) -> Result<bed::Cleanup> {
     for system in systems {
         testbed.system(system)?;
     }
+    eprintln!("hosts: building the examples, and the programs and tools that the tests need");
     crate::support::example_program_path("clusters");
     for step in jobs.iter().flat_map(|job| &job.group.preparations) {
         step();

@@ -6,8 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(crate) const ADVICE: &str = "A release promised this result. Undo the change. If the change corrects a wrong result, \
-    update the pin instead, and list the change under \"Upgrading\" in CHANGELOG.md.";
+pub(crate) const ADVICE: &str = "A release promised this result: even a changed comment rewrites a file on users' hosts \
+    and restarts its service. Undo the change. If the change corrects a wrong result, update the pin instead, and list \
+    the change under \"Upgrading\" in CHANGELOG.md. See tests/released/README.md.";
 
 /// Returns the path of a pin, given its name: its path below `tests/released`.
 fn pin_path(pin: &str) -> PathBuf {

@@ -153,7 +153,9 @@ pub(crate) fn describe(error: &(dyn std::error::Error + 'static)) -> String {
     let Some(error) = error.downcast_ref::<LabError>() else {
         return error.to_string();
     };
-    let hint = error.hint().map(|hint| format!("hint: {hint}"));
+    let hint = error
+        .hint()
+        .map(|hint| format!("hint: {}", hint.replace("`lab ", "`cargo testbed ")));
     let parts = [
         error.to_string(),
         error.output().trim_end().to_owned(),

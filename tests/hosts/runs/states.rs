@@ -153,8 +153,9 @@ pub(crate) fn truncated_journal_is_recovered(bed: &Bed) -> String {
     run.wait();
     bed.run_on(
         host,
-        &format!("test -s {STATE_DIRECTORY}/journal && truncate -s -7 {STATE_DIRECTORY}/journal; pkill -KILL --exact sleep; true"),
+        &format!("test -s {STATE_DIRECTORY}/journal && truncate -s -7 {STATE_DIRECTORY}/journal"),
     );
+    bed.run_on(host, "pkill -KILL --exact sleep; true");
     lab.with_options(["--set", "lab.greeting=cut"]).run(&["apply"], 0);
     assert_eq!(bed.run_on(host, "cat /etc/lab/greeting"), "cut\n");
     "a journal without its last 7 bytes: complete entries are read, exit 0".to_owned()
