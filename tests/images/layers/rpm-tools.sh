@@ -5,6 +5,8 @@
 if [[ $SYSTEM == rpm-sid ]]; then
     apt-get install --assume-yes --no-install-recommends dnf5 rpm createrepo-c gnupg file python3
     ln -sf dnf5 /usr/bin/dnf
+    # Remove the plugin that keeps installed packages in a repository of its own. Debian enables it, but Fedora does not.
+    rm -f /etc/dnf/libdnf5-plugins/local.conf /usr/lib/*/libdnf5/plugins/local.so
 else
     apt-get install --assume-yes --no-install-recommends dnf dnf-plugins-core rpm createrepo-c gnupg file
     # Remove the dnf plugins that Debian enables but the RedHat family does not have.
