@@ -948,6 +948,15 @@ fn assert_update_survives_faults(size: usize, front: usize, store: Option<usize>
     assert!((0..size).all(|host| run.summary(&name(host)).unwrap().is_success()));
 }
 
+/// Each host updates `front` and `store` in one turn, although `front` is declared to follow `store`. The first run
+/// ends during the turn of `h6`, which then needs a turn for `front` alone while `h2` still waits for both.
+#[test]
+fn interrupted_turn_of_two_roles_is_finished() {
+    for events in 228..240 {
+        assert_update_survives_faults(6, 1, Some(2), &[(false, None, None, Some(events))]);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
 

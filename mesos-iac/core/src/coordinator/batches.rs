@@ -399,6 +399,20 @@ impl UpdateState {
         if due.is_empty() { early } else { due }
     }
 
+    /// Returns the hosts that only need to finish an interrupted turn in the groups of `candidates`. Such a host may
+    /// wait for a preceding update. A candidate that updates both roles in one turn would then wait for it forever,
+    /// because it counts as unavailable.
+    pub(super) fn interrupted_peers(&self, candidates: &[usize]) -> Vec<usize> {
+        let groups: BTreeSet<usize> = candidates
+            .iter()
+            .flat_map(|host| self.requested_groups(*host))
+            .collect();
+        let is_interrupted = |member| self.status(member).is_open && groups.contains(&self.role(member).group);
+        self.hosts_requesting_turns()
+            .filter(|host| self.requested_members(*host).all(is_interrupted))
+            .collect()
+    }
+
     /// Returns the candidates that may start their turns together. The result is empty if too many hosts are
     /// unavailable.
     pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {

@@ -246,8 +246,12 @@ impl TurnScheduler {
         if candidates.is_empty() {
             return self.finish(outbox);
         }
-        let batch = self.state.next_batch(candidates.clone()).into_iter();
+        let mut batch = self.state.next_batch(candidates.clone());
+        if batch.is_empty() && has_retried {
+            batch = self.state.next_batch(self.state.interrupted_peers(&candidates));
+        }
         self.batch = batch
+            .into_iter()
             .map(|host| (host, self.state.requested_members(host).collect()))
             .collect();
         if !self.batch.is_empty() {
