@@ -22,6 +22,7 @@ struct AttributeSpec<'a> {
     /// Name of the generated `Key` constant, such as `ZOOKEEPER_IP`.
     key: Ident,
     default: Option<DefaultValue>,
+    is_shared: bool,
 }
 
 /// Expression for the default of an attribute.
@@ -31,6 +32,8 @@ enum DefaultValue {
     /// An expression that converts the default to the attribute's type. The conversion may fail at run time, in which
     /// case `mesos-iac` reports the error.
     Fallible(TokenStream),
+    /// A function that computes the default for a host.
+    Computed(TokenStream),
 }
 
 pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
@@ -107,17 +110,22 @@ fn check_name(name: Option<LitStr>, label: &str, errors: &mut Errors) -> Option<
 fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Errors) -> Option<AttributeSpec<'a>> {
     let ident = field.ident.as_ref()?;
     let mut explicit_name: Option<LitStr> = None;
-    let mut default: Option<Expr> = None;
-    let mut keys = KeyValueParser::new("attr", &["default", "name"]);
+    let (mut default, mut computed): (Option<Expr>, Option<Expr>) = (None, None);
+    let mut is_shared = false;
+    let mut keys = KeyValueParser::new("attr", &["default", "default_with", "name", "shared"]);
     for attribute in attributes_named(&field.attrs, "attr") {
         keys.parse(attribute, errors, |key, value| {
-            if key == "default" {
-                default = Some(value.parse()?);
-            } else {
-                explicit_name = Some(value.parse()?);
+            match key {
+                "default" => default = Some(value.parse()?),
+                "default_with" => computed = Some(value.parse()?),
+                "shared" => is_shared = value.parse::<syn::LitBool>()?.value,
+                _ => explicit_name = Some(value.parse()?),
             }
             Ok(())
         });
+    }
+    if let (Some(_), Some(computed)) = (&default, &computed) {
+        errors.add(computed, "duplicate default: remove `default` or `default_with`");
     }
     let name = ident.unraw().to_string();
     if BUILT_INS.contains(&name.as_str()) || is_reserved(&name) {
@@ -148,7 +156,11 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
         field: name,
         name: LitStr::new(&full_name, explicit_name.map_or(ident.span(), |name| name.span())),
         key: Ident::new(&key.to_string(), ident.span()),
-        default: default.and_then(|expr| parse_default(&field.ty, &expr, errors)),
+        default: match computed {
+            Some(function) => Some(DefaultValue::Computed(quote!(#function))),
+            None => default.and_then(|expr| parse_default(&field.ty, &expr, errors)),
+        },
+        is_shared,
     })
 }
 
@@ -314,6 +326,7 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
         let default = spec.default.as_ref().map(|default| match default {
             DefaultValue::Valid(value) => quote_spanned!(value.span()=> .default(#bars #value)),
             DefaultValue::Fallible(value) => quote_spanned!(value.span()=> .try_default(#bars #value)),
+            DefaultValue::Computed(function) => quote_spanned!(function.span()=> .default_with(#function)),
         });
         let alias = (key != *ident).then(|| {
             quote! {
@@ -396,31 +409,36 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
 fn generate_helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(
-            message = "`{Self}` can't be the type of an attribute",
-            label = "not an attribute's type",
-            note = "for a type of your own: derive Debug, Clone, PartialEq, Serialize and Deserialize, and add `impl AttributeValue for {Self} {{}}`"
+            message = "`{Self}` is not an attribute type",
+            label = "not an attribute type",
+            note = "for a custom type, derive Debug, Clone, PartialEq, Serialize and Deserialize, and add `impl AttributeValue for {Self} {{}}`"
         )]
         #[allow(dead_code)]
         trait __Attribute: ::core::marker::Sized {
             type Type: ::mesos_iac::AttributeValue;
-
-            fn default(key: ::mesos_iac::Key<Self>) -> ::core::option::Option<::mesos_iac::Value>;
         }
 
         #[diagnostic::do_not_recommend]
         impl<T: ::mesos_iac::AttributeValue> __Attribute for T {
             type Type = T;
-
-            fn default(key: ::mesos_iac::Key<Self>) -> ::core::option::Option<::mesos_iac::Value> {
-                ::core::option::Option::map(key.default_value(), ::mesos_iac::Value::new)
-            }
         }
     }
 }
 
 /// Generates `<ty as __Attribute>::Type`. If `ty` is a valid attribute type, this path resolves to `ty`. Otherwise the
-/// path causes a compile error.
+/// path causes a compile error. For a list, an option or a map, checks the type of the items instead, because users can
+/// implement `AttributeValue` only for that type.
 fn generate_checked_type(ty: &Type) -> TokenStream {
+    let mut container = ty.clone();
+    if let Type::Path(path) = &mut container
+        && let Some(last) = path.path.segments.last_mut()
+        && ["Vec", "Option", "BTreeMap"].iter().any(|name| last.ident == name)
+        && let syn::PathArguments::AngleBracketed(arguments) = &mut last.arguments
+        && let Some(syn::GenericArgument::Type(item)) = arguments.args.last_mut()
+    {
+        *item = Type::Verbatim(generate_checked_type(item));
+        return quote!(#container);
+    }
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }
 
@@ -429,7 +447,10 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
     let location = quote_spanned!(spec.ident.span()=> (::core::file!(), ::core::line!()));
     let checked_type = generate_checked_type(ty);
     let new = quote_spanned!(ty.span()=> ::mesos_iac::AttributeRegistration::new::<#checked_type>);
-    let default = quote_spanned!(ty.span()=> || <#ty as __Attribute>::default(#ident::#key));
+    let default = quote_spanned!(ty.span()=> || ::mesos_iac::__private::default_of::<#checked_type>(#ident::#key));
+    let computed = matches!(spec.default, Some(DefaultValue::Computed(_)))
+        .then(|| quote_spanned!(ty.span()=> .computed(|host| ::mesos_iac::__private::Computation::of::<#checked_type>(#ident::#key, host))));
+    let shared = spec.is_shared.then(|| quote!(.shared()));
     let check = matches!(spec.default, Some(DefaultValue::Fallible(_)))
         .then(|| quote!(.checked(|| #ident::#key.default_error())));
     quote! {
@@ -440,7 +461,7 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
                 #default,
                 ::core::module_path!(),
                 #location,
-            ) #check
+            ) #check #computed #shared
         }
     }
 }

@@ -3,6 +3,7 @@
 //! Add no custom kind here: the program would then no longer use the standard agent.
 
 mod canary;
+mod composition;
 mod coordinated;
 mod families;
 mod haproxy;
@@ -31,6 +32,7 @@ type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 fn selected_cluster() -> Result<Cluster> {
     match std::env::var("CLUSTER").unwrap_or_default().as_str() {
         "canary" => canary::cluster(),
+        "composition" => composition::cluster(),
         "coordinated" => coordinated::cluster(),
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),

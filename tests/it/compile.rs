@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// Closure that declares the resources of the role [`RecipeRole`]. Each test passes its own closure.
 #[derive(Clone)]
-pub(crate) struct Recipe(Arc<dyn Fn(&mut Cx<'_>) + Send + Sync>);
+pub(crate) struct Recipe(pub(crate) Arc<dyn Fn(&mut Cx<'_>) + Send + Sync>);
 
 impl Recipe {
     pub(crate) fn new(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Self {

@@ -186,7 +186,7 @@ fn conflicting_package_versions_are_an_error() {
 #[test]
 fn error_shows_how_two_declarations_differ() {
     let text = compile_errors(|cx| {
-        cx.add(package("mesos"));
+        cx.add(package("mesos").version("1.8.0"));
         cx.add(package("mesos").version("1.9.0"));
     });
     assert!(

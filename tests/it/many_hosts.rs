@@ -123,11 +123,11 @@ fn explain_hints_at_an_if_statement_in_the_role() {
 
 #[test]
 fn explain_shows_the_edits_of_a_path() {
-    let lab = Lab::new("server_roles");
+    let lab = Lab::new("web_shop");
     let path = "/var/lib/pgsql/data/postgresql.conf";
-    let explained = lab.run(&["explain", "rocky", path]).expect(0).stdout;
+    let explained = lab.run(&["explain", "test", path]).expect(0).stdout;
     assert!(explained.starts_with(&format!("edit[{path}: ")), "{explained}");
-    assert!(explained.contains("] is on rocky"), "{explained}");
-    lab.run(&["explain", "rocky", "/var/lib/pgsql/data/postgresql"])
+    assert!(explained.contains("] is on test"), "{explained}");
+    lab.run(&["explain", "test", "/var/lib/pgsql/data/postgresql"])
         .expect(1);
 }

@@ -87,8 +87,7 @@ fn plan_is_unknown_if_directory_may_be_created() {
         let created = cx.add(command(["make"]).creates("/srv/made"));
         let between = cx.add(file("/srv/between").content("x").after(created));
         cx.add(file("/srv/b/file").content("x").after(between));
-        // The package or the command might create a missing directory, but this file depends on neither. The plan can
-        // therefore be sure that `/srv/c` will be missing.
+        // This file depends on neither, but the run lets it wait for the package.
         cx.add(file("/srv/c/file").content("x"));
     });
     for (id, first) in [
@@ -105,5 +104,12 @@ fn plan_is_unknown_if_directory_may_be_created() {
         };
         assert_eq!(upstream.to_string(), first, "{id}");
     }
+    assert!(matches!(&planned["file[/srv/c/file]"], Planned::Unknown { because, .. } if *because == Because::Packages));
+
+    // A command is no reason to wait, so the plan can be sure that `/srv/c` will be missing.
+    let (planned, _) = plan_and_apply(|cx| {
+        cx.add(command(["make"]).creates("/srv/made"));
+        cx.add(file("/srv/c/file").content("x"));
+    });
     assert!(matches!(planned["file[/srv/c/file]"], Planned::Failed(_)));
 }

@@ -243,9 +243,9 @@ fn plan_is_unknown_for_contents_of_new_package() {
     ] {
         assert_eq!(unknown_aspect_and_reason(find_planned(&plan, id)), expected, "{id}");
     }
-    // No package provides `other.service`, so the plan predicts a failure.
-    let missing = "unknown unit `other.service`: it does not exist on the host";
-    assert_eq!(find_planned(&plan, "service[other]"), &Planned::Failed(missing.into()));
+    // No package declares `other.service`, but the new one may contain it.
+    let waits = (Doubt::Whether, "waits for the packages of this run".to_owned());
+    assert_eq!(unknown_aspect_and_reason(find_planned(&plan, "service[other]")), waits);
 
     let compiled = compile(move |cx| recipe(cx, false));
     let mut host = FakeHost::with_system(bare());

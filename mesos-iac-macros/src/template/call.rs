@@ -11,10 +11,10 @@ use syn::parse::{Parse, ParseStream};
 use syn::spanned::Spanned as _;
 use syn::{Token, Type};
 
-/// Arguments of `template!("file.j2", Lab)`.
+/// Arguments of `template!("file.j2", Lab, Mail)`.
 struct CallArgs {
     template: TemplateArg,
-    attributes: Type,
+    attributes: Vec<Type>,
 }
 
 impl Parse for CallArgs {
@@ -25,8 +25,10 @@ impl Parse for CallArgs {
             return Err(syn::Error::new(template.span(), message));
         }
         input.parse::<Token![,]>()?;
-        let attributes = input.parse()?;
-        input.parse::<Option<Token![,]>>()?;
+        let mut attributes = vec![input.parse()?];
+        while input.parse::<Option<Token![,]>>()?.is_some() && !input.is_empty() {
+            attributes.push(input.parse()?);
+        }
         Ok(Self { template, attributes })
     }
 }
@@ -52,35 +54,62 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
         .iter()
         .filter(|variable| !BUILT_INS.contains(&variable.name.as_str()))
         .collect();
-    // This macro cannot see the fields of the attribute struct. For each template variable, it therefore generates a
-    // compile-time assertion that the struct has a field of that name.
+    // This macro cannot see the fields of the attribute structs. For each template variable, it therefore generates a
+    // compile-time assertion that exactly one struct has a field of that name.
+    let structs: Vec<String> = attributes
+        .iter()
+        .map(|one| format!("`{}`", one.to_token_stream()))
+        .collect();
     let checks = variables.iter().map(|variable| {
         let Variable { template, line, name } = variable;
-        let attributes = attributes.to_token_stream().to_string();
-        let message = format!("template `{template}`, line {line}: unknown field `{name}` of `{attributes}`");
+        let place = format!("template `{template}`, line {line}");
+        let unknown = format!("{place}: unknown field `{name}` of {}", structs.join(" or "));
+        let ambiguous = format!(
+            "{place}: ambiguous field `{name}`: more than one of {} has it; rename one field, and keep the name of its \
+             attribute with `#[attr(name = \"{name}\")]`",
+            structs.join(" and ")
+        );
         quote_spanned! {span=>
-            const _: () = if !::mesos_iac::__private::has_field(FIELDS, #name) { ::core::panic!(#message) };
+            const _: () = match ::mesos_iac::__private::count_structs_with(STRUCTS, #name) {
+                0 => ::core::panic!(#unknown),
+                1 => {}
+                _ => ::core::panic!(#ambiguous),
+            };
         }
     });
     let mut names: Vec<&str> = variables.iter().map(|variable| variable.name.as_str()).collect();
     names.sort_unstable();
     names.dedup();
-    let fields = quote_spanned!(attributes.span()=> <#attributes as ::mesos_iac::Attributes>::FIELDS);
+    let fields = attributes
+        .iter()
+        .map(|one| quote_spanned!(one.span()=> <#one as ::mesos_iac::Attributes>::FIELDS));
     // The generated code wraps `read` in a closure, so that `#[track_caller]` reports the location of the `template!`
     // call. A plain pointer to `Attributes::field` would report the location of `#[derive(Attributes)]`.
     let (host, field) = (create_ident_at("host", span), create_ident_at("field", span));
-    let read = quote_spanned!(span=> <#attributes as ::mesos_iac::Attributes>::field(#host, #field));
-    let registration = generate_registration(template, &quote!(FIELDS));
+    let reads = attributes.iter().enumerate().map(|(index, one)| {
+        let read = quote_spanned!(span=> <#one as ::mesos_iac::Attributes>::field(#host, #field));
+        match index + 1 == attributes.len() {
+            true => read,
+            false => quote!(if STRUCTS[#index].contains(&#field) { return #read; }),
+        }
+    });
+    let used = quote!(&[#(#names),*]);
+    let available = if attributes.len() == 1 {
+        quote!(STRUCTS[0])
+    } else {
+        used.clone()
+    };
+    let registration = generate_registration(template, &available);
     quote! {
         {
-            const FIELDS: &[&::core::primitive::str] = #fields;
+            const STRUCTS: &[&[&::core::primitive::str]] = &[#(#fields),*];
             const SOURCE: ::mesos_iac::TemplateSource = #source;
             #(#checks)*
             #registration
             ::mesos_iac::AttributeTemplate {
                 source: SOURCE,
-                fields: &[#(#names),*],
-                field: |#host, #field| #read,
+                fields: #used,
+                field: |#host, #field| { #(#reads)* },
             }
         }
     }

@@ -57,7 +57,8 @@ impl AgentView {
 
     /// Adds an attribute. `value` uses the syntax of Mesos, such as `r1`, `10.5` or `[10-20]`.
     #[must_use]
-    pub fn attribute(mut self, name: impl Into<String>, value: &str) -> Self {
+    pub fn attribute<D>(mut self, name: impl Into<String>, value: impl crate::Text<D>) -> Self {
+        let value = value.as_text();
         self.attributes.push((name.into(), normalize_attribute_value(value)));
         self
     }

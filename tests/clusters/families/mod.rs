@@ -28,6 +28,7 @@ const CASES_BY_GROUP: &[(&str, &[Case])] = &[
     ("debian13", debian::CASES),
     ("debian13-ssh", debian::CASES),
     ("limited", limited::CASES),
+    ("order", crate::ordinary::order::CASES),
     ("selinux", selinux::CASES),
     ("systems", systems::CASES),
 ];

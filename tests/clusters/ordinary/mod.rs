@@ -5,6 +5,7 @@ mod accounts;
 mod exchange;
 mod files;
 mod login;
+pub(crate) mod order;
 pub(crate) mod packages;
 mod reboots;
 mod systemd;
@@ -13,10 +14,11 @@ use crate::Case;
 use mesos_iac::prelude::*;
 
 /// Name of each test host, with the definitions that its tests can select.
-const CASES_BY_HOST: [(&str, &[Case]); 5] = [
+const CASES_BY_HOST: [(&str, &[Case]); 6] = [
     ("accounts", accounts::CASES),
     ("files", files::CASES),
     ("login", login::CASES),
+    ("order", order::CASES),
     ("packages", packages::CASES),
     ("systemd", systemd::CASES),
 ];

@@ -134,7 +134,7 @@ fn declare_service_with_helper(cx: &mut Cx<'_>, word: &str) -> Result<()> {
 
 fn declare_service_wanted_by(cx: &mut Cx<'_>, targets: &[&str]) -> Result<()> {
     let unit = unit_file("moving").exec_start(["/bin/sleep", "4000"]);
-    cx.add(targets.iter().fold(unit, |unit, target| unit.wanted_by(target)));
+    cx.add(targets.iter().fold(unit, mesos_iac::UnitFileBuilder::wanted_by));
     cx.add(service("moving").enabled());
     Ok(())
 }

@@ -4,6 +4,7 @@ mod debian;
 mod limited;
 mod mirror;
 mod mixed;
+mod order;
 mod roles;
 mod rpm_host;
 mod rpm_packages;
@@ -62,6 +63,7 @@ pub(crate) fn groups() -> Vec<Group> {
             &["n-dnf:rocky9", "n-dnf5:fedora41", "n-apt:debian13", "n-depot:rocky9"],
             mirror::TESTS,
         ),
+        CASES.group("order", &["order:rocky9"], order::TESTS),
         CASES.group("selinux", &["selinux"], selinux::TESTS),
         CASES.group("roles", &["roles:rocky9"], roles::TESTS),
         CASES.group("suse-roles", &["suse-roles:opensuse15"], roles::TESTS),

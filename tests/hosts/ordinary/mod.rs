@@ -4,6 +4,7 @@ mod accounts;
 mod exchange;
 mod files;
 mod login;
+pub(crate) mod order;
 pub(crate) mod packages;
 mod reboots;
 mod systemd;
@@ -25,6 +26,7 @@ pub(crate) fn groups() -> Vec<Group> {
         CASES.group("reboots", &["node-1", "node-2"], reboots::TESTS).quick(),
         CASES.group("accounts", &["accounts"], accounts::TESTS).quick(),
         CASES.group("exchange", &["peer-1", "peer-2"], exchange::TESTS).quick(),
+        CASES.group("order", &["order"], order::TESTS).quick(),
         CASES.group("files", &["files"], files::TESTS).quick(),
     ]
 }

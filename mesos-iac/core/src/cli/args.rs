@@ -257,7 +257,10 @@ pub(super) enum GraphLanguage {
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
-    /// Select hosts by name or pattern. Roles can still look up all hosts of the cluster
+    /// Select hosts by name, pattern, `role=`, `environment=`, `appliance=` or `group=`
+    ///
+    /// Combine terms with commas, `and` and `not`: --limit 'role=web and not environment=staging'. Roles can still look
+    /// up all hosts of the cluster
     #[arg(long, value_name = "PATTERN,…")]
     pub(super) limit: Option<String>,
 }

@@ -1,7 +1,7 @@
 use super::error::CliError;
 use super::session::Session;
 use crate::compile::CompiledHost;
-use crate::model::{Cluster, Host};
+use crate::model::{Cluster, Host, HostSelection, SelectionError};
 use crate::words::{HostName, HostPattern, fold_names};
 use std::collections::BTreeSet;
 
@@ -22,21 +22,31 @@ pub(super) fn matching_hosts<'c>(cluster: &'c Cluster, limit: Option<&str>) -> R
     let Some(limit) = limit else {
         return Ok(hosts.iter().collect());
     };
-    let mut patterns = Vec::new();
-    for text in split_patterns(limit) {
-        let pattern = HostPattern::new(text).map_err(|error| CliError::usage(format!("invalid `--limit`: {error}")))?;
-        if !hosts.iter().any(|host| pattern.matches(host.name())) {
-            let unknown = error_with_host_list(cluster, &format!("`{text}` matches no host"));
-            let suggestion = pattern.meant_as_classes(hosts.iter().map(Host::name));
-            return Err(match suggestion {
+    let selected = parse_selection(limit)?.select(cluster).map_err(|error| match error {
+        SelectionError::UnknownHost(pattern) => {
+            let unknown = error_with_host_list(cluster, &format!("`{pattern}` matches no host"));
+            match pattern
+                .meant_as_classes(hosts.iter().map(Host::name))
+                .or_else(|| label_hint(cluster, &pattern))
+            {
                 Some(suggestion) => unknown.with_hint(suggestion),
                 None => unknown,
-            });
+            }
         }
-        patterns.push(pattern);
-    }
-    let selected = |host: &&Host| patterns.iter().any(|pattern| pattern.matches(host.name()));
-    Ok(hosts.iter().filter(selected).collect())
+        SelectionError::Other { message, hint } => CliError::usage(message).with_hint(hint),
+    })?;
+    Ok(selected.into_iter().map(|index| &hosts[index]).collect())
+}
+
+pub(super) fn parse_selection(text: &str) -> Result<HostSelection, CliError> {
+    HostSelection::parse(text).map_err(|error| CliError::usage(format!("invalid `--limit`: {error}")))
+}
+
+/// Returns a hint if the pattern is the name of a group, role, environment or appliance, as is usual in Ansible.
+fn label_hint(cluster: &Cluster, pattern: &HostPattern) -> Option<String> {
+    let terms = ["group", "role", "environment", "appliance"].map(|label| format!("{label}={pattern}"));
+    let is_valid = |term: &String| HostSelection::parse(term).is_ok_and(|term| term.select(cluster).is_ok());
+    Some(format!("did you mean `{}`?", terms.into_iter().find(is_valid)?))
 }
 
 /// Returns the names of the hosts that `--limit` selects.
@@ -63,7 +73,14 @@ pub(super) fn resolve_host_index(cluster: &Cluster, name: &str) -> Result<usize,
     if let Some(index) = cluster.host_index(name) {
         return Ok(index);
     }
-    let hosts = matching_hosts(cluster, Some(name)).map_err(|_| unknown_host_error(cluster, name))?;
+    let explain = |error| {
+        if name.contains('=') {
+            error
+        } else {
+            unknown_host_error(cluster, name)
+        }
+    };
+    let hosts = matching_hosts(cluster, Some(name)).map_err(explain)?;
     match hosts.as_slice() {
         [host] => resolve_host_index(cluster, host.name().as_str()),
         _ => {
@@ -88,34 +105,4 @@ fn unknown_host_error(cluster: &Cluster, name: &str) -> CliError {
 fn error_with_host_list(cluster: &Cluster, message: &str) -> CliError {
     let names: Vec<&HostName> = cluster.hosts().iter().map(Host::name).collect();
     CliError::usage(message).with_hint(format!("choose from {}", fold_names(names)))
-}
-
-/// Splits a list of host patterns at the commas outside of brackets: `a[1,3],b` has two patterns.
-pub(super) fn split_patterns(text: &str) -> Vec<&str> {
-    let mut parts = Vec::new();
-    let (mut start, mut depth) = (0, 0_usize);
-    for (index, c) in text.char_indices() {
-        match c {
-            '[' => depth += 1,
-            ']' => depth = depth.saturating_sub(1),
-            ',' if depth == 0 => {
-                parts.push(text[start..index].trim());
-                start = index + 1;
-            }
-            _ => {}
-        }
-    }
-    parts.push(text[start..].trim());
-    parts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn split_keeps_commas_in_brackets() {
-        assert_eq!(split_patterns("a[1,3],b-*, c"), ["a[1,3]", "b-*", "c"]);
-        assert_eq!(split_patterns("a"), ["a"]);
-    }
 }

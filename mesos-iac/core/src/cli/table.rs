@@ -53,6 +53,7 @@ impl fmt::Display for Cell {
         match self {
             Self::Text(text) => f.write_str(text),
             Self::Number(number) => write!(f, "{number}"),
+            Self::List(items) if items.is_empty() => f.write_str("-"),
             Self::List(items) => f.write_str(&items.join(",")),
             Self::Nothing => f.write_str("-"),
         }

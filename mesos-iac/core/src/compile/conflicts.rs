@@ -1,6 +1,6 @@
 use super::node::Node;
 use crate::model::{Code, Effect, Problem, Problems, short_role_name};
-use crate::words::HostName;
+use crate::words::{HostName, ResourceId};
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 
@@ -67,4 +67,18 @@ pub(super) fn format_differing_fields(one: Option<&Value>, two: Option<&Value>) 
         true => String::new(),
         false => format!(": {}", differing.join(", ")),
     }
+}
+
+/// Returns the hint for two roles that declare a resource with different settings.
+pub(super) fn overrule_hint(id: &ResourceId) -> String {
+    let selector = match id.kind.as_str().strip_prefix("core.") {
+        Some(kind @ ("file" | "directory" | "package" | "service" | "user" | "group")) => {
+            format!("{kind}({:?})", id.key)
+        }
+        _ => "RESOURCE".to_owned(),
+    };
+    format!(
+        "declare it in only one role, or decide on the host or cluster: `.amend({selector}, |it| it.…, \"REASON\")` or \
+         `.replace({selector}.…, \"REASON\")`"
+    )
 }

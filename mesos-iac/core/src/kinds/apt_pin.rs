@@ -1,7 +1,7 @@
 use super::builder::DeferredError;
 use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
-use crate::words::AbsPath;
+use crate::words::{AbsPath, Text};
 
 /// Builder for apt preferences; see [`apt_pin()`].
 #[derive(Debug, Clone)]
@@ -46,26 +46,30 @@ pub fn apt_pin(name: impl Into<String>) -> AptPinBuilder {
 
 impl AptPinBuilder {
     /// Applies the pin to a package: a name, a pattern such as `mesos-*`, or `*` for all packages.
-    pub fn package(mut self, name: &str) -> Self {
+    pub fn package<D>(mut self, name: impl Text<D>) -> Self {
+        let name = name.as_text();
         self.packages
             .extend(self.deferred_error.catch(validate_single_line("apt pin package", name)));
         self
     }
 
     /// Selects the versions that match a pattern, such as `1.11.*`.
-    pub fn version(self, version: &str) -> Self {
+    pub fn version<D>(self, version: impl Text<D>) -> Self {
+        let version = version.as_text();
         self.set_pin("version", version)
     }
 
     /// Selects the versions that come from this repository host.
-    pub fn origin(self, host: &str) -> Self {
+    pub fn origin<D>(self, host: impl Text<D>) -> Self {
+        let host = host.as_text();
         // Quote the host, because apt would read some unquoted names as keywords.
         let host = host.trim_matches('"');
         self.set_pin("origin", &format!("\"{host}\""))
     }
 
     /// Selects the versions that come from a release with these properties, such as `o=Debian,n=bookworm`.
-    pub fn release(self, properties: &str) -> Self {
+    pub fn release<D>(self, properties: impl Text<D>) -> Self {
+        let properties = properties.as_text();
         self.set_pin("release", properties)
     }
 

@@ -87,6 +87,14 @@ pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Optio
     declared.or_else(|| observed?.parse().ok())
 }
 
+/// Rejects a merged account that has both a declared and an observed ID.
+pub(super) fn require_one_id(declared: Option<u32>, observed: Option<&str>) -> Result<()> {
+    match declared.is_some() && observed.is_some() {
+        true => Err(Error::message("the numeric ID")),
+        false => Ok(()),
+    }
+}
+
 fn parse_numeric_id(name: &str) -> Option<u32> {
     let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
     // Reject `u32::MAX`, which `chown` interprets as "leave unchanged".
@@ -144,6 +152,30 @@ fn is_same_account(
     Ok(desired.is_some() && desired == id(current)?)
 }
 
+/// Defines `Converge::merged_with`. Each field names the method of [`Merge`](crate::model::Merge) that combines it, so
+/// a new field does not compile until it is classified. The closure checks the result; the default is `validate`.
+macro_rules! merge_method {
+    ({ $($field:ident: $method:ident),+ $(,)? }) => {
+        $crate::kinds::builder::merge_method!({ $($field: $method),+ }, |merged, _host| merged.validate().map(|()| merged));
+    };
+    ({ $($field:ident: $method:ident),+ $(,)? }, |$merged:ident, $host:ident| $check:expr) => {
+        fn merged_with(
+            &self,
+            other: &dyn crate::model::Resource,
+            $host: &crate::model::HostView<'_>,
+        ) -> Option<crate::model::Result<Box<dyn crate::model::Resource>>> {
+            let other: &Self = (other as &dyn std::any::Any).downcast_ref()?;
+            let mut merge = crate::model::Merge::default();
+            let $merged = Self {
+                $($field: merge.$method(stringify!($field), &self.$field, &other.$field)),+
+            };
+            let checked: crate::model::Result<Self> = merge.finish().and_then(|()| $check);
+            Some(checked.map(|merged| Box::new(merged) as _))
+        }
+    };
+}
+pub(super) use merge_method;
+
 /// Defines the builder methods `podman` and `socket`. The builder needs the fields `engine` and `deferred_error`.
 macro_rules! engine_methods {
     () => {
@@ -155,7 +187,8 @@ macro_rules! engine_methods {
 
         /// Sets the Unix socket of Docker or Podman, such as the socket of a rootless engine. Defaults to the
         /// system-wide socket.
-        pub fn socket(mut self, path: &str) -> Self {
+        pub fn socket<D>(mut self, path: impl crate::words::Text<D>) -> Self {
+            let path = path.as_text();
             self.engine.socket = self.deferred_error.catch(crate::words::AbsPath::new(path));
             self
         }
@@ -174,7 +207,8 @@ macro_rules! attribute_methods {
         }
 
         /// Sets the owner, by name or numeric ID. Unmanaged by default.
-        pub fn owner(mut self, user: &str) -> Self {
+        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
             self.attributes.owner = self
                 .deferred_error
                 .catch(super::builder::validate_owner_or_group(user));
@@ -182,7 +216,8 @@ macro_rules! attribute_methods {
         }
 
         /// Sets the group, by name or numeric ID. Unmanaged by default.
-        pub fn group(mut self, group: &str) -> Self {
+        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
+            let group = group.as_text();
             self.attributes.group = self
                 .deferred_error
                 .catch(super::builder::validate_owner_or_group(group));
@@ -203,13 +238,15 @@ macro_rules! file_methods {
         }
 
         /// Sets the owner, by name or numeric ID. Unmanaged by default.
-        pub fn owner(mut self, user: &str) -> Self {
+        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
             self.file = self.file.owner(user);
             self
         }
 
         /// Sets the group, by name or numeric ID. Unmanaged by default.
-        pub fn group(mut self, group: &str) -> Self {
+        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
+            let group = group.as_text();
             self.file = self.file.group(group);
             self
         }
@@ -222,7 +259,8 @@ pub(super) use file_methods;
 macro_rules! profile_methods {
     () => {
         /// Sets the path of the private key on the host.
-        pub fn key(mut self, path: &str) -> Self {
+        pub fn key<D>(mut self, path: impl crate::words::Text<D>) -> Self {
+            let path = path.as_text();
             self.key = self.deferred_error.catch(crate::words::AbsPath::new(path));
             self
         }
@@ -240,7 +278,8 @@ macro_rules! profile_methods {
         }
 
         /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
-        pub fn subject(mut self, field: &str, value: impl Into<String>) -> Self {
+        pub fn subject<D>(mut self, field: impl crate::words::Text<D>, value: impl Into<String>) -> Self {
+            let field = field.as_text();
             self.profile.fields.push((field.to_owned(), value.into()));
             self
         }
@@ -259,8 +298,8 @@ macro_rules! verify_method {
     () => {
         /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
         /// file: `.verify(["visudo", "-cf", "{}"])`.
-        pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
-            let command = crate::words::CommandLine::new(command);
+        pub fn verify<W: Into<String>>(mut self, command: impl crate::words::Words<W>) -> Self {
+            let command = crate::words::CommandLine::new(command.into_words());
             self.options.verify = self.options.deferred_error.catch(command);
             self
         }
@@ -286,14 +325,16 @@ macro_rules! position_methods {
     () => {
         /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
         /// end of the file.
-        pub fn insert_after(mut self, pattern: &str) -> Self {
+        pub fn insert_after<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
+            let pattern = pattern.as_text();
             self.rule.position = super::edit_text::Position::After(self.options.parse_pattern(pattern));
             self
         }
 
         /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
         /// end of the file.
-        pub fn insert_before(mut self, pattern: &str) -> Self {
+        pub fn insert_before<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
+            let pattern = pattern.as_text();
             self.rule.position = super::edit_text::Position::Before(self.options.parse_pattern(pattern));
             self
         }
@@ -312,7 +353,8 @@ pub(super) use position_methods;
 macro_rules! tree_methods {
     () => {
         /// Sets the owner of all files and directories, by name or numeric ID.
-        pub fn owner(mut self, user: &str) -> Self {
+        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
             self.options.owner = self
                 .deferred_error
                 .catch(super::builder::validate_owner_or_group(user));
@@ -320,7 +362,8 @@ macro_rules! tree_methods {
         }
 
         /// Sets the group of all files and directories, by name or numeric ID.
-        pub fn group(mut self, group: &str) -> Self {
+        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
+            let group = group.as_text();
             self.options.group = self
                 .deferred_error
                 .catch(super::builder::validate_owner_or_group(group));

@@ -2,7 +2,7 @@ use super::builder::{DeferredError, validate_account_name};
 use super::cron_schedule::normalize_schedule;
 use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
-use crate::words::AbsPath;
+use crate::words::{AbsPath, Text};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -59,26 +59,31 @@ pub fn cron_job(name: impl Into<String>) -> CronJobBuilder {
 impl CronJobBuilder {
     /// Sets the schedule, either as five cron fields (minute, hour, day of month, month, day of week) or as a shortcut
     /// such as `@reboot` or `@daily`.
-    pub fn schedule(mut self, schedule: &str) -> Self {
+    pub fn schedule<D>(mut self, schedule: impl Text<D>) -> Self {
+        let schedule = schedule.as_text();
         self.schedule = self.deferred_error.catch(normalize_schedule(schedule));
         self
     }
 
     /// Sets the user that runs the command. Defaults to root.
-    pub fn user(mut self, user: &str) -> Self {
+    pub fn user<D>(mut self, user: impl Text<D>) -> Self {
+        let user = user.as_text();
         self.user = self.deferred_error.catch(validate_user(user));
         self
     }
 
     /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
     /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
-    pub fn command(mut self, line: &str) -> Self {
+    pub fn command<D>(mut self, line: impl Text<D>) -> Self {
+        let line = line.as_text();
         self.command = self.deferred_error.catch(escape_command(line));
         self
     }
 
     /// Sets an environment variable. cron does not expand variables in `value`. `PATH` defaults to `/usr/bin:/bin`.
-    pub fn env(mut self, name: &str, value: &str) -> Self {
+    pub fn env<D, E>(mut self, name: impl Text<D>, value: impl Text<E>) -> Self {
+        let name = name.as_text();
+        let value = value.as_text();
         if let Some((name, value)) = self.deferred_error.catch(quote_variable(name, value)) {
             self.environment.insert(name, value);
         }

@@ -1,7 +1,7 @@
 use super::builder::DeferredError;
 use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
-use crate::words::AbsPath;
+use crate::words::{AbsPath, Text};
 use std::fmt::Write as _;
 
 /// System resources that `pam_limits` can limit.
@@ -63,17 +63,23 @@ pub fn limits(name: impl Into<String>) -> LimitsBuilder {
 impl LimitsBuilder {
     /// Sets a soft limit, which users may raise up to the hard limit. `domain` is a user, a `@group`, or `*` for all
     /// users. `item` is a resource such as `nofile`. `value` is a number or `unlimited`.
-    pub fn soft(self, domain: &str, item: &str, value: impl ToString) -> Self {
+    pub fn soft<D, E>(self, domain: impl Text<D>, item: impl Text<E>, value: impl ToString) -> Self {
+        let domain = domain.as_text();
+        let item = item.as_text();
         self.add_limit(domain, "soft", item, &value.to_string())
     }
 
     /// Sets a hard limit, which only root may raise. The parameters are those of [`soft`](Self::soft).
-    pub fn hard(self, domain: &str, item: &str, value: impl ToString) -> Self {
+    pub fn hard<D, E>(self, domain: impl Text<D>, item: impl Text<E>, value: impl ToString) -> Self {
+        let domain = domain.as_text();
+        let item = item.as_text();
         self.add_limit(domain, "hard", item, &value.to_string())
     }
 
     /// Sets the soft and the hard limit to the same value. The parameters are those of [`soft`](Self::soft).
-    pub fn both(self, domain: &str, item: &str, value: impl ToString) -> Self {
+    pub fn both<D, E>(self, domain: impl Text<D>, item: impl Text<E>, value: impl ToString) -> Self {
+        let domain = domain.as_text();
+        let item = item.as_text();
         self.add_limit(domain, "-", item, &value.to_string())
     }
 

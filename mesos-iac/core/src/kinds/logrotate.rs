@@ -2,7 +2,7 @@ use super::builder::DeferredError;
 use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use super::settings::{check_word, invalid_error, parse_size};
 use crate::model::{Error, Result};
-use crate::words::{AbsPath, Mode};
+use crate::words::{AbsPath, Mode, Text};
 
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
@@ -55,7 +55,8 @@ pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
 
 impl LogrotateBuilder {
     /// Adds a log file, or a pattern with `*`.
-    pub fn path(mut self, path: &str) -> Self {
+    pub fn path<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
         let is_valid = path.starts_with('/') && !path.contains(|c: char| c.is_control() || "\"\\{}".contains(c));
         self.paths.push(format!("\"{path}\""));
         self.defer_error_unless(
@@ -67,7 +68,8 @@ impl LogrotateBuilder {
     }
 
     /// Sets the interval: `hourly`, `daily`, `weekly`, `monthly` or `yearly`.
-    pub fn frequency(self, frequency: &str) -> Self {
+    pub fn frequency<D>(self, frequency: impl Text<D>) -> Self {
+        let frequency = frequency.as_text();
         let is_valid = ["hourly", "daily", "weekly", "monthly", "yearly"].contains(&frequency);
         let expected = "`hourly`, `daily`, `weekly`, `monthly` or `yearly`";
         self.defer_error_unless(is_valid, "frequency", frequency, expected)
@@ -80,7 +82,8 @@ impl LogrotateBuilder {
     }
 
     /// Rotates a log file early if it grows larger than `size`, such as `100M`.
-    pub fn maxsize(self, size: &str) -> Self {
+    pub fn maxsize<D>(self, size: impl Text<D>) -> Self {
+        let size = size.as_text();
         let bytes = parse_size(size);
         self.defer_error_unless(
             bytes.is_some(),
@@ -112,29 +115,40 @@ impl LogrotateBuilder {
     }
 
     /// Creates the new log file with this mode, owner and group.
-    pub fn create<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M, user: &str, group: &str) -> Self {
+    pub fn create<M: TryInto<Mode, Error: Into<Error>>>(
+        mut self,
+        mode: M,
+        user: impl AsRef<str>,
+        group: impl AsRef<str>,
+    ) -> Self {
+        let (user, group) = (user.as_ref(), group.as_ref());
         let mode = self.deferred_error.catch(mode.try_into()).unwrap_or(Mode::FILE);
         self.add_user_and_group_directive(&format!("create {mode}"), user, group)
     }
 
     /// Rotates the files as this user and group. logrotate requires this setting if users other than root can write to
     /// the directory.
-    pub fn su(self, user: &str, group: &str) -> Self {
+    pub fn su<D, E>(self, user: impl Text<D>, group: impl Text<E>) -> Self {
+        let user = user.as_text();
+        let group = group.as_text();
         self.add_user_and_group_directive("su", user, group)
     }
 
     /// Sets a shell script that runs before the rotation.
-    pub fn prerotate(self, script: &str) -> Self {
+    pub fn prerotate<D>(self, script: impl Text<D>) -> Self {
+        let script = script.as_text();
         self.add_script("prerotate", script)
     }
 
     /// Sets a shell script that runs after the rotation.
-    pub fn postrotate(self, script: &str) -> Self {
+    pub fn postrotate<D>(self, script: impl Text<D>) -> Self {
+        let script = script.as_text();
         self.add_script("postrotate", script)
     }
 
     /// Adds any other single-line directive, such as `dateext` or `maxage 30`.
-    pub fn directive(mut self, line: &str) -> Self {
+    pub fn directive<D>(mut self, line: impl Text<D>) -> Self {
+        let line = line.as_text();
         self.directives.extend(
             self.deferred_error
                 .catch(validate_single_line("logrotate directive", line)),

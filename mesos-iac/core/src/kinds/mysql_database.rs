@@ -85,6 +85,11 @@ impl MysqlDatabase {
 }
 
 impl Converge for MysqlDatabase {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, present: equal, keeps_data: equal, encoding: either,
+        collation: either,
+    });
+
     fn validate(&self) -> Result<()> {
         self.server.validate()?;
         Mysql::check_name("database name", &self.name, 64)?;

@@ -125,6 +125,11 @@ impl MysqlUser {
 }
 
 impl Converge for MysqlUser {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, host: equal, present: equal, unix_socket: equal, password: either,
+        connection_limit: either,
+    });
+
     fn validate(&self) -> Result<()> {
         self.server.validate()?;
         Mysql::check_name("host", &self.host, 255)?;

@@ -3,6 +3,7 @@ use super::sql::{
     unknown_object_error,
 };
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
+use crate::words::Text;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +65,8 @@ impl PostgresDatabaseBuilder {
     }
 
     /// Sets both `lc_collate` and `lc_ctype` to one locale, such as `en_US.UTF-8`.
-    pub fn locale(self, locale: &str) -> Self {
+    pub fn locale<D>(self, locale: impl Text<D>) -> Self {
+        let locale = locale.as_text();
         self.lc_collate(locale).lc_ctype(locale)
     }
 
@@ -176,6 +178,11 @@ fn normalize_spelling(name: &str) -> String {
 }
 
 impl Converge for PostgresDatabase {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, present: equal, keeps_data: equal, owner: either, encoding: either,
+        lc_collate: either, lc_ctype: either, template: either, connection_limit: either,
+    });
+
     fn validate(&self) -> Result<()> {
         Postgres::check_name("database name", &self.name)?;
         let options = [

@@ -102,6 +102,11 @@ impl PostgresExtension {
 }
 
 impl Converge for PostgresExtension {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, database: equal, present: equal, keeps_data: equal, schema: either,
+        version: either, cascade: any,
+    });
+
     fn validate(&self) -> Result<()> {
         Postgres::check_name("extension name", &self.name)?;
         Postgres::check_name("database name", &self.database)?;

@@ -69,6 +69,10 @@ impl PostgresSchema {
 }
 
 impl Converge for PostgresSchema {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, database: equal, present: equal, owner: either,
+    });
+
     fn validate(&self) -> Result<()> {
         Postgres::check_name("schema name", &self.name)?;
         if self.name.starts_with("pg_") || self.name == "information_schema" {

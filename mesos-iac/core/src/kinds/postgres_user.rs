@@ -151,6 +151,11 @@ impl PostgresUser {
 }
 
 impl Converge for PostgresUser {
+    super::builder::merge_method!({
+        key: equal, server: equal, name: equal, present: equal, password: either, connection_limit: either,
+        attributes: entries, memberships: entries,
+    });
+
     fn validate(&self) -> Result<()> {
         Postgres::check_name("user name", &self.name)?;
         self.memberships

@@ -67,7 +67,8 @@ macro_rules! tool_methods {
     () => {
         /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns the
         /// directory.
-        pub fn user(mut self, user: &str) -> Self {
+        pub fn user<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
             self.tool.set_user(user);
             self
         }

@@ -41,7 +41,8 @@ impl Kickstart {
     }
 
     /// Adds kickstart commands or sections to each file, after the generated commands.
-    pub fn with(mut self, text: &str) -> Self {
+    pub fn with<D>(mut self, text: impl crate::words::Text<D>) -> Self {
+        let text = text.as_text();
         let lines = text.trim_start_matches('\u{feff}').lines();
         self.additions.extend(lines.flat_map(|line| [line, "\n"]));
         self

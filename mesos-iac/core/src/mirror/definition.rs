@@ -89,7 +89,8 @@ impl Mirror {
 
     /// Makes hosts download the packages from `url`. The web server at that URL must serve the output of
     /// `mirror build`.
-    pub fn url(mut self, url: &str) -> Self {
+    pub fn url<D>(mut self, url: impl crate::words::Text<D>) -> Self {
+        let url = url.as_text();
         self.url = Some(url.trim_end_matches('/').to_owned());
         self
     }

@@ -69,6 +69,14 @@ impl From<AttributeError> for Error {
     }
 }
 
+impl From<std::io::Error> for Error {
+    /// Adds the location of the `?`, because an I/O error does not name its file.
+    #[track_caller]
+    fn from(error: std::io::Error) -> Self {
+        Self::Message(format!("I/O error at {}: {error}", crate::words::Location::caller()))
+    }
+}
+
 impl From<std::convert::Infallible> for Error {
     fn from(never: std::convert::Infallible) -> Self {
         match never {}
@@ -126,7 +134,8 @@ mod tests {
         for (error, message) in [
             (
                 Error::from(missing("user")),
-                "unknown user `zookeeper`: it does not exist on the host",
+                "unknown user `zookeeper`: it does not exist on the host; declare it with `user(…)`, or add \
+                 `.provides_user(…)` to the package that creates it",
             ),
             (
                 missing("unit").into(),

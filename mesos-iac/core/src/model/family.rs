@@ -20,6 +20,9 @@ pub enum Family {
 }
 
 impl Family {
+    /// All families.
+    pub const ALL: &'static [Self] = &[Self::Debian, Self::RedHat, Self::Suse, Self::Photon];
+
     /// The families that use rpm packages.
     pub const RPM: &'static [Self] = &[Self::RedHat, Self::Suse, Self::Photon];
 

@@ -1,3 +1,4 @@
+use super::computed;
 use super::{Arch, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope};
 use crate::words::{HostName, Location};
 use std::fmt;
@@ -18,6 +19,10 @@ impl<'w> HostView<'w> {
     #[must_use]
     pub const fn index(&self) -> usize {
         self.index
+    }
+
+    pub(super) const fn cluster(&self) -> &'w Cluster {
+        self.cluster
     }
 
     pub(crate) fn host(&self) -> &'w Host {
@@ -96,6 +101,11 @@ impl<'w> HostView<'w> {
         self.host().appliance_name()
     }
 
+    /// Returns the names of the host's groups, sorted.
+    pub fn groups(&self) -> impl Iterator<Item = &'w str> {
+        self.host().groups()
+    }
+
     /// Returns the value of an attribute for this host, taken from the scope with the highest precedence. Falls back to
     /// the attribute's default.
     ///
@@ -104,13 +114,32 @@ impl<'w> HostView<'w> {
     #[track_caller]
     pub fn get<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
         let at = Location::caller();
-        if let Some((_, assignment)) = self.cluster.assignments(self.index, key.name()).last() {
-            return match assignment.value.get::<T>() {
-                Some(value) => Ok(value.clone()),
-                None => Err(AttributeError::wrong_type::<T>(assignment, at).into()),
-            };
+        computed::record_read(key.name());
+        let assignments = self.cluster.assignments(self.index, key.name());
+        let entries = assignments
+            .iter()
+            .rev()
+            .take_while(|(_, one)| one.value.is_entry())
+            .count();
+        let (whole, entries) = assignments.split_at(assignments.len() - entries);
+        let wrong_type = |assignment| AttributeError::wrong_type::<T>(assignment, at.clone());
+        let mut value = match whole.last() {
+            Some((_, assignment)) => Some(
+                assignment
+                    .value
+                    .get::<T>()
+                    .ok_or_else(|| wrong_type(assignment))?
+                    .clone(),
+            ),
+            None => match key.computed_default() {
+                Some(compute) => Some(computed::compute_default(self, key.name(), || compute(self)).0?),
+                None => key.default_value(),
+            },
+        };
+        for (_, entry) in entries {
+            value = Some(entry.value.insert_into(value).ok_or_else(|| wrong_type(entry))?);
         }
-        key.default_value().ok_or_else(|| {
+        value.ok_or_else(|| {
             AttributeError::Unset {
                 key: key.name().to_owned(),
                 host: self.name().clone(),

@@ -1,7 +1,5 @@
-use super::cluster::no_matching_host_problem;
 use super::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port};
-use super::{Assignment, AttributeSpec, Cluster, Code, Host, Origin, Problem, Problems, nearest};
-use crate::words::HostPattern;
+use super::{Assignment, AttributeSpec, Cluster, Code, Host, HostSelection, Origin, Problem, Problems, nearest};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
@@ -41,7 +39,7 @@ pub enum RawValue {
 /// Connection settings and attribute values for the hosts that match a pattern.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HostInput {
-    /// The host name or pattern that selects the hosts.
+    /// The host name, or a selection as in `--limit`.
     pub pattern: String,
     /// The host's own address. If it is set, the pattern must match only one host.
     pub address: Option<String>,
@@ -73,7 +71,9 @@ impl HostInput {
 /// The parsed pattern and attributes of one `[host.…]` section.
 struct HostSection<'a> {
     input: &'a HostInput,
-    pattern: HostPattern,
+    pattern: HostSelection,
+    /// The indices of the selected hosts, sorted.
+    hosts: Vec<usize>,
     assignments: Vec<Assignment>,
 }
 
@@ -100,8 +100,8 @@ impl Cluster {
                 .iter()
                 .filter_map(|input| self.parse_section(input, &mut problems))
                 .collect();
-            for host in &mut self.hosts {
-                apply_sections(host, &sections, &mut problems);
+            for (index, host) in self.hosts.iter_mut().enumerate() {
+                apply_sections(index, host, &sections, &mut problems);
             }
         }
         problems.into_result(self)
@@ -140,7 +140,7 @@ impl Cluster {
     /// Parses and checks a `[host.…]` section. Returns `None` if its host pattern is invalid.
     fn parse_section<'a>(&self, input: &'a HostInput, problems: &mut Problems) -> Option<HostSection<'a>> {
         let origin = input.place();
-        let pattern = match HostPattern::new(&input.pattern) {
+        let pattern = match HostSelection::parse(&input.pattern) {
             Ok(pattern) => pattern,
             Err(error) => {
                 problems.push(Problem::new(Code::InvalidValue, format!("{origin}: {error}")));
@@ -154,11 +154,11 @@ impl Cluster {
                 Err(problem) => problems.push(problem),
             }
         }
-        let matched = self.hosts.iter().filter(|host| pattern.matches(host.name())).count();
-        if matched == 0 {
-            let hosts = self.hosts.iter().map(Host::name);
-            problems.push(no_matching_host_problem(&pattern, &format!("{origin}: "), hosts));
-        }
+        let hosts = pattern.select(self).unwrap_or_else(|error| {
+            problems.push(error.into_problem(&format!("{origin}: "), &self.hosts));
+            Vec::new()
+        });
+        let matched = hosts.len();
         if matched > 1 && input.address.is_some() {
             let message = format!("{origin}: `{pattern}` matches {matched} hosts, but an address belongs to one host");
             problems.push(
@@ -183,6 +183,7 @@ impl Cluster {
         Some(HostSection {
             input,
             pattern,
+            hosts,
             assignments,
         })
     }
@@ -231,11 +232,11 @@ fn invalid_value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
 
 /// Applies the matching `[host.…]` sections of one file or option to `host`. A section for the exact host name
 /// overrides sections for patterns.
-fn apply_sections(host: &mut Host, sections: &[HostSection<'_>], problems: &mut Problems) {
+fn apply_sections(index: usize, host: &mut Host, sections: &[HostSection<'_>], problems: &mut Problems) {
     let (own, others): (Vec<_>, Vec<_>) = sections
         .iter()
-        .filter(|section| section.pattern.matches(host.name()))
-        .partition(|section| section.pattern.as_str() == host.name().as_str());
+        .filter(|section| section.hosts.binary_search(&index).is_ok())
+        .partition(|section| section.input.pattern == host.name().as_str());
     let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| section_fields(section.input)).collect();
     let mut first_values = BTreeMap::<String, (RawValue, &HostSection<'_>)>::new();
     for section in &others {

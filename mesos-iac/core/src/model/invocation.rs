@@ -1,5 +1,5 @@
 use super::{Ended, PrivateData, System, SystemError};
-use crate::words::{AbsPath, CommandLine, CommandLineError, HumanDuration};
+use crate::words::{AbsPath, CommandLine, CommandLineError, HumanDuration, Words};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -62,15 +62,16 @@ pub struct Output {
 ///
 /// # Errors
 /// `words` is empty, or the program or an argument is invalid.
-pub fn invoke<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Invocation, CommandLineError> {
-    Ok(Invocation::new(CommandLine::new(words)?))
+pub fn invoke<W: Into<String>>(words: impl Words<W>) -> Result<Invocation, CommandLineError> {
+    Ok(Invocation::new(CommandLine::new(words.into_words())?))
 }
 
 /// Creates a yes-or-no question that a command answers: exit status 0 is yes, 1 is no, any other status is an error.
 ///
 /// # Errors
 /// `words` is empty, or the program or an argument is invalid.
-pub fn probe<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Probe, CommandLineError> {
+pub fn probe<W: Into<String>>(words: impl Words<W>) -> Result<Probe, CommandLineError> {
+    let words = words.into_words();
     Ok(Probe {
         invocation: invoke(words)?,
         read_only: false,

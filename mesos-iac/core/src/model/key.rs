@@ -19,10 +19,14 @@ pub struct Key<T: 'static> {
     value: PhantomData<fn() -> T>,
 }
 
+/// A function that computes a default value for a host.
+type ComputeFn<T> = fn(&HostView<'_>) -> Result<T>;
+
 /// A function that creates a default value.
 enum DefaultFn<T> {
     Value(fn() -> T),
     Converted(fn() -> Result<T, String>),
+    Computed(ComputeFn<T>),
 }
 
 impl<T> Clone for DefaultFn<T> {
@@ -73,18 +77,37 @@ impl<T> Key<T> {
         }
     }
 
+    /// Sets a default that is computed for each host, for example from other attributes.
+    #[must_use]
+    pub const fn default_with(self, compute: fn(&HostView<'_>) -> Result<T>) -> Self {
+        Self {
+            name: self.name,
+            default: Some(DefaultFn::Computed(compute)),
+            value: PhantomData,
+        }
+    }
+
+    pub(super) const fn computed_default(self) -> Option<ComputeFn<T>> {
+        match self.default {
+            Some(DefaultFn::Computed(compute)) => Some(compute),
+            _ => None,
+        }
+    }
+
     /// Returns the name of the attribute.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.name
     }
 
-    /// Returns the default value, or `None` if the key has no default or creating the default fails.
+    /// Returns the default value, or `None` if the key has no default, the default depends on the host, or creating it
+    /// fails.
     #[must_use]
     pub fn default_value(self) -> Option<T> {
         match self.default? {
             DefaultFn::Value(value) => Some(value()),
             DefaultFn::Converted(value) => value().ok(),
+            DefaultFn::Computed(_) => None,
         }
     }
 
@@ -92,7 +115,7 @@ impl<T> Key<T> {
     #[must_use]
     pub fn default_error(self) -> Option<String> {
         match self.default? {
-            DefaultFn::Value(_) => None,
+            DefaultFn::Value(_) | DefaultFn::Computed(_) => None,
             DefaultFn::Converted(value) => value().err(),
         }
     }

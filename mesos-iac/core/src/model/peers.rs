@@ -1,8 +1,10 @@
 //! Lookups of other hosts and roles of the cluster.
 
 use super::{
-    Cluster, Condition, Consequence, Cx, Endpoint, EndpointInstance, Error, HostView, Result, Role, RoleInstance,
+    Cluster, Code, Condition, Consequence, Cx, Endpoint, EndpointInstance, Error, HostView, Problem, Result, Role,
+    RoleInstance, instance_of, short_role_name, short_type_name,
 };
+use crate::words::Location;
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -159,7 +161,7 @@ impl<'w> Cx<'w> {
     }
 
     /// Returns the endpoint of type `E` on this host. If several roles expose one, returns the endpoint of the first
-    /// role.
+    /// role. But that is an error if one of these roles is an instance; see [`Cx::endpoints_here`].
     ///
     /// Use this method for optional features. For example, configure monitoring for a daemon only if the daemon runs on
     /// this host:
@@ -176,9 +178,44 @@ impl<'w> Cx<'w> {
     /// # }
     /// ```
     #[must_use]
+    #[track_caller]
     pub fn endpoint_here<E: Endpoint>(&self) -> Option<E> {
-        let is_here = |instance: &&EndpointInstance| instance.host == self.host.index();
-        let mut endpoints = self.world.endpoints.iter().filter(is_here);
-        endpoints.find_map(EndpointInstance::get).cloned()
+        let mut found = self.local_endpoints().iter().filter(|one| one.get::<E>().is_some());
+        let first = found.next()?;
+        let is_instance = |one: &EndpointInstance| instance_of(one.role).is_some();
+        if let Some(second) = found.find(|other| other.role != first.role && (is_instance(first) || is_instance(other)))
+        {
+            let message = format!(
+                "ambiguous endpoint {}: roles {} and {} both expose it",
+                short_type_name(std::any::type_name::<E>()),
+                short_role_name(first.role),
+                short_role_name(second.role)
+            );
+            let problem = Problem::new(Code::FailedDeclaration, message).on(self.host.name());
+            let roles = self.world.roles[self.host.index()].iter();
+            let exposing = roles.filter(|role| [first.role, second.role].contains(&role.name()));
+            let problem = problem.at("used", Location::caller());
+            let problem = exposing.fold(problem, |problem, role| problem.at("assigned", role.at.clone()));
+            if let Ok(mut problems) = self.lookup_problems.lock() {
+                problems.push(problem.hint("use `cx.endpoints_here()`, which returns all of them"));
+            }
+        }
+        first.get().cloned()
+    }
+
+    /// Returns all endpoints of type `E` on this host, in the order of the roles.
+    #[must_use]
+    pub fn endpoints_here<E: Endpoint>(&self) -> Vec<E> {
+        self.local_endpoints()
+            .iter()
+            .filter_map(EndpointInstance::get)
+            .cloned()
+            .collect()
+    }
+
+    fn local_endpoints(&self) -> &[EndpointInstance] {
+        // The endpoints are sorted by host.
+        let (all, host) = (&self.world.endpoints, self.host.index());
+        &all[all.partition_point(|one| one.host < host)..all.partition_point(|one| one.host <= host)]
     }
 }

@@ -32,7 +32,10 @@ pub enum SystemError {
         directory: AbsPath,
     },
     /// A resource needs an object, such as a user, that doesn't exist on the host.
-    #[error("unknown {what} `{name}`: it does not exist on the host")]
+    #[error(
+        "unknown {what} `{name}`: it does not exist on the host{}",
+        missing_account_hint(what)
+    )]
     Missing {
         /// The type of the object, such as `user`, `group` or `unit`.
         what: String,
@@ -144,5 +147,13 @@ impl fmt::Display for Ended {
             Self::Exit(code) => write!(f, "exit status {code}"),
             Self::Signal(signal) => write!(f, "killed by signal {signal}"),
         }
+    }
+}
+
+fn missing_account_hint(noun: &str) -> &'static str {
+    match noun {
+        "user" => "; declare it with `user(…)`, or add `.provides_user(…)` to the package that creates it",
+        "group" => "; declare it with `group(…)`, or add `.provides_group(…)` to the package that creates it",
+        _ => "",
     }
 }

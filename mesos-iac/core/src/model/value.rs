@@ -1,6 +1,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::{Any, type_name};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
@@ -66,6 +67,10 @@ impl<T: AttributeValue> AttributeValue for Vec<T> {
     const HOLDS_SECRETS: bool = T::HOLDS_SECRETS;
 }
 
+impl<T: AttributeValue> AttributeValue for BTreeMap<String, T> {
+    const HOLDS_SECRETS: bool = T::HOLDS_SECRETS;
+}
+
 impl<T: AttributeValue> AttributeValue for Secret<T> {
     const HOLDS_SECRETS: bool = true;
 }
@@ -107,9 +112,29 @@ impl<T: AttributeValue, const N: usize, I: IntoValue<T>> IntoValue<Vec<T>> for [
     }
 }
 
+#[diagnostic::do_not_recommend]
+impl<T: AttributeValue, const N: usize, K: Into<String>, I: IntoValue<T>> IntoValue<BTreeMap<String, T>>
+    for [(K, I); N]
+{
+    fn into_value(self) -> Result<BTreeMap<String, T>, String> {
+        let mut map = BTreeMap::new();
+        for (key, value) in self {
+            let key = key.into();
+            if map.insert(key.clone(), value.into_value()?).is_some() {
+                return Err(format!("duplicate key {key:?}"));
+            }
+        }
+        Ok(map)
+    }
+}
+
 /// An attribute value of any type.
 #[derive(Clone)]
-pub struct Value(Arc<dyn AnyValue>);
+pub struct Value {
+    inner: Arc<dyn AnyValue>,
+    /// Set for a map that `set_entry` created. Inserts the entries of the first map into the second.
+    insert: Option<fn(&dyn Any, &mut dyn Any)>,
+}
 
 trait AnyValue: Send + Sync {
     fn as_any(&self) -> &dyn Any;
@@ -140,7 +165,38 @@ impl Value {
     /// Wraps a value.
     #[must_use]
     pub fn new<T: AttributeValue>(value: T) -> Self {
-        Self(Arc::new(value))
+        Self {
+            inner: Arc::new(value),
+            insert: None,
+        }
+    }
+
+    /// Creates a map with one entry. This value adds to the map of a broader scope instead of replacing it.
+    pub(super) fn entry<T: AttributeValue>(key: String, value: T) -> Self {
+        let insert = |entries: &dyn Any, map: &mut dyn Any| {
+            if let Some((entries, map)) = entries
+                .downcast_ref::<BTreeMap<String, T>>()
+                .zip(map.downcast_mut::<BTreeMap<String, T>>())
+            {
+                map.extend(entries.clone());
+            }
+        };
+        Self {
+            insert: Some(insert),
+            ..Self::new(BTreeMap::from([(key, value)]))
+        }
+    }
+
+    pub(crate) const fn is_entry(&self) -> bool {
+        self.insert.is_some()
+    }
+
+    /// Adds this entry to `map`. Returns `None` if `T` is not the type of the entry's map.
+    pub(super) fn insert_into<T: AttributeValue>(&self, map: Option<T>) -> Option<T> {
+        let own = self.get::<T>()?;
+        let mut map = map.unwrap_or_else(|| own.clone());
+        (self.insert?)(own, &mut map);
+        Some(map)
     }
 
     /// Parses a value from the command line. First tries to deserialize `T` from the text as a plain string, then from
@@ -187,13 +243,13 @@ impl Value {
     /// Returns the value if its type is `T`.
     #[must_use]
     pub fn get<T: AttributeValue>(&self) -> Option<&T> {
-        self.0.as_any().downcast_ref()
+        self.inner.as_any().downcast_ref()
     }
 
     /// Returns the full name of the value's type.
     #[must_use]
     pub fn type_name(&self) -> &'static str {
-        self.0.type_name()
+        self.inner.type_name()
     }
 
     /// Converts the value to JSON. A secret is represented by its source, such as an environment variable's name.
@@ -201,7 +257,7 @@ impl Value {
     /// # Errors
     /// The value can't be serialized to JSON.
     pub fn to_json(&self) -> Result<serde_json::Value, serde_json::Error> {
-        self.0.to_json()
+        self.inner.to_json()
     }
 }
 
@@ -218,7 +274,7 @@ fn message_without_position(error: &serde_json::Error) -> String {
 
 impl PartialEq for Value {
     fn eq(&self, other: &Self) -> bool {
-        self.0.equals(&*other.0)
+        self.is_entry() == other.is_entry() && self.inner.equals(&*other.inner)
     }
 }
 

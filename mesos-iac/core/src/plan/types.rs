@@ -113,6 +113,8 @@ pub enum Because {
     Value(String),
     /// The resource needs a value from the named host, and `apply` would change that host before reading the value.
     ChangesOn(HostName),
+    /// A package may create a user, group, directory, unit or file that the resource needs, or a path that it removes.
+    Packages,
 }
 
 impl fmt::Display for Because {
@@ -123,6 +125,7 @@ impl fmt::Display for Because {
             Self::Waits { timeout, answer } => write!(f, "`apply` waits up to {timeout}: {answer}"),
             Self::Value(value) => write!(f, "needs {value}, which is known after apply"),
             Self::ChangesOn(host) => write!(f, "known after apply: depends on changes on {host}"),
+            Self::Packages => f.write_str("waits for the packages of this run"),
             Self::NoLists => f.write_str("the host has no package lists yet; a run downloads them first"),
             Self::Unknowable(reason) => f.write_str(reason),
         }

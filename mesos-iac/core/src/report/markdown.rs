@@ -1,4 +1,4 @@
-use super::plan::{format_host_names, group_changes, group_transactions};
+use super::plan::{format_host_names, group_changes, group_package_waits, group_transactions};
 use super::state::describe_prune_effect;
 use crate::plan::{Certainty, Plan};
 use crate::words::HostName;
@@ -36,6 +36,11 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
         let lines = shown.lines.join("\n");
         let fence = code_fence(&lines);
         writeln!(out, "{fence}diff\n{lines}\n{fence}\n\n</details>\n")?;
+    }
+    for (waiting, on) in group_package_waits(plans) {
+        let waiting: Vec<String> = waiting.iter().map(|id| format_as_code(&id.to_string())).collect();
+        let (on, waiting) = (format_as_code(&format_host_names(&on)), waiting.join(", "));
+        writeln!(out, "- unknown on {on} until the packages are installed: {waiting}")?;
     }
     for (lines, on) in group_transactions(plans) {
         let lines: Vec<String> = lines.iter().map(|line| format_as_code(line)).collect();

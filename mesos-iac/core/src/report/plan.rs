@@ -2,7 +2,8 @@ use super::paint::Paint;
 use super::state::describe_prune_effect;
 use crate::model::{ChangeCause, PackageChange};
 use crate::plan::{
-    Certainty, Doubt, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource, PlannedTransaction, change_text,
+    Because, Certainty, Doubt, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource, PlannedTransaction,
+    change_text,
 };
 use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
 use std::collections::HashMap;
@@ -57,6 +58,10 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
             writeln!(out, "    {}", paint.diff_line(line))?;
         }
     }
+    for (waiting, on) in group_package_waits(plans) {
+        let line = format!("? unknown until the packages are installed: {}", join_list(waiting));
+        writeln!(out, "{}  {}", paint.cyan(&line), paint.dim(&format_host_names(&on)))?;
+    }
     for (lines, on) in group_transactions(plans) {
         let heading = paint.dim("  packages");
         writeln!(out, "{heading}  {}", paint.dim(&format_host_names(&on)))?;
@@ -66,6 +71,26 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
     }
     write_refreshes(out, paint, plans)?;
     write_orphans(out, paint, plans)
+}
+
+/// Returns the resources that wait for packages. Hosts with equal lists are grouped.
+pub(super) fn group_package_waits(plans: &[(HostName, Plan)]) -> Vec<(Vec<&ResourceId>, Vec<&HostName>)> {
+    let waits = |resource: &&PlannedResource| matches!(&resource.planned, Planned::Unknown { because, .. } if *because == Because::Packages);
+    let mut groups = Vec::<(Vec<&ResourceId>, Vec<&HostName>)>::new();
+    for (host, plan) in plans {
+        let waiting = plan
+            .resources
+            .iter()
+            .filter(waits)
+            .map(|resource| &resource.id)
+            .collect::<Vec<_>>();
+        match groups.iter_mut().find(|(known, _)| *known == waiting) {
+            Some((_, on)) => on.push(host),
+            None if waiting.is_empty() => {}
+            None => groups.push((waiting, vec![host])),
+        }
+    }
+    groups
 }
 
 /// Returns the side effects of package transactions: changes to dependencies and other undeclared packages. Hosts with
@@ -146,6 +171,16 @@ fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedC
         Planned::NoChange if verbose => shown(' ', Vec::new()),
         Planned::NoChange => None,
         Planned::WouldChange(diff) => shown('~', change_text(diff).lines),
+        // One line explains all these resources; see `group_package_waits`.
+        Planned::Unknown {
+            because: Because::Packages,
+            as_it_stands,
+            ..
+        } => match as_it_stands {
+            Some(diff) => shown('?', change_text(diff).lines),
+            None if verbose => shown('?', Vec::new()),
+            None => None,
+        },
         Planned::Unknown {
             doubt,
             because,

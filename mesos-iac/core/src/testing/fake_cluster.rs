@@ -6,10 +6,10 @@ use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, resolve_only_option, run_in_process, validate_only_option,
 };
 use crate::model::updates::HostUpdates;
-use crate::model::{Cluster, Problems, Redactor};
+use crate::model::{Cluster, HostSelection, Problems, Redactor};
 use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;
-use crate::words::{HostName, HostPattern, fold_names};
+use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -19,9 +19,10 @@ use std::sync::{Mutex, PoisonError};
 /// Only one host runs at a time, as with `--parallel 1`. The next host runs when the current one finishes or has to
 /// wait for another host.
 ///
-/// Methods that take a host name or a pattern such as `"app-*"` panic if no host matches.
+/// Methods that take a host name or a selection such as `"app-*"` or `"role=app"` panic if no host matches.
 #[derive(Debug)]
 pub struct FakeCluster {
+    cluster: Cluster,
     compiled: Compiled,
     hosts: BTreeMap<HostName, FakeHost>,
     limit: Option<BTreeSet<HostName>>,
@@ -45,6 +46,7 @@ impl FakeCluster {
             .iter()
             .map(|host| (host.name().clone(), create_host(&compiled, host)));
         Ok(Self {
+            cluster: cluster.clone(),
             hosts: hosts.collect(),
             compiled,
             limit: None,
@@ -62,6 +64,7 @@ impl FakeCluster {
     /// The cluster does not compile.
     pub fn redefine(&mut self, cluster: &Cluster) -> Result<&mut Self, Problems> {
         self.compiled = cluster.compile()?;
+        self.cluster = cluster.clone();
         for host in &self.compiled.hosts {
             self.hosts
                 .entry(host.name().clone())
@@ -173,18 +176,28 @@ impl FakeCluster {
 
     #[track_caller]
     fn find_matching_hosts(&self, text: &str) -> BTreeSet<HostName> {
-        let Ok(pattern) = HostPattern::new(text) else {
+        let selected = HostSelection::parse(text)
+            .ok()
+            .and_then(|selection| match selection.uses_only_names() {
+                // Hosts that `redefine` has removed still exist.
+                true => {
+                    let names = self.hosts.keys().collect::<Vec<_>>();
+                    let selected = selection.select_names(&names).ok()?;
+                    Some(selected.into_iter().map(|index| names[index].clone()).collect())
+                }
+                false => {
+                    let selected = selection.select(&self.cluster).ok()?;
+                    Some(
+                        selected
+                            .into_iter()
+                            .map(|index| self.cluster.hosts()[index].name().clone())
+                            .collect(),
+                    )
+                }
+            });
+        let Some(names) = selected else {
             self.panic_on_unknown_host(text)
         };
-        let names: BTreeSet<_> = self
-            .hosts
-            .keys()
-            .filter(|name| pattern.matches(name))
-            .cloned()
-            .collect();
-        if names.is_empty() {
-            self.panic_on_unknown_host(text);
-        }
         names
     }
 

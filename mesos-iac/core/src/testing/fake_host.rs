@@ -2,7 +2,7 @@ use super::FakeCluster;
 use crate::compile::CompiledHost;
 use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, TurnOutcome, TurnResult, converge};
 use crate::kinds::{Archive, ArchiveFiles};
-use crate::model::{AccountChange, Cluster, Effect, Facts, System as _};
+use crate::model::{Cluster, Effect, Facts};
 use crate::state::Store;
 use crate::system::FakeSystem;
 use crate::words::{AbsPath, ResourceId, SecretSource};
@@ -19,7 +19,8 @@ pub struct FakeHost {
 impl FakeHost {
     /// Creates a simulated host for the catalog of `host`, without applying the catalog.
     ///
-    /// The simulated host has the declared operating system, architecture and address. It also has the directories that
+    /// The simulated host has the declared operating system, architecture and address, and the standard accounts of that
+    /// system. It also has the directories that
     /// packages would provide, and a placeholder value for each secret. Downloads succeed without a network, and the
     /// archive files that the catalog extracts are present.
     #[must_use]
@@ -71,16 +72,12 @@ impl FakeHost {
             });
         let entries = host.catalog.entries.iter();
         let provided = entries.flat_map(|entry| entry.resource.behavior().effects().provides);
-        for effect in provided {
-            // Create the users and groups that the packages would create on a real host.
-            let created = match effect {
-                Effect::User(name) => system.create_user(&name, &AccountChange::default()),
-                Effect::Group(name) => system.create_group(&name, None, true),
-                _ => Ok(()),
-            };
-            // Ignore errors. A group may already exist, because creating a user also creates the user's group.
-            drop(created);
-        }
+        // Create the users and groups that the packages would create on a real host.
+        let system = provided.fold(system, |system, effect| match effect {
+            Effect::User(name) => system.with_user(&name),
+            Effect::Group(name) => system.with_group(&name),
+            _ => system,
+        });
         Self::with_system(system)
     }
 

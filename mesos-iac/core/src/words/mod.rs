@@ -3,6 +3,7 @@
 //! This module depends only on the standard library and serde. It does not use the types of clusters or hosts.
 
 mod abs_path;
+mod arguments;
 mod command_line;
 mod duration;
 pub(crate) mod escape;
@@ -19,6 +20,7 @@ mod value_ref;
 
 pub(crate) use abs_path::MAX_PATH_BYTES as LONGEST_PATH;
 pub use abs_path::{AbsPath, PathError};
+pub use arguments::{Text, Words};
 pub use command_line::{CommandLine, CommandLineError};
 pub use duration::{DurationError, HumanDuration};
 #[cfg(feature = "controller")]

@@ -181,7 +181,13 @@ impl MesosAgent {
 
     /// Adds a setting to the systemd unit, such as `.unit("Unit", "After", "docker.service")`. If the package provides
     /// the unit, the role writes the settings to the drop-in `settings.conf`.
-    pub fn unit(mut self, section: &str, key: &str, value: &str) -> Self {
+    pub fn unit<D, E, F>(
+        mut self,
+        section: impl crate::Text<D>,
+        key: impl crate::Text<E>,
+        value: impl crate::Text<F>,
+    ) -> Self {
+        let (section, key, value) = (section.as_text(), key.as_text(), value.as_text());
         self.unit.push((section.to_owned(), key.to_owned(), value.to_owned()));
         self
     }

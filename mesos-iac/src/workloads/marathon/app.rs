@@ -316,7 +316,8 @@ impl App {
     /// Sets the value at a JSON pointer in the app's JSON, for example `.unchecked_json("/fetch/0/cache", "true")`. The
     /// value overrides anything that other methods set, and `null` removes a field. The parent object or list must
     /// exist. Only the JSON syntax is validated.
-    pub fn unchecked_json(mut self, pointer: impl Into<String>, json: &str) -> Self {
+    pub fn unchecked_json<D>(mut self, pointer: impl Into<String>, json: impl crate::Text<D>) -> Self {
+        let json = json.as_text();
         self.patches
             .push(Patch::new(pointer.into(), serde_json::from_str(json)));
         self

@@ -103,12 +103,18 @@ fn select_lab_hosts(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Re
     if patterns.hosts.is_empty() {
         return Ok(existing);
     }
-    let mut names = BTreeSet::new();
-    for pattern in &patterns.hosts {
-        match existing.iter().find(|name| name.as_str() == pattern) {
-            Some(name) => names.extend([name.clone()]),
-            None => names.extend(selection::selected_names(cluster, Some(pattern))?),
-        }
+    let is_named = |name: &&HostName| patterns.hosts.iter().any(|pattern| name.as_str() == pattern);
+    let removed = existing.iter().filter(is_named);
+    let mut names: BTreeSet<HostName> = removed
+        .filter(|name| cluster.host_index(name.as_str()).is_none())
+        .cloned()
+        .collect();
+    let others = patterns.hosts.iter().map(String::as_str);
+    let others: Vec<&str> = others
+        .filter(|pattern| names.iter().all(|name| name.as_str() != *pattern))
+        .collect();
+    if !others.is_empty() {
+        names.extend(selection::selected_names(cluster, Some(&others.join(",")))?);
     }
     Ok(names.into_iter().collect())
 }

@@ -64,6 +64,8 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("os", Cell::optional_text(host.declared_os())),
             ("roles", Cell::List(roles)),
             ("resources", Cell::Number(compiled.catalog.resources().count())),
+            ("environment", Cell::optional_text(host.environment_name())),
+            ("groups", Cell::List(host.groups().map(str::to_owned).collect())),
         ]))
     };
     hosts.iter().filter_map(row).collect()
@@ -167,7 +169,14 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         Row(vec![
             ("attribute", Cell::text(&spec.name)),
             ("type", Cell::text(spec.type_name())),
-            ("default", Cell::optional_text(spec.default.as_ref())),
+            (
+                "default",
+                if spec.computed.is_some() {
+                    Cell::text("(computed)")
+                } else {
+                    Cell::optional_text(spec.default.as_ref())
+                },
+            ),
             ("declared", Cell::text(&spec.at)),
             ("what for", Cell::text(spec.summary())),
         ])

@@ -6,7 +6,7 @@ use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::in_lab;
-use crate::cli::selection::split_patterns;
+use crate::cli::selection::selected_names;
 use crate::cli::session::OutputSettings;
 use crate::fleet::quote;
 use crate::lab::Lab;
@@ -14,8 +14,8 @@ use crate::machines::{
     Action, Change, HostKeyReplacement, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
     with_launched_machines,
 };
-use crate::model::{Cluster, Host, HostView};
-use crate::words::{HostName, HostPattern, HumanDuration, fold_names, visible};
+use crate::model::{Cluster, Host, HostSelection, HostView, SelectionError};
+use crate::words::{HostName, HumanDuration, fold_names, visible};
 use clap::Args;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -126,7 +126,11 @@ pub(in super::super) fn terminate(
         print_event(terminal, &text, json!({ "event": "unchanged" }))?;
         return Ok(ExitCode::SUCCESS);
     };
-    let hosts = select_machines(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
+    let hosts = select_machines(
+        cluster,
+        &store,
+        arguments.hosts.as_deref().or(arguments.limit.as_deref()),
+    )?;
     let changes = Change::plan_terminate(cluster, &store, &hosts)?;
     if review_changes(terminal, &changes, &arguments.approval)? {
         apply_changes(terminal, &changes, &mut store)?;
@@ -180,19 +184,28 @@ fn desired_machines(
         .collect()
 }
 
-/// Returns the launched machines that match the patterns, even if a machine is no longer in the definition.
-fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
-    let mut selected = BTreeSet::new();
-    for text in split_patterns(patterns.unwrap_or("*")) {
-        let pattern = HostPattern::new(text).map_err(|error| CliError::usage(error.to_string()))?;
-        let mut matches = store.records.keys().filter(|name| pattern.matches(name)).peekable();
-        if matches.peek().is_none() {
-            let error = CliError::usage(format!("`{text}` matches no launched machine"));
-            return Err(error.with_hint(format!("launched machines: {}", fold_names(store.records.keys()))));
-        }
-        selected.extend(matches.cloned());
+/// Returns the launched machines that `text` selects. Only host patterns can select a machine that is no longer in the
+/// definition, because its roles are unknown.
+fn select_machines(cluster: &Cluster, store: &Store, text: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
+    let selection = HostSelection::parse(text.unwrap_or("*")).map_err(CliError::usage)?;
+    let launched: Vec<&HostName> = store.records.keys().collect();
+    let no_match = |text: String| {
+        let error = CliError::usage(format!("`{text}` matches no launched machine"));
+        error.with_hint(format!("launched machines: {}", fold_names(store.records.keys())))
+    };
+    if selection.uses_only_names() {
+        return match selection.select_names(&launched) {
+            Ok(selected) => Ok(selected.into_iter().map(|index| launched[index].clone()).collect()),
+            Err(SelectionError::UnknownHost(pattern)) => Err(no_match(pattern.to_string())),
+            Err(SelectionError::Other { .. }) => Err(no_match(selection.to_string())),
+        };
     }
-    Ok(selected)
+    let mut selected = selected_names(cluster, text)?;
+    selected.retain(|name| store.records.contains_key(name));
+    match selected.is_empty() {
+        true => Err(no_match(selection.to_string())),
+        false => Ok(selected),
+    }
 }
 
 /// Shows the changes and asks for confirmation. Returns whether to apply them.

@@ -5,6 +5,7 @@ mod apply;
 mod check;
 mod deploy;
 mod explain;
+mod explain_value;
 mod facts;
 mod fetch;
 mod forget;

@@ -64,9 +64,12 @@ impl Inventory {
     pub fn group(&self, names: &str) -> Hosts {
         match self.select_hosts(names) {
             Ok(hosts) => {
-                let declared = hosts
-                    .clone()
-                    .map(|host| connection::declare_host_with_connection(host, &self.assignments(host)));
+                let declared = hosts.clone().map(|entry| {
+                    let mut host = connection::declare_host_with_connection(entry, &self.assignments(entry))?;
+                    host.groups
+                        .extend(self.groups_of(entry).map(|group| group.name.clone()));
+                    Ok(host)
+                });
                 self.mapping_for_hosts(hosts).mark_unapplied(collect_hosts(declared))
             }
             Err(problem) => collect_hosts([Err(problem.at("used", Location::caller()))]),

@@ -67,6 +67,7 @@ impl TableHost {
 
     fn declare(&self) -> Result<Host, Problem> {
         let mut host = declare_host(&self.name, &self.at)?;
+        host.groups.extend(self.groups().map(str::to_owned));
         if let Some(appliance) = self.appliance() {
             host = host.with_appliance_at(appliance.to_owned(), &self.at);
         }

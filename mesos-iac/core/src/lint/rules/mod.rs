@@ -1,5 +1,6 @@
 //! The built-in lint rules, which apply to every cluster.
 
+mod attributes;
 mod boot;
 mod directories;
 mod file_names;
@@ -14,6 +15,7 @@ mod triggers;
 mod units;
 mod upgrades;
 
+pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
 pub use file_names::FILE_NAME_IGNORED;

@@ -4,7 +4,7 @@ use super::{Observed, ObservedType};
 use crate::model::{
     Add as _, Declare as _, Dependencies, Dependency, Error, HostView, Invocation, Parts, Result, invoke,
 };
-use crate::words::{AbsPath, HumanDuration, ValueRef, check_account_name, visible};
+use crate::words::{AbsPath, HumanDuration, Text, ValueRef, Words, check_account_name, visible};
 use std::marker::PhantomData;
 use std::time::Duration;
 
@@ -40,8 +40,8 @@ pub fn content_of(path: impl Into<String>) -> Observation {
 /// Observes the standard output of a command, without the last line ending. The command must exit with status 0.
 ///
 /// The command must change nothing, because plans run it too.
-pub fn output_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation {
-    Observation::new(build_invocation(command).map(Source::Output))
+pub fn output_of<W: Into<String>>(command: impl Words<W>) -> Observation {
+    Observation::new(build_invocation(command.into_words()).map(Source::Output))
 }
 
 /// Observes whether a path exists. Links are followed.
@@ -52,8 +52,8 @@ pub fn existence_of(path: impl Into<String>) -> Observation<bool> {
 /// Observes whether a command exits with status 0. A missing program, a signal and a timeout are errors.
 ///
 /// The command must change nothing, because plans run it too.
-pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation<bool> {
-    Observation::new(build_invocation(command).map(Source::Success))
+pub fn success_of<W: Into<String>>(command: impl Words<W>) -> Observation<bool> {
+    Observation::new(build_invocation(command.into_words()).map(Source::Success))
 }
 
 /// Creates an observation that completes once a role's resources are applied and its services are restarted. Other
@@ -142,7 +142,8 @@ impl<T> Observation<T> {
     }
 
     /// Sets the user who runs the command. Defaults to root.
-    pub fn user(self, user: &str) -> Self {
+    pub fn user<D>(self, user: impl Text<D>) -> Self {
+        let user = user.as_text();
         self.configure_command("user", |invocation| {
             invocation.user = Some(user.to_owned());
             Ok(check_account_name(user)?)

@@ -4,7 +4,7 @@
 use super::Observation;
 use super::reader::Source;
 use crate::model::{Effect, Effects, Error, ReadSystem, Result, SystemError, full_unit_name};
-use crate::words::{AbsPath, check_account_name, check_package_name, check_rpm_name, check_unit_name};
+use crate::words::{AbsPath, Text, check_account_name, check_package_name, check_rpm_name, check_unit_name};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -27,52 +27,62 @@ pub(super) enum Query {
 }
 
 /// Observes whether a user exists, locally or in a directory service.
-pub fn user_exists(user: &str) -> Observation<bool> {
+pub fn user_exists<D>(user: impl Text<D>) -> Observation<bool> {
+    let user = user.as_text();
     observe_account(Query::UserExists, user).parse()
 }
 
 /// Observes the numeric ID of a user.
-pub fn uid_of(user: &str) -> Observation<u32> {
+pub fn uid_of<D>(user: impl Text<D>) -> Observation<u32> {
+    let user = user.as_text();
     observe_account(Query::Uid, user).parse()
 }
 
 /// Observes the numeric ID of a user's primary group.
-pub fn primary_gid_of(user: &str) -> Observation<u32> {
+pub fn primary_gid_of<D>(user: impl Text<D>) -> Observation<u32> {
+    let user = user.as_text();
     observe_account(Query::PrimaryGid, user).parse()
 }
 
 /// Observes the home directory of a user.
-pub fn home_of(user: &str) -> Observation<AbsPath> {
+pub fn home_of<D>(user: impl Text<D>) -> Observation<AbsPath> {
+    let user = user.as_text();
     observe_account(Query::Home, user).parse()
 }
 
 /// Observes whether a group exists, locally or in a directory service.
-pub fn group_exists(group: &str) -> Observation<bool> {
+pub fn group_exists<D>(group: impl Text<D>) -> Observation<bool> {
+    let group = group.as_text();
     observe_account(Query::GroupExists, group).parse()
 }
 
 /// Observes the numeric ID of a group.
-pub fn gid_of(group: &str) -> Observation<u32> {
+pub fn gid_of<D>(group: impl Text<D>) -> Observation<u32> {
+    let group = group.as_text();
     observe_account(Query::Gid, group).parse()
 }
 
 /// Observes whether systemd knows a unit. A name without a suffix is a service.
-pub fn unit_exists(unit: &str) -> Observation<bool> {
+pub fn unit_exists<D>(unit: impl Text<D>) -> Observation<bool> {
+    let unit = unit.as_text();
     observe_unit(Query::UnitExists, unit)
 }
 
 /// Observes whether a unit is active or reloading, like `systemctl is-active`. A missing unit is not active.
-pub fn unit_is_active(unit: &str) -> Observation<bool> {
+pub fn unit_is_active<D>(unit: impl Text<D>) -> Observation<bool> {
+    let unit = unit.as_text();
     observe_unit(Query::UnitIsActive, unit)
 }
 
 /// Observes whether a package is completely installed.
-pub fn package_is_installed(package: &str) -> Observation<bool> {
+pub fn package_is_installed<D>(package: impl Text<D>) -> Observation<bool> {
+    let package = package.as_text();
     observe_package(Query::PackageIsInstalled, package).parse()
 }
 
 /// Observes the installed version of a package.
-pub fn version_of(package: &str) -> Observation {
+pub fn version_of<D>(package: impl Text<D>) -> Observation {
+    let package = package.as_text();
     observe_package(Query::Version, package)
 }
 
@@ -81,7 +91,9 @@ pub fn version_of(package: &str) -> Observation {
 ///
 /// Subdirectories are not searched. Hidden names match only if the pattern starts with `.`. The value is empty if
 /// nothing matches, or if the directory is missing.
-pub fn paths_in(directory: &str, pattern: &str) -> Observation {
+pub fn paths_in<D, E>(directory: impl Text<D>, pattern: impl Text<E>) -> Observation {
+    let directory = directory.as_text();
+    let pattern = pattern.as_text();
     let directory = match pattern.is_empty() || pattern.contains('/') {
         true => Err(Error::message(format!(
             "invalid pattern {pattern:?}: expected a pattern for names, such as `*.conf`"

@@ -1,0 +1,161 @@
+//! Explains where the value of an attribute comes from.
+
+use super::explain::Explanation;
+use crate::model::{AttributeSpec, Cluster, HostView, Scope, catch_panic, registry};
+use crate::words::visible;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// A value that a scope gives an attribute.
+pub(super) struct ScopedValue {
+    pub(super) scope: Scope,
+    pub(super) text: String,
+    pub(super) origin: String,
+    /// `active`, `added` for an entry of a map, or `overridden`.
+    state: &'static str,
+    /// The attributes from which a default was computed.
+    reads: Vec<&'static str>,
+}
+
+/// Explains the value of an attribute. Lists the effective value first, followed by the values that it overrides.
+pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec) -> Explanation {
+    let values = values_by_scope(cluster, host, spec);
+    let name = cluster.hosts()[host].name();
+    let effective = effective_value(&values).unwrap_or_else(|| "not set, no default".to_owned());
+    let mut lines = vec![format!("{} on {name}: {effective}", spec.name)];
+    let width = |of: fn(&ScopedValue) -> String| values.iter().map(|one| of(one).chars().count()).max().unwrap_or(0);
+    let (scopes_width, values_width) = (width(|one| one.scope.to_string()), width(|one| visible(&one.text)));
+    for one in &values {
+        let (state, scope, value) = (one.state, one.scope.to_string(), visible(&one.text));
+        lines.push(format!(
+            "  {state:10}  {scope:scopes_width$}  {value:values_width$}  {}",
+            one.origin
+        ));
+        if one.state == "active" {
+            explain_reads(cluster, host, &one.reads, "    ", &mut BTreeSet::new(), &mut lines);
+        }
+    }
+    lines.push(format!("  declared as {} at {}", spec.type_name(), spec.at));
+    let mut others = registry::attribute_declarations();
+    others.retain(|other| other.name == spec.name && other.at != spec.at);
+    lines.extend(others.iter().map(|other| format!("  declared again at {}", other.at)));
+    let to_json = |one: &ScopedValue| {
+        let mut json = json!({ "scope": one.scope, "value": one.text, "origin": one.origin });
+        if !one.reads.is_empty() {
+            json["computed_from"] = json!(one.reads);
+        }
+        if one.state == "added" {
+            json["is_entry"] = json!(true);
+        }
+        json
+    };
+    let values: Vec<Value> = values.iter().map(to_json).collect();
+    let (type_name, declared) = (spec.type_name(), spec.at.to_string());
+    let json =
+        json!({ "host": name, "attribute": spec.name, "type": type_name, "declared": declared, "values": values });
+    Explanation { lines, json }
+}
+
+/// Appends the chain of attributes from which a default was computed. Explains each attribute only once.
+fn explain_reads(
+    cluster: &Cluster,
+    host: usize,
+    reads: &[&'static str],
+    indent: &str,
+    seen: &mut BTreeSet<&'static str>,
+    lines: &mut Vec<String>,
+) {
+    for (key, spec) in reads
+        .iter()
+        .filter_map(|key| Some((*key, cluster.attributes().get(*key)?)))
+    {
+        let values = values_by_scope(cluster, host, spec);
+        let Some((value, first)) = effective_value(&values).zip(values.first()) else {
+            lines.push(format!("{indent}from {key}, which is not set"));
+            continue;
+        };
+        lines.push(format!(
+            "{indent}from {key} = {value}  ({}, {})",
+            first.scope, first.origin
+        ));
+        if let Some(active) = values
+            .iter()
+            .find(|one| one.state == "active")
+            .filter(|_| seen.insert(key))
+        {
+            explain_reads(cluster, host, &active.reads, &format!("{indent}  "), seen, lines);
+        }
+    }
+}
+
+/// Returns the text of the value that roles get. For a map, this includes the entries of narrower scopes.
+pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
+    let first = values.first()?;
+    if first.state != "added" {
+        return Some(first.text.clone());
+    }
+    let parts = values.iter().filter(|one| one.state != "overridden").rev();
+    let maps = parts.filter_map(|one| serde_json::from_str::<serde_json::Map<String, Value>>(&one.text).ok());
+    Some(Value::Object(maps.flatten().collect()).to_string())
+}
+
+/// Lists every scope that sets an attribute. The narrowest scope is first, and the default is last.
+pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSpec) -> Vec<ScopedValue> {
+    let (mut values, mut is_settled) = (Vec::new(), false);
+    let mut add = |scope, text, origin, is_entry: bool, reads| {
+        let state = match (is_settled, is_entry) {
+            (true, _) => "overridden",
+            (false, true) => "added",
+            (false, false) => "active",
+        };
+        is_settled |= !is_entry;
+        values.push(ScopedValue {
+            scope,
+            text,
+            origin,
+            state,
+            reads,
+        });
+    };
+    for (scope, one) in cluster.assignments(host, &spec.name).into_iter().rev() {
+        add(
+            scope,
+            one.value.to_string(),
+            one.origin.to_string(),
+            one.value.is_entry(),
+            Vec::new(),
+        );
+    }
+    if let Some(computer) = &spec.computed {
+        let (value, reads) = match catch_panic(|| computer.0(&HostView::new(cluster, host))) {
+            Ok(computed) => {
+                let first_problem = |error: crate::model::Error| {
+                    error
+                        .into_problems(None)
+                        .into_iter()
+                        .next()
+                        .map(|problem| problem.message)
+                };
+                (
+                    computed.value.map_err(|error| first_problem(error).unwrap_or_default()),
+                    computed.reads,
+                )
+            }
+            Err(panicked) => (Err(panicked.message), Vec::new()),
+        };
+        let text = value.map_or_else(
+            |reason| format!("(cannot be computed: {reason})"),
+            |value| value.to_string(),
+        );
+        add(Scope::Default, text, spec.at.to_string(), false, reads);
+    } else if let Some(default) = &spec.default {
+        add(
+            Scope::Default,
+            default.to_string(),
+            spec.at.to_string(),
+            false,
+            Vec::new(),
+        );
+    }
+    values
+}

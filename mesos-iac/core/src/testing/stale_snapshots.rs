@@ -1,0 +1,79 @@
+//! Finds the snapshots of hosts that are no longer in the definition.
+
+use crate::compile::Compiled;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The place of a snapshot assertion, from which `insta` derives the paths of its files.
+#[derive(Debug)]
+pub struct AssertionPlace {
+    /// The directory of the calling crate.
+    pub manifest_directory: &'static str,
+    /// The source file, relative to the workspace.
+    pub file: &'static str,
+    /// The path of the calling module.
+    pub module: &'static str,
+}
+
+impl AssertionPlace {
+    fn snapshot_directory(&self, settings: &insta::Settings) -> Option<PathBuf> {
+        let configured = std::env::var_os("INSTA_WORKSPACE_ROOT").map(PathBuf::from);
+        let ancestors = Path::new(self.manifest_directory).ancestors().map(Path::to_owned);
+        let mut sources = configured.into_iter().chain(ancestors).map(|root| root.join(self.file));
+        Some(
+            sources
+                .find(|source| source.is_file())?
+                .parent()?
+                .join(settings.snapshot_path()),
+        )
+    }
+}
+
+/// Returns the files that hold the snapshot `name` of a host that `cluster` no longer has.
+fn find_stale_snapshots(name: &str, cluster: &str, compiled: &Compiled, place: &AssertionPlace) -> Vec<PathBuf> {
+    let settings = insta::Settings::clone_current();
+    let module = settings
+        .prepend_module_to_snapshot()
+        .then(|| format!("{}__", place.module.replace("::", "__")));
+    let prefix = format!("{}{}__", module.unwrap_or_default(), name.replace(['/', '\\'], "__"));
+    let suffix = settings
+        .snapshot_suffix()
+        .map(|suffix| format!("@{suffix}"))
+        .unwrap_or_default()
+        + ".snap";
+    let is_stale = |path: &PathBuf| {
+        let file_name = path.file_name().and_then(|name| name.to_str());
+        let host = file_name.and_then(|name| name.strip_prefix(&prefix)?.strip_suffix(&suffix));
+        // Other snapshots can have such names too, so also require the first line of a host's snapshot.
+        let is_of_host = |host| {
+            let first_line = format!("\n---\nhost {host} of {cluster}\n");
+            fs::read_to_string(path).is_ok_and(|text| text.replace("\r\n", "\n").contains(&first_line))
+        };
+        host.is_some_and(|host| compiled.host(host).is_none() && is_of_host(host))
+    };
+    let entries = place
+        .snapshot_directory(&settings)
+        .and_then(|directory| fs::read_dir(directory).ok());
+    let paths = entries.into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut stale: Vec<PathBuf> = paths.filter(is_stale).collect();
+    stale.sort();
+    stale
+}
+
+/// Deletes the snapshots of removed hosts if `INSTA_UPDATE` allows updates in place. Returns an error message if any
+/// such snapshot remains.
+pub(super) fn remove_stale_snapshots(name: &str, compiled: &Compiled, place: &AssertionPlace) -> Option<String> {
+    let cluster = &compiled.hosts.first()?.catalog.cluster;
+    let mut stale = find_stale_snapshots(name, cluster, compiled, place);
+    if std::env::var("INSTA_UPDATE").is_ok_and(|mode| ["always", "1", "force"].contains(&mode.as_str())) {
+        stale.retain(|path| fs::remove_file(path).is_err());
+    }
+    let paths: Vec<String> = stale.iter().map(|path| format!("\n  {}", path.display())).collect();
+    (!stale.is_empty()).then(|| {
+        format!(
+            "snapshots of hosts that are no longer in the definition:{}\ndelete them, or run the test with \
+             INSTA_UPDATE=always",
+            paths.concat()
+        )
+    })
+}

@@ -1,0 +1,142 @@
+//! Tests the kit with which users test their definitions.
+
+use crate::composition::part;
+use mesos_iac::prelude::*;
+use mesos_iac::testing::{FakeSystem, check_idempotent, grouped_snapshot_text, one_host_per_family, snapshot_text};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+fn is_idempotent(family: Family, owner: &'static str, prepare: fn(FakeSystem) -> FakeSystem) -> Result<(), String> {
+    let role = part("data", move |cx| {
+        cx.add(directory("/var/cache/a").owner(owner).group(owner))
+    });
+    check_idempotent(&one_host_per_family(family).role(role).build().unwrap(), prepare)
+}
+
+#[test]
+fn fake_hosts_have_the_accounts_of_their_family() {
+    for (family, owner) in [
+        (Family::Debian, "www-data"),
+        (Family::Debian, "mail"),
+        (Family::RedHat, "ftp"),
+    ] {
+        assert_eq!(is_idempotent(family, owner, |system| system), Ok(()));
+    }
+    let error = is_idempotent(Family::RedHat, "www-data", |system| system).unwrap_err();
+    assert!(
+        error.contains("unknown user `www-data`") && error.contains("`.provides_user(…)`"),
+        "{error}"
+    );
+    assert_eq!(
+        is_idempotent(Family::RedHat, "nginx", |system| system.with_user("nginx")),
+        Ok(())
+    );
+    assert!(
+        FakeSystem::new()
+            .with_group("ssl-cert")
+            .machine()
+            .groups
+            .contains_key("ssl-cert")
+    );
+}
+
+#[test]
+fn host_of_each_family_sees_no_other_host() {
+    let role = part("peers", |cx| {
+        assert_eq!(cx.hosts_with::<crate::composition::Part>(), [cx.host()]);
+        assert_eq!(cx.require_family().unwrap().to_string(), cx.name().as_str());
+    });
+    let cluster = one_host_per_family(Family::ALL).role(role).build().unwrap();
+    assert_eq!(cluster.compile().unwrap().hosts.len(), 4);
+}
+
+fn web_cluster(pattern: &str) -> Result<Cluster> {
+    let role = part("web", |cx| {
+        cx.add(file("/etc/name").content(format!("{}\r\n", cx.name())));
+        let login = command(["login", "a b"]).secret_argument_visible_to_all_users(Secret::from_env("TOKEN"));
+        cx.add(login.input("one\ntwo\n").creates("/done"));
+    });
+    Cluster::new("lab").hosts(hosts(pattern).role(role)).build()
+}
+
+const STALE_DIRECTORY: &str = "TEST_KIT_SNAPSHOTS";
+
+/// Runs in a child process of `snapshot_of_a_removed_host_fails`, because `insta` reads its mode from the environment.
+fn assert_snapshots_of_one_host(directory: &str) {
+    let mut settings = insta::Settings::clone_current();
+    settings.set_snapshot_path(directory);
+    settings.bind(|| mesos_iac::assert_cluster_snapshot!("lab", web_cluster("web-1")));
+}
+
+#[test]
+fn snapshot_of_a_removed_host_fails() {
+    if let Ok(directory) = std::env::var(STALE_DIRECTORY) {
+        return assert_snapshots_of_one_host(&directory);
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(format!("it__test_kit__lab__{name}.snap"));
+    for host in web_cluster("web-[1-2]").unwrap().compile().unwrap().hosts {
+        std::fs::write(
+            path(host.name().as_str()),
+            format!("---\nsource: a.rs\n---\n{}", snapshot_text(&host)),
+        )
+        .unwrap();
+    }
+    std::fs::write(path("plan"), "---\nsource: a.rs\n---\nanother test\n").unwrap();
+    let run = |mode| {
+        let mut test = std::process::Command::new(std::env::current_exe().unwrap());
+        test.args(["--exact", "test_kit::snapshot_of_a_removed_host_fails"]);
+        test.env(STALE_DIRECTORY, directory.path())
+            .env("INSTA_UPDATE", mode)
+            .output()
+            .unwrap()
+    };
+    let failed = String::from_utf8(run("no").stdout).unwrap();
+    assert!(
+        failed.contains(&format!(
+            "no longer in the definition:\n  {}\n",
+            path("web-2").display()
+        )),
+        "{failed}"
+    );
+    assert!(run("always").status.success());
+    assert_eq!(
+        ["web-1", "web-2", "plan"].map(|name| path(name).exists()),
+        [true, false, true]
+    );
+    assert!(run("no").status.success());
+}
+
+#[test]
+fn grouped_snapshot_has_equal_resources_once() {
+    let text = |pattern| grouped_snapshot_text(&web_cluster(pattern).unwrap().compile().unwrap());
+    crate::support::assert_snapshot("test_kit__grouped", text("web-[1-2]"));
+    let (old, new) = (text("web-[1-2]"), text("web-[1-3]"));
+    let added = new
+        .lines()
+        .filter(|line| !old.lines().any(|known| known == *line))
+        .collect::<Vec<_>>();
+    assert_eq!(
+        added,
+        [
+            "host web-3",
+            "======== web-[1-3] ========",
+            "======== web-3 ========",
+            "  | web-3\\u{d}"
+        ]
+    );
+}
+
+#[test]
+fn grouped_snapshot_rejects_an_invalid_definition() {
+    let invalid = Cluster::new("lab").hosts(host("a").without(package("aa"), "r")).build();
+    let panic = catch_unwind(AssertUnwindSafe(|| {
+        mesos_iac::assert_grouped_snapshot!("never", invalid);
+    }))
+    .unwrap_err();
+    assert!(
+        panic
+            .downcast_ref::<String>()
+            .unwrap()
+            .contains("no role of its hosts declares it")
+    );
+}

@@ -1,0 +1,10 @@
+use mesos_iac::prelude::*;
+
+struct Disk;
+
+#[derive(Attributes)]
+struct Lab {
+    disks: Vec<Disk>,
+}
+
+fn main() {}
