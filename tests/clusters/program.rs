@@ -19,6 +19,7 @@ mod mistakes;
 mod ordinary;
 mod os;
 mod plans;
+mod server_roles;
 mod storage_profiles_before;
 mod yum;
 mod zookeeper;
@@ -47,6 +48,7 @@ fn selected_cluster() -> Result<Cluster> {
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
         "plans" => plans::cluster(),
+        "server_roles" => server_roles::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
         "yum" => yum::cluster(),
         "zookeeper" => zookeeper::cluster(),

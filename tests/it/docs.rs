@@ -320,7 +320,9 @@ fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
     let files = ["builder.rs", "sql.rs", "tool.rs"].map(|file| parse_rust_file(&directory.join(file)));
     for item in files.into_iter().flat_map(|file| file.items) {
         if let Item::Macro(item) = item
-            && let Some(name) = item.ident.filter(|name| name != "impl_declare")
+            && let Some(name) = item
+                .ident
+                .filter(|name| name != "impl_declare" && name != "merge_method")
         {
             let rule = item.mac.tokens.to_string();
             let body = rule

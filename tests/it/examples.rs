@@ -24,6 +24,7 @@ examples! {
     ansible_mesos "../../examples/ansible_mesos.rs",
     cloud_native_stack "../../examples/cloud_native_stack.rs",
     directory_service "../../examples/directory_service.rs",
+    docker_engine "../../examples/docker_engine.rs",
     k3s_join_token "../../examples/k3s_join_token.rs",
     marathon_apps "../../examples/marathon_apps.rs",
     nginx_workers "../../examples/nginx_workers.rs",
@@ -33,7 +34,6 @@ examples! {
     rolling_zookeeper "../../examples/rolling_zookeeper.rs",
     schema_migration "../../examples/schema_migration.rs",
     secrets "../../examples/secrets.rs",
-    server_roles "../../examples/server_roles/main.rs",
     stacki_appliances "../../examples/stacki_appliances.rs",
     stacki_mesos "../../examples/stacki_mesos.rs",
     storage_profiles "../../examples/storage_profiles.rs",
@@ -48,6 +48,7 @@ pub(crate) const EXAMPLES: [Example; 17] = [
     ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
     ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
     ("directory_service", directory_service::cluster, &[]),
+    ("docker_engine", docker_engine::cluster, &[]),
     ("k3s_join_token", k3s_join_token::cluster, &[]),
     ("marathon_apps", marathon_apps::cluster, &[]),
     ("nginx_workers", nginx_workers::cluster, &[]),
@@ -57,7 +58,6 @@ pub(crate) const EXAMPLES: [Example; 17] = [
     ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
     ("schema_migration", schema_migration::cluster, &[]),
     ("secrets", secrets::cluster, &[]),
-    ("server_roles", server_roles::cluster, &[]),
     ("stacki_appliances", stacki_appliances::cluster, &["java-version"]),
     ("stacki_mesos", stacki_mesos::cluster, &[]),
     (
@@ -71,7 +71,10 @@ pub(crate) const EXAMPLES: [Example; 17] = [
 #[test]
 fn examples_match_snapshots() {
     for (name, cluster, _) in EXAMPLES {
-        snapshot_settings().bind(|| assert_cluster_snapshot!(name, cluster()));
+        snapshot_settings().bind(|| match name {
+            "web_shop" => mesos_iac::assert_grouped_snapshot!(name, cluster()),
+            _ => assert_cluster_snapshot!(name, cluster()),
+        });
     }
 }
 
@@ -114,7 +117,7 @@ fn second_apply_of_examples_changes_nothing() {
         let lab = Lab::new(name);
         let run = |arguments: &[&str]| {
             lab.run_with(arguments, |command| {
-                // The examples `secrets`, `server_roles` and `web_shop` read a secret from this variable.
+                // The examples `secrets` and `web_shop` read a secret from this variable.
                 command.env("DATABASE_PASSWORD", "test password");
             })
         };
@@ -144,8 +147,7 @@ fn workloads_of_examples_match_snapshot() {
 #[test]
 fn examples_are_short_and_documented() {
     for (name, ..) in EXAMPLES {
-        let read = |suffix| std::fs::read_to_string(repository().join(format!("examples/{name}{suffix}")));
-        let text = read(".rs").or_else(|_| read("/main.rs")).unwrap();
+        let text = std::fs::read_to_string(repository().join(format!("examples/{name}.rs"))).unwrap();
         assert!(text.lines().count() < 150, "{name} has 150 lines or more");
         assert!(text.starts_with("//! "), "{name} has no module documentation");
     }

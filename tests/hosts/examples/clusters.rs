@@ -7,7 +7,6 @@ use super::mesos_updates::{
 };
 use super::stage::{ELECTION_TIMEOUT, Stage};
 use crate::bed::{Bed, eventually};
-use crate::packages::PackageRepository;
 use crate::program::Program;
 use mesos_iac::lab::Lab;
 
@@ -538,110 +537,5 @@ pub(crate) fn zookeeper_accepts_every_setting(bed: &Bed) -> String {
     format!(
         "zoo.cfg with every setting: {changed} changes on 4 hosts, then 0; ZooKeeper uses ports, directories, limits, purge \
          interval, allowed words, heap size and super user; 3 voters with one leader, and an observer"
-    )
-}
-
-pub(super) const SHOP_HOSTS: [&str; 4] = ["lb", "app-1", "app-2", "db"];
-
-/// Script that creates packages for two versions of the app. The app is an HTTP server that answers with its version.
-const CREATE_SHOP_PACKAGES: &str = r#"for version in 1.4.0 1.5.0; do
-    tree=packages/shop-app_$version
-    mkdir -p $tree/DEBIAN $tree/usr/bin $tree/lib/systemd/system
-    printf 'Package: shop-app\nVersion: %s\nArchitecture: all\nMaintainer: x <x@example.com>\nDescription: shop\n' $version \
-        >$tree/DEBIAN/control
-    printf '[Service]\nEnvironmentFile=/etc/default/shop-app\nExecStart=/usr/bin/shop-app\n[Install]\nWantedBy=multi-user.target\n' \
-        >$tree/lib/systemd/system/shop-app.service
-    cat >$tree/usr/bin/shop-app <<END
-#!/usr/bin/perl
-use IO::Socket::INET;
-my \$server = IO::Socket::INET->new(LocalPort => 8080, Listen => 9, ReuseAddr => 1) or die;
-while (my \$client = \$server->accept) {
-    while (<\$client>) { last if /^\\s*\$/ }
-    print \$client "HTTP/1.0 200 OK\\r\\n\\r\\nshop $version with \$ENV{PGHOST}";
-}
-END
-    chmod 0755 $tree/usr/bin/shop-app
-done"#;
-
-/// Runs an SQL query from the host `app-1`. Takes the database settings from the environment variables of the running
-/// app.
-fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
-    let environment = "xargs -0 -a /proc/$(systemctl show -P MainPID shop-app)/environ";
-    let psql = r#"sh -c 'exec env "$@" psql -Atc "$0"'"#;
-    stage.run_on("app-1", &format!("{environment} {psql} \"{sql}\""))
-}
-
-pub(crate) fn web_shop_upgrades_its_app(bed: &Bed) -> String {
-    let mut stage = Stage::new(bed, Program::example(bed, "web_shop"), &SHOP_HOSTS)
-        .with_env_var("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
-    let repository = PackageRepository::build(CREATE_SHOP_PACKAGES);
-    for host in ["app-1", "app-2"] {
-        repository.copy_to(bed, stage.test_host(host), "/srv/shop");
-    }
-    let inputs = format!(
-        "[set]\n\"shop.repository\" = \"file:/srv/shop/\"\n\"shop.repository_key\" = \"\"\"\n{}\"\"\"\n",
-        repository.key
-    );
-    stage.program = stage
-        .program
-        .clone()
-        .with_options(["--inputs", &bed.write_temp_file("shop.toml", inputs)]);
-    let (_, changed) = stage.converge();
-
-    let page = |stage: &Stage<'_>| {
-        let request = format!(
-            "exec 3<>/dev/tcp/{}/80 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && timeout 5 cat <&3",
-            stage.address("lb")
-        );
-        stage.run_on("db", &format!("bash -c \"{request}\" || true"))
-    };
-    let database = stage.address("db").to_owned();
-    eventually("an answer of the app", Duration::from_secs(20), || {
-        page(&stage).contains(&format!("shop 1.4.0 with {database}"))
-    });
-    assert_eq!(stage.run_on("lb", "runuser -u anna -- sudo -n id -u"), "0\n");
-    stage.run_on(
-        "app-1",
-        "apt-get -qq install --no-install-recommends postgresql-client-15",
-    );
-    query_as_app(&stage, "CREATE TABLE orders AS SELECT 'teapot' AS item");
-    let intruder = format!("PGPASSWORD=wrong psql -h {database} -U shop -c '' 2>&1 || true");
-    assert!(
-        stage
-            .run_on("app-1", &intruder)
-            .contains("password authentication failed")
-    );
-
-    let backup = "sed 's/.*postgres //' /etc/cron.d/shop-backup | tail -n 1 | runuser -u postgres -- sh";
-    stage.run_on("db", backup);
-    stage.run_on("db", &format!("systemctl stop postgresql@15-main && ! ({backup})"));
-    assert!(
-        stage
-            .run_on("db", "zcat /var/backups/shop/*.sql.gz")
-            .contains("\nteapot\n")
-    );
-
-    stage.program = stage.program.clone().with_options(["--set", "shop.release=1.5.0"]);
-    stage
-        .program
-        .run(&["plan", "--detailed-exitcode"], 2)
-        .assert_output_contains("1.4.0 → 1.5.0");
-    let upgrade = stage.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!(
-        (upgrade.summary_number("changed"), upgrade.summary_number("refreshes")),
-        (2, 2)
-    );
-    eventually("an answer of the new version", Duration::from_secs(20), || {
-        page(&stage).contains("shop 1.5.0")
-    });
-    bed.operate(Lab::reboot, &SHOP_HOSTS.map(|host| stage.test_host(host)));
-    eventually("an answer after the reboot", Duration::from_secs(20), || {
-        page(&stage).contains("shop 1.5.0")
-    });
-    assert_eq!(query_as_app(&stage, "SELECT item FROM orders"), "teapot\n");
-    stage.assert_apply_changes_nothing();
-    format!(
-        "{changed} changes on {} hosts; an upgrade changes 2 packages and restarts 2 services; 0 after a reboot",
-        SHOP_HOSTS.len()
     )
 }

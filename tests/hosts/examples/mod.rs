@@ -49,7 +49,6 @@ pub(crate) fn groups() -> Vec<Group> {
         measured_group!(&stage(&clusters::STORAGE_HOSTS), clusters: storage_profiles_survive_upgrade_and_failover),
         measured_group!(&stage(&clusters::ANSIBLE_HOSTS), clusters: ansible_mesos_is_updated_and_deploys_an_app),
         measured_group!(&stage(&clusters::ENSEMBLE_HOSTS), clusters: zookeeper_accepts_every_setting),
-        measured_group!(&stage(&clusters::SHOP_HOSTS), clusters: web_shop_upgrades_its_app),
         measured_group!(&stage(&clusters::CLOUD_HOSTS), clusters: cloud_native_stack_separates_tenants),
         measured_group!(&stage(&clusters::PHOTON_HOSTS), clusters: photon_agents_start_without_packages),
         measured_group!(&stage(&clusters::APPLIANCE_HOSTS), clusters: stacki_appliances_converge),

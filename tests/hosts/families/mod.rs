@@ -1,6 +1,7 @@
 //! Tests on other Linux families and releases. The definitions are in `tests/clusters/families`.
 
 mod debian;
+mod docker_engine;
 mod limited;
 mod mirror;
 mod mixed;
@@ -12,6 +13,8 @@ mod rpm_random;
 mod selinux;
 mod server_roles;
 mod systems;
+mod upstream;
+mod web_shop;
 
 use crate::group::Group;
 use crate::host::Cases;
@@ -75,6 +78,8 @@ pub(crate) fn groups() -> Vec<Group> {
             &["server-debian", "server-rocky:rocky9"],
             server_roles::TESTS,
         ),
+        CASES.group("web-shop", web_shop::HOSTS, web_shop::TESTS),
+        CASES.group("docker-engine", &["debian", "rocky:rocky9"], docker_engine::TESTS),
         CASES.group("systems", &["rocky:rocky9", "suse:opensuse15"], systems::TESTS),
     ]
 }

@@ -1,221 +1,176 @@
-//! Tests the example `server_roles` on a Debian host and a Rocky host. `server-roles.sh` provides fake packages and
-//! download sites.
+//! Tests the server roles on a Debian host and a Rocky host, with the settings that the example `web_shop` lacks. The
+//! definition is `tests/clusters/server_roles.rs`.
 
+use super::upstream::{can_connect, converge, prepare, run_as, run_over_ssh};
 use crate::bed::eventually;
 use crate::host::{Host, Test};
 use crate::program::Program;
-use std::path::Path;
-use std::process::Output;
 use std::time::Duration;
 
-pub(crate) const TESTS: &[Test] = &[(
-    "server_roles_work_on_debian_and_rocky",
-    server_roles_work_on_debian_and_rocky,
-)];
+pub(crate) const TESTS: &[Test] = &[("roles_work_on_debian_and_rocky", roles_work_on_debian_and_rocky)];
 
-const PASSWORD: &str = r#"it's a "$ecret"#;
-
-/// Docker configuration for test hosts, which lack the overlay driver and have a read-only `/proc/sys`.
-const DOCKER_DAEMON_JSON: &str =
-    r#"{"log-driver": "local", "storage-driver": "vfs", "ip-forward": false, "iptables": false}"#;
-
-/// Settings for the second run. They change the options that the example leaves at their defaults.
-const CHANGED_SETTINGS: [&str; 9] = [
-    "postgresql.port=5433",
-    r#"nginx.sites=[{"names": ["shop.example"], "listen": ["443 ssl"],
-        "certificate": "/srv/tls.crt", "certificate_key": "/srv/tls.key",
-        "proxy_pass": "http://app", "directives": ["location /ping { return 200 pong; }"]}]"#,
-    r#"nginx.upstreams=[{"name": "app", "servers": ["127.0.0.1:9101"], "method": "least_conn"}]"#,
-    r#"ssh.allow_users=["deploy"]"#,
-    "ssh.banner=Authorized use only",
-    "ssh.sftp_only_group=nosudo",
-    "node_exporter.port=9101",
-    "node_exporter.web_config=env:WEB_CONFIG",
-    r#"node_exporter.disabled_collectors=["loadavg"]"#,
-];
-
-fn server_roles_work_on_debian_and_rocky(debian: &Host<'_>) {
-    let hosts = debian.all_in_group();
-    let program = prepare_hosts(debian, &hosts[1]);
-    let plan = program.run(&["plan", "--detailed-exitcode"], 2);
-    for resource in [
-        "package[docker-ce]",
-        "service[sshd",
-        "service[ssh",
-        "service[node_exporter",
-    ] {
-        plan.assert_output_contains(resource);
-    }
+fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
+    let (bed, hosts) = (debian.bed, debian.all_in_group());
+    let rocky = &hosts[1];
+    prepare(&[(debian, "debian"), (rocky, "rocky")]);
+    debian.sh("apt-get -qq install --no-install-recommends curl");
+    rocky.sh(
+        "cd /srv; /opt/debian/usr/bin/openssl req -config /dev/null -x509 -newkey ed25519 -nodes \
+                  -subj /CN=secure.test -keyout tls.key -out tls.crt",
+    );
+    let certificate = rocky.sh("cat /srv/tls.crt");
+    bed.write_file(debian.name, "/srv/tls.crt", "644", certificate.as_bytes());
+    let key = std::fs::read_to_string(format!("{}.pub", bed.private_key_path())).unwrap();
+    let program = Program::cluster(bed, "server_roles")
+        .with_options(["--inputs", &bed.inputs_file()])
+        .with_env_var("PUBLIC_KEY", &key)
+        .with_env_var("CERTIFICATE", &certificate)
+        .with_env_var("TLS_KEY", &rocky.sh("cat /srv/tls.key"))
+        .with_env_var("PASSWORD", "sesame");
     converge(&program);
     for host in &hosts {
-        check_docker(host);
-        check_postgresql(host, 5432);
-        check_nginx(host);
-        check_ssh(host);
-        check_exporter(host);
+        check_logins(host);
+        check_sites(host);
+        check_app(host);
+        check_databases(host);
     }
+    // The client may have started before its server. It would then try again only after two minutes.
+    rocky.sh("chronyc burst 4/4");
+    eventually("the client reaches its time server", Duration::from_secs(90), || {
+        rocky
+            .sh("chronyc -n sources")
+            .contains(&format!("^* {}", bed.address(debian.name)))
+    });
+    check_debian_updates(debian);
+    check_rocky_updates(rocky);
 
-    let key = include_str!("../../../examples/templates/anna.pub");
-    let keys = ["revoked_keys", "trusted_user_ca_keys"].map(|name| format!("ssh.{name}=[{key:?}]"));
-    let changes = CHANGED_SETTINGS.into_iter().chain(keys.iter().map(String::as_str));
-    let changed = program
-        .with_options(changes.flat_map(|setting| ["--set", setting]))
-        .with_env_var("WEB_CONFIG", "http_server_config: {headers: {X-Frame-Options: deny}}");
-    for host in &hosts {
-        host.sh("PATH=$PATH:/opt/debian/usr/bin; cd /srv
-             openssl req -config /dev/null -x509 -newkey ed25519 -nodes -subj /CN=shop.example -keyout tls.key -out tls.crt");
-    }
-    converge(&changed);
-    hosts.iter().for_each(check_changed_settings);
-}
+    // The firewall must not trust a port on which the SSH server does not listen.
+    let unchanged = debian.sh("nft list ruleset");
+    let without_sshd = program.clone().with_env_var("STAGE", "wrong-port");
+    without_sshd
+        .run(&["apply"], 4)
+        .assert_output_contains("the firewall would block SSH");
+    assert_eq!(debian.sh("nft list ruleset"), unchanged);
 
-/// Prepares both hosts, and returns the example program. The program is configured with the host addresses and with the
-/// address of the mirror on the Rocky host.
-fn prepare_hosts<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
-    let bed = debian.bed;
-    let mut inputs = Vec::new();
-    for (host, name) in [(debian, "debian"), (rocky, "rocky")] {
-        bed.write_file(host.name, "/root/prepare", "755", include_bytes!("server-roles.sh"));
-        host.sh(&format!("/root/prepare {name}"));
-        inputs.push(format!("[host.{name}]\naddress = \"{}\"\n", bed.address(host.name)));
-    }
-    let mirror = format!("http://{}:8000", bed.address(rocky.name));
-    let digest = |path: &str| rocky.sh(&format!("sha256sum /srv/mirror/{path}"))[..64].to_owned();
-    let settings = [
-        format!("docker.mirror={mirror}/docker"),
-        format!("docker.apt_key_sha256={}", digest("docker/debian/gpg")),
-        format!("docker.daemon_json={DOCKER_DAEMON_JSON}"),
-        format!("node_exporter.mirror={mirror}/exporter"),
-        format!("node_exporter.sha256={}", digest("exporter/*/*")),
-    ];
-    Program::example(bed, "server_roles")
-        .with_options(["--inputs", &bed.write_temp_file("server_roles.toml", inputs.concat())])
-        .with_options(settings.iter().flat_map(|setting| ["--set", setting]))
-        .with_env_var("DATABASE_PASSWORD", PASSWORD)
-}
-
-/// Applies the definition, and asserts that the next run changes nothing.
-#[track_caller]
-fn converge(program: &Program<'_>) {
-    let first = program.start(&["apply", "--detailed-exitcode"]);
-    first.wait_at_most(Duration::from_secs(480)).expect(2);
-    program.run(&["apply", "--detailed-exitcode"], 0);
-}
-
-/// Logs in to the host as `user` with the `ssh` program, and runs a command.
-fn run_over_ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
-    let bed = host.bed;
-    let known_hosts = format!("-oUserKnownHostsFile={}", bed.known_hosts().display());
-    let mut ssh = bed.controller_command(Path::new("ssh"));
-    ssh.args([
-        "-F/dev/null",
-        "-oBatchMode=yes",
-        &known_hosts,
-        "-i",
-        bed.private_key_path(),
-    ]);
-    ssh.args(["-l", user, bed.address(host.name), command]);
-    ssh.output().unwrap()
-}
-
-#[track_caller]
-fn run_as_deploy_user(host: &Host<'_>, command: &str) -> String {
-    let output = run_over_ssh(host, "deploy", command);
-    assert!(output.status.success(), "{}: {output:?}", host.name);
-    String::from_utf8(output.stdout).unwrap()
-}
-
-#[track_caller]
-fn assert_cannot_log_in(host: &Host<'_>, user: &str) {
-    let stderr = String::from_utf8(run_over_ssh(host, user, "true").stderr).unwrap();
-    assert!(stderr.contains("Permission denied (publickey)."), "{stderr}");
-}
-
-#[track_caller]
-fn assert_has_lines(text: &str, expected: &[&str]) {
-    for line in expected {
-        assert!(text.lines().any(|found| found == *line), "{line:?} is missing:\n{text}");
+    converge(&program.with_env_var("STAGE", "changed"));
+    for (host, other) in [(debian, rocky), (rocky, debian)] {
+        assert!(
+            run_over_ssh(host, &["-l", "anna.b", "-p", "2222"], "true")
+                .status
+                .success()
+        );
+        assert!(!run_over_ssh(host, &["-l", "anna.b"], "sudo -n true").status.success());
+        assert!(!run_over_ssh(host, &["-l", "ben"], "true").status.success());
+        assert_eq!(request(host, "b.test", "/"), "site a\n", "a removed site is gone");
+        assert!(!can_connect(other, host, 443));
+        host.sh("runuser -u postgres -- psql -p 5433 -Atc 'SHOW max_connections' | grep -x 60");
     }
 }
 
-fn check_docker(host: &Host<'_>) {
+fn check_logins(host: &Host<'_>) {
+    assert_eq!(run_as(host, "anna.b", "sudo -n -u nobody id -un"), "nobody\n");
     assert_eq!(
-        run_as_deploy_user(host, "docker info -f '{{.LoggingDriver}}'"),
-        "local\n"
+        run_as(host, "ben", "sudo -n id -u; sudo -n true 2>/dev/null || echo denied"),
+        "0\ndenied\n"
     );
-    assert!(!host.succeeds("runuser -u nosudo docker ps"));
-}
-
-fn check_postgresql(host: &Host<'_>, port: u16) {
-    let psql = format!("psql -h 127.0.0.1 -p {port} -U shop -wAtq shop");
-    let statements = format!("CREATE TABLE t{port} AS SELECT similarity('tea', 'tea'); SHOW max_connections");
-    host.bed
-        .write_file(host.name, "/root/password", "600", PASSWORD.as_bytes());
-    let output = host.sh(&format!(r#"PGPASSWORD=$(cat /root/password) {psql} -c "{statements}""#));
-    assert_eq!(output, "50\n");
-    host.sh(&format!(
-        "PGPASSWORD=wrong {psql} 2>&1 | grep 'password authentication failed'"
-    ));
-    let reader = format!("psql -p {port} -At shop -c");
-    assert_eq!(run_as_deploy_user(host, &format!("{reader} 'TABLE t{port}'")), "1\n");
-    run_as_deploy_user(
-        host,
-        &format!("{reader} 'DELETE FROM t{port}' 2>&1 | grep 'permission denied'"),
-    );
-}
-
-fn check_nginx(host: &Host<'_>) {
-    let get = |name: &str, options: &str| host.sh(&format!("curl -sS -H 'Host: {name}' {options} localhost/?a"));
-    assert_eq!(get("shop.example", ""), "<h1>Shop</h1>\n");
-    let redirect = get("www.shop.example", "-o /dev/null -w '%{http_code} %{redirect_url}'");
-    assert_eq!(redirect, "301 http://shop.example/?a");
-    // Expect an error status from the proxy, because no app runs behind it.
-    assert_eq!(get("api.shop.example", "-o /dev/null -w '%{http_code}'"), "502");
-}
-
-fn check_ssh(host: &Host<'_>) {
-    let ciphers = "ciphers chacha20-poly1305@openssh.com,aes256-gcm@openssh.com,aes256-ctr";
-    let server = [
+    assert!(!run_over_ssh(host, &["-l", "root"], "true").status.success());
+    let settings = host.sh("sshd -T");
+    for line in [
+        "passwordauthentication no",
         "permitrootlogin no",
         "x11forwarding no",
-        "revokedkeys none",
-        "disableforwarding yes",
-        ciphers,
-    ];
-    assert_has_lines(&run_as_deploy_user(host, "sudo sshd -T"), &server);
-    assert_has_lines(
-        &run_as_deploy_user(host, "ssh -G example"),
-        &["hashknownhosts yes", ciphers],
+        "maxsessions 7",
+    ] {
+        assert!(
+            settings.lines().any(|found| found == line),
+            "{line} is missing:\n{settings}"
+        );
+    }
+}
+
+fn request(host: &Host<'_>, name: &str, path: &str) -> String {
+    host.sh(&format!(
+        "curl -sS -w '%{{redirect_url}}' -H 'Host: {name}' http://127.0.0.1{path}"
+    ))
+}
+
+fn check_sites(host: &Host<'_>) {
+    assert_eq!(request(host, "www.a.test", "/"), "site a\n");
+    assert_eq!(request(host, "b.test", "/ping"), "pong");
+    assert!(request(host, "b.test", "/x?y").ends_with("http://a.test/x?y"));
+    assert!(request(host, "secure.test", "/x").ends_with("https://secure.test/x"));
+    // The amendment of the definition is in force.
+    host.sh("curl -sSI 127.0.0.1 | grep -i '^x-edited: yes'");
+}
+
+fn check_app(host: &Host<'_>) {
+    let answer = host.sh("curl -sS --cacert /srv/tls.crt --resolve secure.test:443:127.0.0.1 https://secure.test/");
+    assert_eq!(answer, r#"echo /var/lib/echo a "b" \n $c `d` %h # sesame"#);
+}
+
+fn check_databases(host: &Host<'_>) {
+    let psql = "PGPASSWORD=sesame psql -h 127.0.0.1 -wAtq";
+    assert_eq!(
+        host.sh(&format!("{psql} -U one one -c \"SELECT similarity('a', 'a')\"")),
+        "1\n"
     );
-    assert_cannot_log_in(host, "root");
-    assert!(run_over_ssh(host, "nosudo", "true").status.success());
+    host.sh(&format!("{psql} -U one all -c '' 2>&1 | grep 'no pg_hba.conf entry'"));
+    host.sh(&format!("{psql} -U all all -c ''"));
+    host.sh("runuser -u postgres -- psql -Atc 'SHOW cluster_name' | grep -Fx \"it's \\\\ here\"");
+
+    let list = "ls /var/backups/postgres/one | sed 's/^20[2-9].*/new/'";
+    host.sh("cd /var/backups/postgres/one && touch 2001-01-01T000000Z.dump 2002-01-01T000000Z.dump by-hand.dump");
+    host.sh("runuser -u postgres -- psql -c 'ALTER DATABASE one ALLOW_CONNECTIONS false' && ! systemctl start postgres-backup-one");
+    assert_eq!(
+        host.sh(list),
+        "2001-01-01T000000Z.dump\n2002-01-01T000000Z.dump\nby-hand.dump\n"
+    );
+    host.sh("runuser -u postgres -- psql -c 'ALTER DATABASE one ALLOW_CONNECTIONS true' && systemctl start postgres-backup-one");
+    assert_eq!(host.sh(list), "2002-01-01T000000Z.dump\nnew\nby-hand.dump\n");
 }
 
-fn check_exporter(host: &Host<'_>) {
-    host.sh("echo 'backups_total 3' >/var/lib/node_exporter/backups.prom && test ! -e /usr/local/bin/NOTICE");
-    let collectors =
-        ["systemd", "loadavg"].map(|name| format!("node_scrape_collector_success{{collector=\"{name}\"}} 1"));
-    let metrics = host.sh("curl -sS --retry 5 --retry-connrefused localhost:9100/metrics");
-    assert_has_lines(&metrics, &["backups_total 3", &collectors[0], &collectors[1]]);
-    host.sh("pgrep -u node_exporter -x node_exporter");
+/// The versions after an automatic update. Only `urgent` has a security update and is not excluded.
+const UPDATED_VERSIONS: &str = "c++-excluded 1\nordinary 1\nurgent 2\n";
+
+fn check_debian_updates(host: &Host<'_>) {
+    host.sh(r#"set -e; mkdir /srv/updates; cd /srv/updates
+        build() {
+            mkdir -p tree/DEBIAN $3
+            printf 'Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: x\nDescription: x\n' $1 $2 >tree/DEBIAN/control
+            dpkg-deb --build tree $3/$1.deb >/dev/null
+            { cat tree/DEBIAN/control; printf 'Filename: ./%s\nSize: %s\nSHA256: %.64s\n\n' $1.deb $(wc -c <$3/$1.deb) "$(sha256sum $3/$1.deb)"; } >>$3/Packages
+        }
+        for name in urgent ordinary c++-excluded; do build $name 1 old; done
+        dpkg --install old/*.deb
+        build urgent 2 bookworm-security; build c++-excluded 2 bookworm-security; build ordinary 2 bookworm
+        for suite in bookworm bookworm-security; do
+            printf 'Origin: Debian\nLabel: Debian\nCodename: %s\nDate: %s\nSHA256:\n %.64s %s Packages\n' \
+                $suite "$(date -Ru -d yesterday)" "$(sha256sum $suite/Packages)" $(wc -c <$suite/Packages) >$suite/Release
+            echo "deb [trusted=yes] copy:/srv/updates/$suite ./" >>/etc/apt/sources.list
+        done
+        systemctl is-active apt-daily.timer apt-daily-upgrade.timer
+        /usr/lib/apt/apt.systemd.daily"#);
+    let versions = host.sh("dpkg-query -W -f '${Package} ${Version}\\n' c++-excluded ordinary urgent");
+    assert_eq!(versions, UPDATED_VERSIONS);
 }
 
-fn check_changed_settings(host: &Host<'_>) {
-    check_postgresql(host, 5433);
-    let curl = "curl -fsS --cacert /srv/tls.crt --resolve shop.example:443:127.0.0.1 https://shop.example";
-    eventually("the proxy", Duration::from_secs(30), || {
-        host.succeeds(&format!("{curl}/metrics"))
-    });
-    assert_eq!(host.sh(&format!("{curl}/ping")), "pong");
-    let metrics = host.sh(&format!("{curl}/metrics --include"));
-    assert_has_lines(&metrics, &["X-Frame-Options: deny"]);
-    assert!(metrics.contains("backups_total 3") && !metrics.contains("node_load1"));
-    assert!(String::from_utf8_lossy(&run_over_ssh(host, "deploy", "true").stderr).contains("Authorized use only"));
-    assert_cannot_log_in(host, "nosudo");
-    let expected = [
-        "chrootdirectory %h",
-        "revokedkeys /etc/ssh/revoked_keys",
-        "trustedusercakeys /etc/ssh/trusted_user_ca_keys",
-    ];
-    assert_has_lines(&run_as_deploy_user(host, "sudo sshd -T -C user=nosudo"), &expected);
+fn check_rocky_updates(host: &Host<'_>) {
+    host.sh(r#"set -e; cd /var/tmp
+        for name in urgent ordinary c++-excluded; do for version in 1 2; do
+            printf '%s\n' "Name: $name" "Version: $version" 'Release: 1' 'Summary: x' 'License: MIT' 'BuildArch: noarch' \
+                %description %files >update.spec
+            rpmbuild -bb --quiet --define '_topdir /var/tmp/updates' --define "_rpmdir /srv/updates-$version" update.spec
+        done; done
+        rpm --install /srv/updates-1/*/*.rpm
+        { echo '<updates><update type="security" status="final"><id>S-1</id><pkglist><collection>'
+          printf '<package name="%s" version="2" release="1" epoch="0" arch="noarch"/>' urgent c++-excluded
+          echo '</collection></pkglist></update></updates>'; } >updateinfo.xml
+        createrepo_c --quiet --no-database /srv/updates-2 && modifyrepo_c updateinfo.xml /srv/updates-2/repodata
+        printf '%s\n' '[updates]' baseurl=file:///srv/updates-2 gpgcheck=0 >/etc/yum.repos.d/updates.repo
+        systemctl is-active dnf-automatic.timer
+        systemctl start dnf-automatic.service || { journalctl -u dnf-automatic >&2; false; }"#);
+    assert_eq!(
+        host.sh("rpm -q --qf '%{name} %{version}\\n' c++-excluded ordinary urgent"),
+        UPDATED_VERSIONS
+    );
 }

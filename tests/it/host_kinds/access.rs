@@ -277,14 +277,12 @@ fn invalid_declarations_are_rejected() {
 #[role(name = "shop-certificate")]
 #[resource(private_key("/etc/shop.key"))]
 #[resource(tls = certificate("/etc/shop.crt").key("/etc/shop.key").names(["shop"]).before(resource::<File>("/etc/nginx/nginx.conf")))]
-#[resource(service("nginx").enabled().running().reload_on(tls))]
+#[resource(service("nginx").reload_on(tls))]
 struct ShopCertificate;
 
 #[test]
 fn certificate_of_another_role_reloads_nginx() {
-    let web = host("a")
-        .os(Os::debian("12"))
-        .role(crate::examples::server_roles::nginx::Nginx);
+    let web = host("a").os(Os::debian("12")).role(mesos_iac::servers::Nginx);
     let cluster = Cluster::new("test").hosts(web.role(ShopCertificate));
     let compiled = cluster.build().unwrap().compile().unwrap();
     let order = resource_order(&compiled);

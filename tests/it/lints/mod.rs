@@ -10,6 +10,7 @@ mod library;
 mod marathon;
 mod masters;
 mod releases;
+mod roles;
 mod security;
 mod units;
 
@@ -61,6 +62,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         late_failures::cases(),
         late_failures::firewall_cases(),
         releases::cases(),
+        roles::cases(),
         security::cases(),
         units::cases(),
     ]
@@ -238,7 +240,9 @@ fn each_lint_reports_only_its_bad_cluster() {
 fn every_lint_is_tested_and_documented() {
     let cases = build_all_cases();
     for lint in lint::all() {
-        assert!(cases.iter().any(|case| case.lint == lint), "{} has no case", lint.name);
+        // A clash needs two crates, and would affect all definitions of this program. `tests/outside` tests it.
+        let is_tested = cases.iter().any(|case| case.lint == lint) || *lint == lint::ATTRIBUTE_CLASH;
+        assert!(is_tested, "{} has no case", lint.name);
         assert!(lint.page.len() > 80, "{} has no page", lint.name);
         assert!(
             lint.name

@@ -1,15 +1,18 @@
 #!/bin/bash
-# Prepares a test host for examples/server_roles. The roles install upstream packages such as docker-ce, so this script
-# builds substitutes with the same names. The real programs come from Debian packages, which are unpacked to
+# Prepares a test host for roles that install packages which the testbed lacks, such as docker-ce and Red Hat's nginx.
+# This script builds substitutes with the same names. The real programs come from Debian packages, which are unpacked to
 # /opt/debian. A substitute has only the upstream layout: units, accounts, configuration files, and links to these
 # programs.
 #
-# usage: server-roles.sh debian    unpack Docker, and replace large dependencies with empty packages
-#        server-roles.sh rocky     fill the host's repository, and serve fake download sites for Docker and the node
-#                                  exporter
+# usage: upstream-packages.sh STEP...
+#   debian          replace large dependencies with empty packages, and let chrony start in a container
+#   rocky           fill the host's repository
+#   docker          unpack Docker
+#   docker-site     serve a fake download site for Docker; needs `rocky` and `docker`
+#   prometheus-site serve a fake download site for Prometheus and the node exporter; needs `rocky`
 set -euo pipefail
 export PATH=$PATH:/usr/lib/debian GNUPGHOME=/srv/rpm-signing
-readonly DEBIAN=/opt/debian MIRROR=/srv/mirror WORK=/var/tmp/server-roles UNITS=/usr/lib/systemd/system
+readonly DEBIAN=/opt/debian MIRROR=/srv/mirror WORK=/var/tmp/upstream-packages UNITS=/usr/lib/systemd/system
 
 unpack() {
     local name
@@ -116,18 +119,30 @@ docker_site() {
     tee $MIRROR/docker/{centos,debian}/gpg </etc/pki/rpm-gpg/RPM-GPG-KEY-testbed >/dev/null
 }
 
-exporter_site() {
-    package node_exporter-1.8.2.linux-amd64
-    mv $DEBIAN/usr/bin/prometheus-node-exporter "$tree/node_exporter"
+# usage: release NAME PROGRAM...
+release() {
+    package "$1"
+    mv "${@:2}" "$tree"
     echo 'The role does not install this file.' | put /NOTICE
-    mkdir -p $MIRROR/exporter/v1.8.2
-    tar -C $WORK -c "${tree##*/}" | gzip -1 >"$MIRROR/exporter/v1.8.2/${tree##*/}.tar.gz"
+    mkdir -p $MIRROR
+    tar -C $WORK -c "$1" | gzip -1 >"$MIRROR/$1.tar.gz"
+}
+
+prometheus_site() {
+    unpack prometheus prometheus-node-exporter
+    mv $DEBIAN/usr/bin/{prometheus-node-exporter,node_exporter}
+    release node_exporter $DEBIAN/usr/bin/node_exporter
+    release prometheus $DEBIAN/usr/bin/{prometheus,promtool}
+}
+
+serve_mirror() {
+    systemd-run --quiet $DEBIAN/bin/busybox httpd -f -p 8000 -h $MIRROR
 }
 
 rocky_repository() {
     local repository=/srv/rocky postgres=$DEBIAN/usr/lib/postgresql/15/bin
     package postgresql-server
-    link /usr/bin $postgres/{initdb,postgres,psql}
+    link /usr/bin $postgres/{initdb,postgres,psql,pg_dump,pg_restore}
     put /usr/bin/postgresql-setup 755 <<'END'
 #!/bin/sh
 [ "$*" = --initdb ] && cd / && exec runuser -u postgres -- initdb --auth-local=peer --auth-host=ident -D /var/lib/pgsql/data
@@ -148,13 +163,34 @@ END
     build_rpm $repository '' 'useradd -r -U -d /var/lib/nginx nginx' \
         $'/etc/nginx/conf.d\n/usr/share/nginx\n/var/log/nginx\n%attr(770,nginx,root) /var/lib/nginx'
 
+    package chrony
+    link /usr/sbin $DEBIAN/usr/sbin/chronyd
+    link /usr/bin $DEBIAN/usr/bin/chronyc
+    echo 'pool 2.rocky.pool.ntp.org iburst' | put /etc/chrony.conf
+    # With -x, chronyd leaves the clock alone, which all hosts share with the machine.
+    unit chronyd 'ExecStart=/usr/sbin/chronyd -n -x -u chrony -f /etc/chrony.conf'
+    mkdir -p "$tree/var/lib/chrony"
+    build_rpm $repository '' 'useradd -r -U -d /var/lib/chrony chrony' '%attr(750,chrony,chrony) /var/lib/chrony'
+
+    package nftables
+    link /usr/sbin $DEBIAN/usr/sbin/nft
+    build_rpm $repository
+
+    package dnf-automatic
+    # Debian's dnf has the code of this program, but no command that starts it.
+    printf '%s\n' '#!/usr/bin/python3' 'import sys, dnf.automatic.main as m' 'sys.exit(m.main(sys.argv[1:]))' |
+        put /usr/bin/dnf-automatic 755
+    echo '[commands]' | put /etc/dnf/automatic.conf
+    printf '%s\n' '[Service]' Type=oneshot 'ExecStart=/usr/bin/dnf-automatic /etc/dnf/automatic.conf' |
+        put $UNITS/dnf-automatic.service
+    printf '%s\n' '[Timer]' 'OnCalendar=*-*-* 6:00' '[Install]' WantedBy=timers.target | put $UNITS/dnf-automatic.timer
+    build_rpm $repository
+
     package curl-minimal
     link /usr/bin $DEBIAN/usr/bin/curl
     build_rpm $repository 'Provides: curl'
     # This package can be empty, because the mirror does not use TLS.
     package ca-certificates && build_rpm $repository
-    # This package can be empty, because the host already has the SSH client programs.
-    package openssh-clients && build_rpm $repository
     # Install curl, because Red Hat's rpm depends on curl and uses it to download keys.
     rpm --install $repository/*/curl-minimal-*.rpm
     publish_rpms $repository
@@ -173,25 +209,41 @@ fake_dependencies() {
 }
 
 # Renames the unit of the running SSH server to sshd, as on Red Hat. Also adds an sshd configuration drop-in, which must
-# have no effect after the role ssh_hardening is applied.
+# have no effect after the role SshHardening is applied.
 rename_sshd() {
     systemctl disable --quiet --now ssh
     grep -v '^Alias=' $UNITS/ssh.service >$UNITS/sshd.service
     rm $UNITS/ssh.{service,socket}
-    printf '%s\n' 'X11Forwarding yes' 'Ciphers aes128-ctr,aes256-ctr' >/etc/ssh/sshd_config.d/50-redhat.conf
+    printf '%s\n' 'X11Forwarding yes' 'PermitRootLogin yes' >/etc/ssh/sshd_config.d/50-redhat.conf
     systemctl enable --quiet --now sshd
 }
 
-unpack docker.io containerd runc
-if [[ $1 == debian ]]; then
-    fake_dependencies
-    exit
-fi
-unpack postgresql-15 postgresql-client-15 libpq5 nginx nginx-common prometheus-node-exporter busybox-static curl libcurl4 openssl
-echo $DEBIAN/usr/lib/*-linux-gnu >/etc/ld.so.conf.d/debian.conf
-ldconfig
-docker_site
-exporter_site
-rocky_repository
-rename_sshd
-systemd-run --quiet $DEBIAN/bin/busybox httpd -f -p 8000 -h $MIRROR
+for step; do
+    case $step in
+        debian)
+            fake_dependencies
+            # With -x, chronyd leaves the clock alone, which a container cannot set.
+            mkdir -p /etc/systemd/system/chrony.service.d
+            printf '%s\n' '[Unit]' ConditionCapability= '[Service]' ExecStart= 'ExecStart=!/usr/sbin/chronyd -x' \
+                >/etc/systemd/system/chrony.service.d/container.conf
+            ;;
+        rocky)
+            unpack postgresql-15 postgresql-client-15 libpq5 nginx nginx-common busybox-static curl libcurl4 openssl \
+                chrony nftables libnftables1 libnftnl11 libjansson4
+            echo $DEBIAN/usr/lib/*-linux-gnu >/etc/ld.so.conf.d/debian.conf
+            ldconfig
+            rocky_repository
+            rename_sshd
+            ;;
+        docker) unpack docker.io containerd runc ;;
+        docker-site)
+            docker_site
+            serve_mirror
+            ;;
+        prometheus-site)
+            prometheus_site
+            serve_mirror
+            ;;
+        *) echo "unknown step $step" >&2 && exit 1 ;;
+    esac
+done

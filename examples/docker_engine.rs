@@ -1,4 +1,6 @@
 //! Docker Engine from Docker's own repository, with plugins, daemon options and users.
+//!
+//! Try it with `cargo run --example docker_engine -- render rocky`.
 
 use mesos_iac::prelude::*;
 
@@ -67,6 +69,7 @@ impl Declares for Docker {
         let config = cx.add(file("/etc/docker/daemon.json").content(format!("{}\n", settings.daemon_json)));
         cx.add(service("docker").enabled().running().restart_on((engine, config)));
         for name in &settings.users {
+            cx.add(user(name));
             cx.add(group_member("docker", name));
         }
         Ok(())
@@ -107,4 +110,22 @@ fn add_repository(cx: &mut Cx<'_>, settings: &Settings) -> Result<()> {
     let repository = apt_repository("docker").uri(&url).suite(suite).component(channel);
     cx.add(repository.signed_by_file(APT_KEY_FILE));
     Ok(())
+}
+
+/// Builds the cluster.
+///
+/// # Errors
+/// The definition is invalid.
+pub fn cluster() -> Result<Cluster> {
+    Cluster::new("docker")
+        .role(Docker)
+        .set(Settings::USERS, ["deploy"])
+        .set(Settings::DAEMON_JSON, r#"{"log-driver": "local"}"#)
+        .hosts(host("debian").addr("10.0.0.11").user("deploy").os(Os::debian("12")))
+        .hosts(host("rocky").addr("10.0.0.12").user("deploy").os(Os::rocky("9")))
+        .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
 }

@@ -1,0 +1,150 @@
+//! Strict settings for the OpenSSH server.
+
+use super::checks::{check_line, check_port, check_word, is_debian};
+use super::endpoints::Port;
+use crate::lint::{Level, Lint};
+use crate::lint_rule;
+use crate::prelude::*;
+use std::collections::BTreeMap;
+
+pub(super) const SERVICE: &str = "ssh";
+
+/// Settings of [`SshHardening`]. The [`Firewall`](super::Firewall) uses `ports` and `networks` even without that role.
+#[derive(Debug, Attributes)]
+#[attributes(prefix = "servers.ssh")]
+pub struct SshSettings {
+    /// Ports of the SSH server. If the list is empty, the server keeps its ports, and the firewall opens the host's
+    /// `.port(…)`, or 22.
+    #[attr(default = [])]
+    ports: Vec<u16>,
+    /// Networks from which the firewall accepts SSH connections. If the list is empty, it accepts all addresses.
+    #[attr(default = [])]
+    networks: Vec<String>,
+    /// Lets root log in with a key. Defaults to true, unless the host declares another `.user(…)`.
+    #[attr(default_with = |host| Ok(host.login().is_none_or(|user| user == "root")))]
+    allows_root: bool,
+    /// Keywords of `sshd_config` with their arguments.
+    #[attr(default = [
+        ("AllowAgentForwarding", "no"),
+        ("ClientAliveInterval", "300"),
+        ("KbdInteractiveAuthentication", "no"),
+        ("LogLevel", "VERBOSE"),
+        ("LoginGraceTime", "30"),
+        ("MACs", "hmac-sha2-512-etm@openssh.com,hmac-sha2-256-etm@openssh.com,hmac-sha2-512,hmac-sha2-256"),
+        ("PasswordAuthentication", "no"),
+        ("PermitEmptyPasswords", "no"),
+        ("X11Forwarding", "no"),
+    ])]
+    options: BTreeMap<String, String>,
+}
+
+/// Ensures that the SSH server accepts only keys; see [`SshSettings`]. Needs OpenSSH 8.7 or later.
+///
+/// The settings are in `/etc/ssh/sshd_config.d/00-hardening.conf`, so they override later files in that directory.
+/// Apply changes with `--confirm`, which reverts them if a new login fails.
+#[derive(Debug, Role, Clone, Copy, Default)]
+#[role(name = "ssh-hardening")]
+pub struct SshHardening;
+
+/// Lint for SSH settings that reject the login of the host.
+pub static SSH_LOCKOUT: Lint = Lint {
+    name: "ssh-lockout",
+    level: Level::Error,
+    summary: "the SSH settings reject the login that the host declares",
+    page: include_str!("pages/ssh-lockout.md"),
+};
+
+lint_rule!([&SSH_LOCKOUT]);
+
+/// Returns the endpoints of the SSH server.
+pub(super) fn ports(host: &HostView<'_>) -> Result<Vec<Port>> {
+    let (mut numbers, networks) = (host.get(SshSettings::PORTS)?, host.get(SshSettings::NETWORKS)?);
+    if numbers.is_empty() {
+        numbers.push(host.ssh_port().unwrap_or(22));
+    }
+    let port = |number| Port::tcp(SERVICE, number).public_unless_limited_to(&networks).checked();
+    numbers.into_iter().map(port).collect()
+}
+
+impl Declares for SshHardening {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        ports(cx)?.into_iter().for_each(|port| cx.expose(port));
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let settings: SshSettings = cx.attributes()?;
+        if let Some(problem) = settings.find_lockout(cx) {
+            let finding = SSH_LOCKOUT
+                .finding(problem)
+                .at("host declared", cx.declared_at().clone());
+            cx.report(finding.hint("change the setting, or the login of the host"));
+        }
+        let server = cx.add(package("openssh-server"));
+        let config = file("/etc/ssh/sshd_config.d/00-hardening.conf").content(settings.render()?);
+        let config = cx.add(
+            config
+                .mode(0o600)
+                .verify(["/usr/sbin/sshd", "-t", "-f", "{}"])
+                .after(server),
+        );
+        // A configuration from an older release lacks this line, and the server would then ignore the settings.
+        let include = line("/etc/ssh/sshd_config").content("Include /etc/ssh/sshd_config.d/*.conf");
+        let include = include.insert_at_start().verify(["/usr/sbin/sshd", "-t", "-f", "{}"]);
+        let include = cx.add(include.after(config));
+        // Restart immediately, so that the firewall finds the server on its new ports.
+        let unit = service(if is_debian(cx)? { "ssh" } else { "sshd" });
+        cx.add(unit.restart_on((config, include)).immediately());
+        Ok(())
+    }
+}
+
+impl SshSettings {
+    fn render(&self) -> Result<String> {
+        let root = if self.allows_root { "prohibit-password" } else { "no" };
+        let mut lines = vec!["# Managed by mesos-iac.".to_owned(), format!("PermitRootLogin {root}")];
+        for port in &self.ports {
+            lines.push(format!("Port {}", check_port(*port)?));
+        }
+        let mut seen = BTreeMap::new();
+        for (keyword, arguments) in &self.options {
+            let lower_case = check_word("keyword of sshd_config", keyword, "")?.to_lowercase();
+            let hint = match (lower_case.as_str(), seen.insert(lower_case.clone(), keyword)) {
+                ("port", _) => "set `servers.ssh.ports`".to_owned(),
+                ("permitrootlogin", _) => "set `servers.ssh.allows_root`".to_owned(),
+                ("match", _) => "declare a file for the block in /etc/ssh/sshd_config.d".to_owned(),
+                (_, Some(other)) => format!("`{other}` is the same keyword; use one spelling"),
+                (_, None) => {
+                    lines.push(format!("{keyword} {}", check_line("argument", arguments)?));
+                    continue;
+                }
+            };
+            return Err(Error::message(format!(
+                "invalid keyword `{keyword}` in `servers.ssh.options`: {hint}"
+            )));
+        }
+        Ok(lines.join("\n") + "\n")
+    }
+
+    /// Describes a setting that rejects the declared login of the host.
+    fn find_lockout(&self, host: &HostView<'_>) -> Option<String> {
+        let (user, port) = (host.login().unwrap_or("root"), host.ssh_port().unwrap_or(22));
+        let option = |name: &str| {
+            let mut options = self.options.iter();
+            options.find_map(|(keyword, value)| keyword.eq_ignore_ascii_case(name).then_some(value))
+        };
+        let may_match = |entry: &str| entry.split('@').next() == Some(user) || entry.contains(['*', '?']);
+        if user == "root" && !self.allows_root {
+            Some("`servers.ssh.allows_root` locks out root".to_owned())
+        } else if !self.ports.is_empty() && !self.ports.contains(&port) {
+            Some(format!("`servers.ssh.ports` closes port {port}"))
+        } else if option("AllowUsers").is_some_and(|users| !users.split(' ').any(may_match))
+            || option("DenyUsers").is_some_and(|users| users.split(' ').any(|entry| entry == user))
+            || option("PubkeyAuthentication").is_some_and(|value| value == "no")
+        {
+            Some(format!("`servers.ssh.options` locks out {user}"))
+        } else {
+            None
+        }
+    }
+}

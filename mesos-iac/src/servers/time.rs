@@ -1,0 +1,94 @@
+//! Time synchronization with chrony.
+
+use super::checks::{check_word, is_debian};
+use super::endpoints::{Client, Clients, Port};
+use crate::prelude::*;
+use std::net::IpAddr;
+
+const SERVICE: &str = "time";
+
+/// Settings of [`TimeSync`].
+#[derive(Debug, Attributes)]
+#[attributes(prefix = "servers.time")]
+pub struct TimeSettings {
+    /// Names or addresses of NTP servers and pools. If the cluster has time servers, only they use these sources.
+    #[attr(default = ["2.pool.ntp.org"])]
+    sources: Vec<String>,
+}
+
+/// Ensures that chrony synchronizes the clock; see [`TimeSettings`]. On Debian, chrony replaces systemd-timesyncd.
+#[derive(Debug, Role, Clone, Copy, Default)]
+#[role(name = "time-sync")]
+pub struct TimeSync;
+
+/// Makes the host the source of time for all other hosts with [`TimeSync`]. A time server that loses its own sources
+/// keeps serving its clock.
+#[derive(Debug, Role, Clone, Copy, Default)]
+#[role(name = "time-server")]
+#[include(TimeSync)]
+#[expose(Port::udp(SERVICE, 123))]
+pub struct TimeServer;
+
+#[derive(Template)]
+#[template("chrony.conf.j2")]
+struct ChronyConf {
+    sources: Vec<String>,
+    is_server: bool,
+    clients: Vec<String>,
+}
+
+impl Declares for TimeSync {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let servers = cx.hosts_with::<TimeServer>();
+        if !servers.is_empty() && !servers.contains(cx) {
+            cx.expose(Client::of(SERVICE));
+        }
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let (servers, is_server) = (cx.hosts_with::<TimeServer>(), cx.has_role::<TimeServer>());
+        let mut sources = Vec::new();
+        if servers.is_empty() || is_server {
+            for source in cx.attributes::<TimeSettings>()?.sources {
+                let is_address = check_word("source of time", &source, "-.:")?.parse::<IpAddr>().is_ok();
+                sources.push(format!("{} {source}", if is_address { "server" } else { "pool" }));
+            }
+        } else {
+            for server in servers {
+                sources.push(format!("server {}", server.addr()?));
+            }
+        }
+        if sources.is_empty() && !is_server {
+            return Err(Error::message(
+                "missing source of time: set `servers.time.sources`, or add a host with the role `TimeServer`",
+            ));
+        }
+        let clients = match is_server {
+            true => Clients::of(cx)
+                .addresses(SERVICE)?
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            false => Vec::new(),
+        };
+
+        let (path, unit, other) = match is_debian(cx)? {
+            true => (
+                "/etc/chrony/chrony.conf",
+                "chrony",
+                Some(cx.add(package("systemd-timesyncd").absent())),
+            ),
+            false => ("/etc/chrony.conf", "chronyd", None),
+        };
+        let chrony = cx.add(package("chrony").after(other));
+        let config = file(path).content(ChronyConf {
+            sources,
+            is_server,
+            clients,
+        });
+        let config = cx.add(config.verify(["/usr/sbin/chronyd", "-p", "-f", "{}"]).after(chrony));
+        cx.add(service(unit).enabled().running().restart_on(config));
+        Ok(())
+    }
+}
