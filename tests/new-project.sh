@@ -1,7 +1,8 @@
 #!/bin/bash
 # Tests the instructions in docs/getting-started.md by creating the project that they describe. Creates it three times,
 # with mesos-iac taken from a local directory, from a git repository and from packaged crates. Also builds the agents
-# that docs/running.md and docs/custom-kinds.md describe. Fails if a command fails or prints a warning.
+# that docs/running.md and docs/custom-kinds.md describe. Then tests the crates in tests/outside.
+# Fails if a command fails or prints a warning.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
@@ -72,6 +73,15 @@ digests=$(source_digests target/installed/bin/lab)
 for agent in target/agent/bin/mesos-iac-agent target/installed/bin/lab-agent; do
     diff <(echo "$digests") <(source_digests "$agent")
 done
+
+echo '== crates that compose roles'
+mkdir "$place/outside"
+cp -r "$repository/tests/outside" "$place/outside/crates"
+ln -s "$repository" "$place/outside/mesos-iac"
+cd "$place/outside/crates"
+cp "$repository/Cargo.lock" .
+cargo fmt --check
+INSTA_UPDATE=no without_warnings cargo test --quiet --workspace
 
 # This project gets no copy of Cargo.lock, so it also tests the newest versions of all dependencies.
 create git
