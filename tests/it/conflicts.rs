@@ -109,8 +109,12 @@ fn ownership_conflicts_are_errors() {
                 "[two-writers] a: it.everything[it]: {claim} is also declared by {other}\n  \
                  declared by role everything at tests/it/conflicts.rs:{owner}\n  \
                  {other} declared by role web at tests/it/conflicts.rs:{}\n  \
-                 hint: declare it in one resource only",
-                line(declared)
+                 hint: {}",
+                line(declared),
+                match claim {
+                    "port 80" => "choose another port for one of them",
+                    _ => "declare it in one resource only",
+                }
             )
         );
     }

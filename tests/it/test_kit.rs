@@ -140,3 +140,27 @@ fn grouped_snapshot_rejects_an_invalid_definition() {
             .contains("no role of its hosts declares it")
     );
 }
+
+#[test]
+fn grouped_snapshot_shows_a_value_that_equals_the_name() {
+    let account = part("account", |cx| cx.add(user("mail").group("mail")));
+    let text = grouped_snapshot_text(&crate::composition::compile(host("one").role(account)));
+    assert!(text.contains("user[mail]\n  group mail\n"), "{text}");
+}
+
+#[test]
+fn templates_can_loop_over_maps_and_lists() {
+    #[derive(Template)]
+    #[template(
+        source = "{% for k, v in map|items %}{{ k }}={{ v }}{% endfor %}{% for k, v in map|dictsort %}{{ v }}\
+                         {% endfor %}{% for item in list %}{{ item }}{% endfor %}{{ list|join(' ') }}"
+    )]
+    struct Both {
+        map: std::collections::BTreeMap<String, String>,
+        list: Vec<String>,
+    }
+
+    let (map, list) = ([("a".into(), "b".into())].into(), vec!["c".into()]);
+    assert_eq!(Both { map, list }.render().unwrap().redacted().unwrap(), "a=bbcc");
+    mesos_iac::testing::render_every_template().unwrap();
+}

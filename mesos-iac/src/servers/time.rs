@@ -73,22 +73,17 @@ impl Declares for TimeSync {
             false => Vec::new(),
         };
 
-        let (path, unit, other) = match is_debian(cx)? {
-            true => (
-                "/etc/chrony/chrony.conf",
-                "chrony",
-                Some(cx.add(package("systemd-timesyncd").absent())),
-            ),
-            false => ("/etc/chrony.conf", "chronyd", None),
-        };
+        let other = is_debian(cx)?.then(|| cx.add(package("systemd-timesyncd").absent()));
         let chrony = cx.add(package("chrony").after(other));
-        let config = file(path).content(ChronyConf {
+        let config = file("/etc/chrony/chrony.conf").named_on(Family::RedHat, "/etc/chrony.conf");
+        let config = config.content(ChronyConf {
             sources,
             is_server,
             clients,
         });
         let config = cx.add(config.verify(["/usr/sbin/chronyd", "-p", "-f", "{}"]).after(chrony));
-        cx.add(service(unit).enabled().running().restart_on(config));
+        let unit = service("chrony").named_on(Family::RedHat, "chronyd");
+        cx.add(unit.enabled().running().restart_on(config));
         Ok(())
     }
 }

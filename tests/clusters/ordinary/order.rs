@@ -37,6 +37,13 @@ pub(crate) const CASES: &[Case] = &[
         declare_daemon(cx, "confirmed");
         Ok(())
     }),
+    ("reverted-order", |cx| {
+        declare_package(cx, "reverted", "1");
+        cx.add(file("/etc/reverted.key").content("key").group("reverted"));
+        let lockout = cx.add(file("/etc/ssh/sshd_config.d/lockout.conf").content("DenyUsers *\n"));
+        cx.add(service("ssh").restart_on(lockout));
+        Ok(())
+    }),
     ("pinned-upgrade", |cx| {
         declare_package(cx, "pinned", "2");
         Ok(())

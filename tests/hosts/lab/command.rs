@@ -212,7 +212,7 @@ pub(super) fn single_hosts_are_reset_and_removed() {
     let project = Project::new();
     project.expect(0, "up", "lab up lab-0-[3-4] --image $IMAGE");
     project.expect(2, "", "apply --lab --limit lab-0-[3-4] --detailed-exitcode");
-    project.expect(0, "", "lab reset lab-0-4");
+    project.expect(0, "", "lab reset lab-0-[3-4] '!lab-0-3'");
     project.expect(0, "", "run --lab lab-0-4 -- test ! -e /etc/lab");
     project.expect(1, "already exists with another", "lab up lab-0-4 --mount $REPOSITORY");
     project.expect(0, "", "lab down lab-0-4");

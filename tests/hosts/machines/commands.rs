@@ -62,6 +62,8 @@ pub(super) fn machines_are_added_and_removed_by_name() {
         "HOSTS='node-[2-3]' fleet render node-2",
         "fleet terminate node-1",
         "fleet terminate node-3 --plan",
+        "HOSTS='node-[2-3]' fleet terminate 'role=peers and not node-2' --plan",
+        "HOSTS='node-[2-3]' fleet terminate '!node-2' --plan",
         "fleet terminate --yes",
         "ls -A .machines",
     ];

@@ -144,6 +144,41 @@ fn roles_amend_only_what_they_include_and_must_agree() {
     );
 }
 
+#[test]
+fn definition_settles_a_drop_against_a_change() {
+    #[derive(Role, Clone)]
+    #[role(name = "dropper")]
+    struct Dropper;
+
+    impl Declares for Dropper {
+        fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+            cx.include(Mail);
+            cx.without(file(MAIN), "r");
+            Ok(())
+        }
+
+        fn declare(&self, _: &mut Cx<'_>) -> Result<()> {
+            Ok(())
+        }
+    }
+
+    for rivals in [
+        host("one").role(Dropper).role(Wrapper("a")),
+        host("one").role(Wrapper("a")).role(Dropper),
+    ] {
+        assert!(cluster(rivals.clone()).compile().is_err());
+        assert_eq!(
+            text_of(&compile(rivals.clone().replace(file(MAIN).content("c"), "r")), 0),
+            "c"
+        );
+        assert!(
+            !compile(rivals.without(file(MAIN), "r")).hosts[0]
+                .catalog
+                .has::<File>(MAIN)
+        );
+    }
+}
+
 /// A builder of the released API: it borrows, and is not `Clone`.
 #[test]
 fn custom_builder_can_be_replaced_but_not_amended() {
@@ -169,11 +204,26 @@ fn custom_builder_can_be_replaced_but_not_amended() {
 
 #[test]
 fn bad_amendments_are_rejected() {
-    assert_rejected(mail().without(package("htpo"), "r"), "did you mean `htop`");
+    assert_rejected(
+        mail().without(package("htpo"), "r"),
+        r#"did you mean package[htop]? Select it as its role declares it, with `package("htop")`"#,
+    );
+    assert_rejected(
+        mail().without(directory(MAIN), "r"),
+        r#"with `file("/etc/postfix/main.cf")`"#,
+    );
     assert_rejected(mail().without(package("htop"), " "), "missing reason");
     assert_rejected(
+        mail().amend(package("htop").version("1"), |it| it, "r"),
+        "sets `version`, but only selects",
+    );
+    assert_rejected(
+        mail().amend(file(MAIN).mode(0o600), |it| it, "r"),
+        "sets `mode`, but only selects",
+    );
+    assert_rejected(
         mail().amend(file("/etc/cron.d/queue"), |file| file.mode(0o600), "r"),
-        "declared with `Cron",
+        "declared with `cron_job(…)`",
     );
     assert_rejected(
         mail().amend(package("htop"), |_| package("btop"), "r"),

@@ -91,3 +91,19 @@ fn edit_applies_after_other_amendments() {
     );
     compile(mail().edit(line("/etc/other").content("a").if_any(), "r"));
 }
+
+#[test]
+fn edit_follows_the_name_of_the_file_on_each_family() {
+    let cluster = mesos_iac::testing::one_host_per_family([Family::Debian, Family::RedHat])
+        .role(mesos_iac::servers::TimeSync)
+        .edit(line("/etc/chrony/chrony.conf").content("maxdistance 5"), "slow link");
+    let compiled = cluster.build().unwrap().compile().unwrap();
+    for (host, path) in compiled
+        .hosts
+        .iter()
+        .zip(["/etc/chrony/chrony.conf", "/etc/chrony.conf"])
+    {
+        let text = host.catalog.get::<File>(path).unwrap().text().unwrap();
+        assert!(text.ends_with("maxdistance 5\n"), "{text}");
+    }
+}

@@ -88,7 +88,11 @@ fn format_aligned_lines(rows: &[Row]) -> Vec<String> {
     let headings: Vec<String> = first.0.iter().map(|(name, _)| heading(name)).collect();
     let cells = |row: &Row| row.0.iter().map(|(_, cell)| visible(&cell.to_string())).collect();
     let lines: Vec<Vec<String>> = std::iter::once(headings).chain(rows.iter().map(cells)).collect();
-    let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
+    // A very long cell shifts the rest of its own row, instead of widening all rows.
+    let width = |column: usize| {
+        let widths = lines.iter().map(|line| line[column].chars().count());
+        widths.filter(|width| *width <= 80).max().unwrap_or(0)
+    };
     let widths: Vec<usize> = (0..first.0.len()).map(width).collect();
     let padded = |line: &Vec<String>| {
         let cells = line.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));

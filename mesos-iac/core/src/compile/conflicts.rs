@@ -1,6 +1,6 @@
 use super::node::Node;
-use crate::model::{Code, Effect, Problem, Problems, short_role_name};
-use crate::words::{HostName, ResourceId};
+use crate::model::{Code, Draft, Effect, Problem, Problems, short_role_name, starting_call};
+use crate::words::HostName;
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 
@@ -20,6 +20,7 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                         "declare it in one resource only; to replace a link by a file, or a file by a link, add \
                          `.replace_existing()`"
                     }
+                    Effect::Port(_) => "choose another port for one of them",
                     _ => "declare it in one resource only",
                 };
                 problems.push(conflict_error(node, other, message, host).hint(hint));
@@ -70,13 +71,8 @@ pub(super) fn format_differing_fields(one: Option<&Value>, two: Option<&Value>) 
 }
 
 /// Returns the hint for two roles that declare a resource with different settings.
-pub(super) fn overrule_hint(id: &ResourceId) -> String {
-    let selector = match id.kind.as_str().strip_prefix("core.") {
-        Some(kind @ ("file" | "directory" | "package" | "service" | "user" | "group")) => {
-            format!("{kind}({:?})", id.key)
-        }
-        _ => "RESOURCE".to_owned(),
-    };
+pub(super) fn overrule_hint(draft: &Draft) -> String {
+    let selector = starting_call(draft.declared_as, Some(&draft.parts.id));
     format!(
         "declare it in only one role, or decide on the host or cluster: `.amend({selector}, |it| it.…, \"REASON\")` or \
          `.replace({selector}.…, \"REASON\")`"

@@ -230,10 +230,10 @@ impl Labels<'_> {
             return Ok(results);
         }
         for own in hosts.flat_map(|host| self.values_of(label, host)) {
-            known.insert(if label == Label::Role {
-                short_role_name(own)
-            } else {
-                own
+            known.insert(match label {
+                Label::Role if value.contains('[') => short_role_name(own),
+                Label::Role => short_role_name(own).split('[').next().unwrap_or_default(),
+                _ => own,
             });
         }
         let noun = label.name();

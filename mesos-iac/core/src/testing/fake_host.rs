@@ -19,10 +19,9 @@ pub struct FakeHost {
 impl FakeHost {
     /// Creates a simulated host for the catalog of `host`, without applying the catalog.
     ///
-    /// The simulated host has the declared operating system, architecture and address, and the standard accounts of that
-    /// system. It also has the directories that
-    /// packages would provide, and a placeholder value for each secret. Downloads succeed without a network, and the
-    /// archive files that the catalog extracts are present.
+    /// The simulated host has the declared operating system, architecture and address, and the standard accounts of
+    /// that system. It also has the directories that packages would provide, and a placeholder value for each secret.
+    /// Downloads succeed without a network, and the archive files that the catalog extracts are present.
     #[must_use]
     pub fn new(host: &CompiledHost) -> Self {
         let system = FakeSystem::new();

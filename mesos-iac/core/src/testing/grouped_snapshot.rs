@@ -88,7 +88,7 @@ fn describe_resources(compiled: &Compiled, host: &CompiledHost) -> Vec<String> {
     for one in compiled
         .adjustments(host.name())
         .iter()
-        .filter(|one| one.reason.is_some())
+        .filter(|one| one.is_amendment())
     {
         let _infallible = writeln!(amendments.entry(&one.resource).or_default(), "  {one}");
     }
@@ -111,7 +111,9 @@ fn describe_properties(entry: &Entry, resource: &dyn Resource) -> String {
     let content = any.downcast_ref::<File>().and_then(File::content);
     if !entry.id.is_observed_condition() && !any.is::<RemoteValue>() {
         for (name, value) in sorted_fields(resource) {
-            let is_key = name == key_field(&entry.id) || value.as_str() == Some(&entry.id.key);
+            // Another field, such as the group of a user, may have the value of the key by chance.
+            let may_be_key = ["name", "path", "key", "device", "package", "table", "pattern"].contains(&name.as_str());
+            let is_key = name == key_field(&entry.id) || may_be_key && value.as_str() == Some(&entry.id.key);
             if !is_key && (content.is_none() || name != "content") {
                 write_value(&name, &value, "  ", &mut text);
             }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 /// Renders all templates of the program with placeholder values, to find errors that occur only during rendering, such
 /// as an unknown filter.
 ///
-/// A placeholder prints as `1`. A template can also read any field of a placeholder, or loop over it as a list with one
-/// element.
+/// A placeholder prints as `1`. A template can also read any field of a placeholder, or loop over it as a list or a map
+/// with one element.
 ///
 /// Returns the number of templates. Only the branches that a template takes with the placeholder values are checked. To
 /// check another branch, render a cluster whose values lead to that branch.
@@ -21,9 +21,12 @@ pub fn render_every_template() -> Result<usize, String> {
     for template in &templates {
         // Provide the built-in variables (`host` and `cluster`) even to templates that are not allowed to use them.
         // This hides no errors: if such a template used one, it would already fail to compile.
-        let names = template.fields.iter().chain(&BUILT_INS);
-        let values = names.map(|name| (*name, Value::from_object(PlaceholderValue)));
-        if let Err(error) = render_values(&template.source, values.collect()) {
+        let render = |is_map| {
+            let names = template.fields.iter().chain(&BUILT_INS);
+            let values = names.map(|name| (*name, Value::from_object(PlaceholderValue { is_map })));
+            render_values(&template.source, values.collect())
+        };
+        if let Err(error) = render(false).or_else(|error| render(true).map_err(|_| error)) {
             failures.push(format!("{error} (declared at {})", template.at()));
         }
     }
@@ -35,25 +38,31 @@ pub fn render_every_template() -> Result<usize, String> {
 }
 
 /// A template value that can substitute for a variable of any type.
-#[derive(Debug)]
-struct PlaceholderValue;
+#[derive(Debug, Clone, Copy)]
+struct PlaceholderValue {
+    /// Filters such as `items` accept only maps, and others only lists.
+    is_map: bool,
+}
 
 impl Object for PlaceholderValue {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
-        ObjectRepr::Seq
+        if self.is_map { ObjectRepr::Map } else { ObjectRepr::Seq }
     }
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         // Return another placeholder for index 0 and for any field name. The placeholder thus works both as a list with
         // one element and as a map that has every field.
         match key.as_usize() {
-            Some(0) | None => Some(Value::from_object(Self)),
+            Some(0) | None => Some(Value::from_object(**self)),
             Some(_) => None,
         }
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Seq(1)
+        match self.is_map {
+            true => Enumerator::Values(vec![Value::from_object(**self)]),
+            false => Enumerator::Seq(1),
+        }
     }
 
     fn is_true(self: &Arc<Self>) -> bool {

@@ -46,13 +46,13 @@ fn check_values(cx: &LintCx<'_>) {
     // Other programs, such as Prometheus and Docker, have templates too. Report only the names that this program knows.
     let names = attributes.values().filter(|spec| !spec.is_own());
     let names = names.filter_map(|spec| spec.name.rsplit('.').next());
-    let names: BTreeSet<&str> = names.chain(BUILT_INS).collect();
+    let names: BTreeSet<String> = names.chain(BUILT_INS).map(|name| name.replace('-', "_")).collect();
     let report = |key: &str, value: &Value, origin: &Origin| {
         let text = value.to_string();
         let is_end = |c: char| !c.is_ascii_alphanumeric() && c != '_';
         let expressions = text.split("{{").skip(1).filter(|rest| rest.contains("}}"));
         let mut variables = expressions.filter_map(|rest| rest.trim_start_matches(['-', ' ']).split(is_end).next());
-        let Some(variable) = variables.find(|variable| names.contains(variable)) else {
+        let Some(variable) = variables.find(|variable| names.contains(*variable)) else {
             return;
         };
         let message = format!("the value of `{key}` contains `{{{{ {variable} }}}}`, which stays as it is");

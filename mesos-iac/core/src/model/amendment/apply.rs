@@ -2,12 +2,13 @@
 
 use super::Adjustment;
 use super::methods::{Action, Amendable, Amendment, AnyBuilder};
+use crate::kinds::Edit;
 use crate::model::declare::Links;
 use crate::model::{
     Add, Anchor, Code, Cx, Draft, Error, HostView, Parts, Problem, Problems, Resource, Result, RoleInstance,
     catch_panic, short_role_name, short_type_name,
 };
-use crate::words::{Location, ResourceId};
+use crate::words::{AbsPath, Location, ResourceId};
 use serde_json::Value;
 use std::any::{Any, type_name};
 use std::collections::BTreeSet;
@@ -99,9 +100,9 @@ impl State {
             Ok(None) => Err(one.error(
                 format!(
                     "cannot amend it: it is declared with `{}`",
-                    short_type_name(builder.type_name())
+                    starting_call(builder.type_name(), None)
                 ),
-                "select it with the function that the role uses, or use `replace`",
+                "select it with that call, or use `replace`",
             )),
             Err(panicked) => Err(one.error(
                 format!("the amendment panicked: {}", panicked.message),
@@ -218,9 +219,18 @@ impl Cx<'_> {
         };
         let original = builder.map_or(State::Opaque(declared_as), |builder| State::Builder(builder.0));
         let (mut state, mut before, mut all_links) = (original.clone(), original.to_json(&self.host), Vec::new());
+        // A replacement or a drop in the definition settles all disagreements between the amendments of roles.
+        let is_settled = all
+            .iter()
+            .any(|one| one.wrapper.is_none() && matches!(one.amendment.action, Action::Replace | Action::Drop));
         for one in all {
+            let amends_nothing = matches!((&state, &one.amendment.action), (State::Dropped, Action::Amend(_)));
+            if is_settled && one.wrapper.is_some() && amends_nothing {
+                continue;
+            }
             let (changed, links) = state.apply(one).map_err(blame)?;
             let after = changed.to_json(&self.host);
+            self.reject_ignored_settings(one, before.as_ref(), &changed)?;
             let details = before
                 .as_ref()
                 .zip(after.as_ref())
@@ -229,7 +239,9 @@ impl Cx<'_> {
             (state, before) = (changed, after);
             all_links.push(links);
         }
-        check_rivals(all, &original, before.as_ref(), &self.host)?;
+        if !is_settled {
+            check_rivals(all, &original, before.as_ref(), &self.host)?;
+        }
         let resource = match state {
             State::Builder(builder) => Some(builder.build_on(&self.host).map_err(blame)?),
             State::Opaque(_) | State::Dropped => None,
@@ -252,6 +264,28 @@ impl Cx<'_> {
             resource,
             links: all_links,
         })
+    }
+
+    /// Rejects an amendment whose selector sets a property that the resource lacks. The user expects it to take effect.
+    fn reject_ignored_settings(&self, one: &HostAmendment, before: Option<&Value>, after: &State) -> Result<()> {
+        let (Action::Amend(_), Some(before), State::Builder(after)) = (&one.amendment.action, before, after) else {
+            return Ok(());
+        };
+        let built = [&one.amendment.builder, after].map(|builder| builder.build_on(&self.host).ok());
+        let [Some(selector), Some(after)] = built else {
+            return Ok(());
+        };
+        if after.behavior().effects().removes {
+            return Ok(());
+        }
+        let [selector, after] = [selector, after].map(|resource| serde_json::to_value(resource).unwrap_or_default());
+        match find_only_in("", &selector, [before, &after]) {
+            Some(name) => Err(one.error(
+                format!("the first argument of `amend` sets `{name}`, but only selects the resource"),
+                "move that call into the closure",
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Records an adjustment once, although several roles may declare its resource.
@@ -289,13 +323,19 @@ impl Cx<'_> {
     }
 
     fn declare_amending_edit(&mut self, one: &HostAmendment) -> Result<()> {
-        let is_file = |draft: &&Draft| draft.parts.id == one.target && one.covers_role(draft.role);
+        let own_names = self.drafts.renamed.get(&one.target);
+        let is_target = |id: &ResourceId| *id == one.target || own_names.is_some_and(|own| own.contains(id));
+        let is_file = |draft: &&Draft| is_target(&draft.parts.id) && one.covers_role(draft.role);
+        // The file may be dropped, or its condition may be false.
         let Some(file) = self.drafts.resources.iter().find(is_file) else {
             return Ok(());
         };
-        let edit = one.amendment.builder.build_on(&self.host)?;
+        let mut edit = one.amendment.builder.build_on(&self.host)?;
+        if let Some(edit) = (&mut *edit as &mut dyn Any).downcast_mut::<Edit>() {
+            edit.move_to(AbsPath::new(&file.parts.id.key)?);
+        }
         let id = edit.id()?;
-        let adjustment = one.adjustment(&one.target, Some(edited_part(&id, &one.target).to_owned()));
+        let adjustment = one.adjustment(&file.parts.id, Some(edited_part(&id, &file.parts.id).to_owned()));
         let draft = Draft {
             stage: file.stage,
             guard: file.guard.clone(),
@@ -304,6 +344,39 @@ impl Cx<'_> {
         self.drafts.resources.push(draft);
         self.drafts.adjustments.push(adjustment);
         Ok(())
+    }
+}
+
+/// Returns the name of a property that `own` sets and that both `others` leave unset.
+fn find_only_in<'v>(name: &'v str, own: &'v Value, others: [&Value; 2]) -> Option<&'v str> {
+    match own {
+        Value::Null => None,
+        // A serialized resource has the form `{kind: {field: value}}`.
+        Value::Object(fields) if ["", "attributes"].contains(&name) || name.contains('.') => fields
+            .iter()
+            .find_map(|(name, value)| find_only_in(name, value, others.map(|other| &other[name]))),
+        _ => others.iter().all(|other| other.is_null()).then_some(name),
+    }
+}
+
+/// Returns the call that starts a declaration, such as `unit_file(…)`. `declared_as` is the type of the declaration.
+pub(crate) fn starting_call(declared_as: &str, id: Option<&ResourceId>) -> String {
+    let mut names = declared_as.split(|c: char| !c.is_alphanumeric());
+    let Some(builder) = names.find_map(|name| name.strip_suffix("Builder")) else {
+        return format!(
+            "{} {{ … }}",
+            short_type_name(declared_as.trim_end_matches('>').rsplit('<').next().unwrap_or_default())
+        );
+    };
+    let mut function = String::new();
+    for letter in builder.chars() {
+        function.extend((letter.is_uppercase() && !function.is_empty()).then_some('_'));
+        function.extend(letter.to_lowercase());
+    }
+    let takes_key = ["file", "directory", "package", "service", "user", "group"].contains(&function.as_str());
+    match id.filter(|_| takes_key) {
+        Some(id) => format!("{function}({:?})", id.key),
+        None => format!("{function}(…)"),
     }
 }
 

@@ -7,7 +7,7 @@ mod apply;
 mod methods;
 mod unmatched;
 
-pub(crate) use apply::{HostAmendment, edited_part};
+pub(crate) use apply::{HostAmendment, edited_part, starting_call};
 pub(crate) use methods::Amendment;
 pub use methods::{Amendable, Amended, IfAny, Selector};
 pub(crate) use unmatched::UnmatchedAmendments;
@@ -29,6 +29,12 @@ pub(crate) struct Adjustment {
     /// The reason of an amendment. `None` for a declaration of another role.
     pub(crate) reason: Option<String>,
     pub(crate) at: Location,
+}
+
+impl Adjustment {
+    pub(crate) const fn is_amendment(&self) -> bool {
+        self.reason.is_some()
+    }
 }
 
 impl fmt::Display for Adjustment {

@@ -1,8 +1,8 @@
 //! Finds the amendments whose resource no host declares.
 
-use super::apply::HostAmendment;
+use super::apply::{HostAmendment, starting_call};
 use super::methods::Action;
-use crate::model::{Code, Cx, Problem, World, nearest};
+use crate::model::{Code, Cx, Draft, Problem, World, closest_name};
 use crate::words::{Location, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,11 @@ impl UnmatchedAmendments {
         let (matched, unmatched): (Vec<_>, Vec<_>) = required.partition(|one| one.has_matched);
         self.matched.extend(matched.into_iter().map(key_of));
         for one in &unmatched {
-            self.problems.entry(key_of(one)).or_insert_with(|| describe(one, cx));
+            // Prefer the description from a host that has a similar resource, which adds a second place.
+            let key = key_of(one);
+            if !self.matched.contains(&key) && self.problems.get(&key).is_none_or(|known| known.places.len() < 2) {
+                self.problems.insert(key, describe(one, cx));
+            }
         }
         if !unmatched.is_empty() && cx.left_out.iter().any(|skipped| skipped.resource.is_none()) {
             self.hosts_with_false_blocks
@@ -71,11 +75,21 @@ fn describe(one: &HostAmendment, cx: &Cx<'_>) -> Problem {
         let hint = "include the role that declares it, or move the amendment to the host or cluster";
         return problem.at("declared", foreign.at.clone()).hint(hint);
     }
-    let ids = drafts().map(|draft| &draft.parts.id);
-    let keys = ids.filter(|id| id.kind == one.target.kind).map(|id| id.key.as_str());
-    let fallback = match one.amendment.action {
+    let (kind, key) = (&one.target.kind, one.target.key.as_str());
+    let of_kind = || drafts().filter(|draft| draft.parts.id.kind == *kind);
+    let closest = closest_name(key, of_kind().map(|draft| draft.parts.id.key.as_str()));
+    // The role may manage the path with another kind, or edit a part of the file.
+    let has_path = |draft: &&Draft| key.starts_with('/') && draft.parts.id.key.split(": ").next() == Some(key);
+    let similar = drafts()
+        .find(has_path)
+        .or_else(|| of_kind().find(|draft| Some(draft.parts.id.key.as_str()) == closest));
+    if let Some(draft) = similar {
+        let (id, call) = (&draft.parts.id, starting_call(draft.declared_as, Some(&draft.parts.id)));
+        let hint = format!("did you mean {id}? Select it as its role declares it, with `{call}`");
+        return problem.at("similar", draft.at.clone()).hint(hint);
+    }
+    problem.hint(match one.amendment.action {
         Action::Edit => "to edit a file that no role declares, pass the edit to `cx.add` in a role",
         _ => "see `list resources`; if the resource may be missing, select it with `.if_any()`",
-    };
-    problem.hint(nearest(&one.target.key, keys, fallback))
+    })
 }
