@@ -58,12 +58,19 @@ pub(crate) fn cluster() -> Result<Cluster> {
             .role(SshHardening)
             .set_entry(SshSettings::OPTIONS, "MaxSessions", "7")
     };
-    match variable("STAGE").as_str() {
+    let stage = variable("STAGE");
+    let cluster = match stage.as_str() {
+        "busy-port" => cluster.role(Site::new("busy.test").port(8081).root("/srv")),
+        "bad-option" => cluster.set_entry(PostgresSettings::OPTIONS, "max_conections", "50"),
+        "bad-access" => cluster.set(PostgresSettings::ACCESS, ["host all all samehost md6"]),
+        _ => cluster,
+    };
+    match stage.as_str() {
         "wrong-port" => cluster.set(SshSettings::PORTS, [2222]),
         "changed" => hardened(cluster)
             .set(SshSettings::PORTS, [22, 2222])
             .role(account("anna.b"))
-            .role(account("ben").absent())
+            .role(account("ben").disabled())
             .set(PostgresSettings::PORT, 5433)
             .set_entry(PostgresSettings::OPTIONS, "max_connections", "60"),
         _ => hardened(cluster)

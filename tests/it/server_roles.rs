@@ -166,7 +166,24 @@ fn invalid_settings_are_rejected() {
         (one().role(app().version("1")), "`.version(…)` needs `.package(…)`"),
         (one().role(app().env("A", "x\nB=y")), "expected one line"),
         (one().role(app().env("A B", "x")), "invalid variable name"),
+        (one().role(app().port(1).env("PORT", "2")), "duplicate variable PORT"),
+        (one().role(App::new("cron", ["/usr/bin/x"])), "invalid name of an app"),
+        (
+            one().role(Prometheus).role(app().port(1).metrics("/m?x=1")),
+            "and no query",
+        ),
+        (
+            one().role(Account::new("root").key("# follows")),
+            "would lock out the login",
+        ),
+        (
+            one()
+                .role(Postgres)
+                .set(PostgresSettings::ACCESS, ["host all all 10.0.0.1 md5"]),
+            "ADDRESS/LENGTH",
+        ),
         (one().role(database("postgres")), "invalid database name"),
+        (one().role(database("pg_x")), "invalid database name"),
         (one().role(database("a").open_to(["10.0.0.0/33"])), "invalid network"),
         (
             one().role(Postgres).set_entry(PostgresSettings::OPTIONS, "port", "1"),
@@ -247,4 +264,30 @@ fn users_adjust_library_roles_without_a_fork() {
         )
         .amend(package("nginx"), |it| it.version("1.22.1"), "tested");
     assert_idempotent!(shop.build());
+}
+
+#[test]
+fn lockout_of_the_login_is_found() {
+    let is_locked_out = |cluster: ClusterBuilder| {
+        let cluster = cluster.hosts_matching("*", |host| host.user("deploy")).build().unwrap();
+        let found = lint::check(&cluster, &cluster.compile().unwrap()).found;
+        format!("{found:?}").contains("ssh-lockout")
+    };
+    for (keyword, value, expected) in [
+        ("AllowUsers", "admin*", true),
+        ("AllowUsers", "admin* d?p*@10.*", false),
+        ("DenyUsers", "dep*", true),
+        ("DenyUsers", "dep", false),
+        ("PubkeyAuthentication", "No", true),
+        ("AuthenticationMethods", "password", true),
+        ("AuthenticationMethods", "password publickey", false),
+    ] {
+        let cluster = both_families()
+            .role(SshHardening)
+            .set_entry(SshSettings::OPTIONS, keyword, value);
+        assert_eq!(is_locked_out(cluster), expected, "{keyword} {value}");
+    }
+    let account = || Account::new("deploy").key(KEY);
+    assert!(is_locked_out(both_families().role(account())));
+    assert!(!is_locked_out(both_families().role(account().sudo())));
 }

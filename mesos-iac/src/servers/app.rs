@@ -21,9 +21,9 @@ use std::collections::BTreeMap;
 ///     .secret_env("API_TOKEN", Secret::from_env("SHOP_TOKEN"));
 /// ```
 ///
-/// The service, the user and the group have the name of the app. The working directory is `/var/lib/NAME`; the app
-/// cannot write to `/usr` or `/etc`, nor read `/home`. Its variables are in `/etc/apps/NAME.env`. The app restarts when
-/// its package, unit or variables change.
+/// The service, the user and the group have the name of the app; existing ones are taken over. So is the working
+/// directory `/var/lib/NAME`. The app cannot write to `/usr` or `/etc`, nor read `/home`. Its variables are in
+/// `/etc/apps/NAME.env`. The app restarts when its package, unit or variables change.
 #[derive(Debug, Role, Clone)]
 #[role(name = "app", instance = name)]
 #[must_use = "a role has no effect until it is passed to `.role(…)`"]
@@ -195,6 +195,24 @@ impl Declares for App {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         // systemd reads the text after a dot as the type of the unit.
         let name = check_word("name of an app", &self.name, "-_")?;
+        if [
+            "root",
+            "ssh",
+            "sshd",
+            "cron",
+            "crond",
+            "dbus",
+            cx.login().unwrap_or("root"),
+        ]
+        .contains(&name)
+        {
+            return Err(Error::message(format!(
+                "invalid name of an app {name:?}: expected a name that no other user or service of the host has"
+            )));
+        }
+        if self.port.is_some() && self.variables.contains_key("PORT") {
+            return Err(Error::message("duplicate variable PORT: `.port(…)` already sets it"));
+        }
         let program = match (&self.package, &self.version) {
             (Some(name), Some(version)) => Some(cx.add(package(name).version(version))),
             (Some(name), None) => Some(cx.add(package(name))),
@@ -202,7 +220,6 @@ impl Declares for App {
             (None, None) => None,
         };
         cx.add(group(name).system());
-        // Set neither home nor shell, so that the role cannot change an existing account of the same name.
         let account = cx.add(user(name).system().group(name));
         cx.add(directory("/etc/apps"));
         let path = format!("/etc/apps/{name}.env");

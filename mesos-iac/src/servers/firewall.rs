@@ -1,10 +1,21 @@
 //! A firewall whose rules follow from the endpoints of the cluster.
 
-use super::checks::{is_debian, parse_network};
+use super::checks::{check_line, is_debian, parse_network};
 use super::endpoints::{Clients, Exporter, Port};
 use super::ssh::{self, SshHardening};
+use crate::lint::{Level, Lint, LintCx};
+use crate::lint_rule;
 use crate::prelude::*;
 use std::net::IpAddr;
+
+/// Settings of [`Firewall`].
+#[derive(Debug, Attributes)]
+#[attributes(prefix = "servers.firewall")]
+pub struct FirewallSettings {
+    /// Further rules in the syntax of nftables. They come before the rules of the roles.
+    #[attr(default = [])]
+    rules: Vec<String>,
+}
 
 /// Blocks all incoming connections, except those to the [`Port`]s and [`Exporter`]s that the roles of the host expose.
 ///
@@ -35,7 +46,8 @@ impl Declares for Firewall {
         ports.dedup();
 
         let clients = Clients::of(cx);
-        let mut rules = Vec::new();
+        let mut rules = cx.attributes::<FirewallSettings>()?.rules;
+        rules.iter().try_for_each(|rule| check_line("rule", rule).map(drop))?;
         for port in &ports {
             rules.extend(rules_for(&port.clone().checked()?, &clients)?);
         }
@@ -94,4 +106,43 @@ fn ssh_assertion(ports: &[Port]) -> crate::AssertionBuilder {
     let pattern = format!(":({}) 0+:0000 0A ", hexadecimal.join("|"));
     let grep = ["grep", "-qsE", &pattern, "/proc/net/tcp", "/proc/net/tcp6"];
     assertion(message).name("ssh stays reachable").command(grep)
+}
+
+/// Lint for a port that the firewall blocks because no role exposes it.
+pub static UNEXPOSED_PORT: Lint = Lint {
+    name: "unexposed-port",
+    level: Level::Warning,
+    summary: "the role `Firewall` blocks a port on which a service listens",
+    page: include_str!("pages/unexposed-port.md"),
+};
+
+lint_rule!(check_ports => [&UNEXPOSED_PORT]);
+
+fn check_ports(cx: &LintCx<'_>) {
+    for host in cx.hosts() {
+        if !host
+            .provenance()
+            .roles
+            .iter()
+            .any(|role| role.role == "mesos_iac.firewall")
+        {
+            continue;
+        }
+        let is_exposed = |number| {
+            host.endpoints::<Port>().any(|port| port.number == number)
+                || host.endpoints::<Exporter>().any(|exporter| exporter.port == number)
+        };
+        for entry in &host.catalog().entries {
+            for effect in entry.resource.behavior().effects().writes {
+                if let Effect::Port(number) = effect
+                    && !is_exposed(number)
+                {
+                    let finding =
+                        UNEXPOSED_PORT.finding(format!("the firewall blocks port {number}: no role exposes it"));
+                    let hint = format!("add `#[expose(Port::tcp(\"NAME\", {number}))]` to a role of the host");
+                    cx.report(finding.on(host.name()).of(&entry.id).hint(hint));
+                }
+            }
+        }
+    }
 }

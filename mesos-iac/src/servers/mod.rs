@@ -10,7 +10,7 @@
 //! | [`Database`], [`Postgres`] | PostgreSQL with backups | one instance per database; [`PostgresSettings`] |
 //! | [`App`] | a program as a systemd service | one instance per app |
 //! | [`NodeExporter`], [`Prometheus`] | monitoring | [`NodeExporterSettings`], [`PrometheusSettings`] |
-//! | [`Firewall`] | blocks all ports that no role exposes | |
+//! | [`Firewall`] | blocks all ports that no role exposes | [`FirewallSettings`] |
 //!
 //! The roles find each other through the endpoints [`Port`], [`Client`] and [`Exporter`]. Other roles can expose these
 //! endpoints too. Hosts must declare their operating system.
@@ -44,7 +44,7 @@ mod time;
 pub use account::Account;
 pub use app::App;
 pub use endpoints::{Client, Exporter, Port, UNKNOWN_SERVICE, addresses_of};
-pub use firewall::Firewall;
+pub use firewall::{Firewall, FirewallSettings, UNEXPOSED_PORT};
 pub use monitoring::{NodeExporter, NodeExporterSettings, Prometheus, PrometheusSettings};
 pub use nginx::{Nginx, NginxSettings, Site};
 pub use postgres::{Database, DatabaseLogin, Postgres, PostgresSettings};

@@ -259,9 +259,9 @@ fn jobs(cx: &Cx<'_>) -> Result<Vec<Job>> {
     let (mut jobs, mut seen) = (BTreeMap::<String, Vec<Target>>::new(), BTreeSet::new());
     for (host, Exporter { job, port, path }) in cx.endpoints() {
         check_word("name of a job", &job, "-_.")?;
-        if !path.starts_with('/') {
+        if !path.starts_with('/') || path.contains('?') {
             return Err(Error::message(format!(
-                "invalid path {path:?} of job {job} on {}: expected `/` at the start",
+                "invalid path {path:?} of job {job} on {}: expected `/` at the start, and no query",
                 host.name()
             )));
         }

@@ -7,6 +7,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 
 const CONFIG: &str = "/etc/nginx/nginx.conf";
+const HELPER: &str = "/usr/local/sbin/nginx-helper";
 
 /// Settings of [`Nginx`].
 #[derive(Debug, Attributes)]
@@ -35,7 +36,8 @@ pub struct NginxSettings {
 /// Ensures that nginx serves the [`Site`]s of the host; see [`NginxSettings`]. Each site includes this role.
 ///
 /// All sites are in `/etc/nginx/nginx.conf`, so nginx checks the whole configuration before the file is replaced, and a
-/// removed site disappears in the next run. The file includes `/etc/nginx/conf.d`, but not `sites-enabled`.
+/// removed site disappears in the next run. To remove the last site, assign this role instead. The file
+/// includes `/etc/nginx/conf.d`, but not `sites-enabled`.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "nginx")]
 pub struct Nginx;
@@ -74,7 +76,7 @@ enum Source {
 struct Tls {
     certificate_path: String,
     key_path: String,
-    /// The certificate and the key, if the role writes these files.
+    /// The certificate and the key, if the role writes them.
     content: Option<(String, Secret)>,
 }
 
@@ -123,9 +125,11 @@ impl Site {
 
     /// Uses TLS with a certificate chain and a key in PEM format. With the default port, port 80 redirects to HTTPS.
     pub fn tls(mut self, certificate: impl Into<String>, key: Secret) -> Self {
+        // Keep both in one file, so that a run verifies and replaces them together.
+        let path = format!("/etc/nginx/{}.pem", self.domain);
         self.tls = Some(Tls {
-            certificate_path: format!("/etc/nginx/{}.crt", self.domain),
-            key_path: format!("/etc/nginx/{}.key", self.domain),
+            certificate_path: path.clone(),
+            key_path: path,
             content: Some((certificate.into(), key)),
         });
         self
@@ -203,7 +207,8 @@ impl Site {
         }
         match &self.source {
             Some(Source::Directory(path)) => block.root = Some(quote_path(path)?),
-            Some(Source::Service(service)) => block.backends = addresses_of(cx, service)?,
+            // The site reports an unknown service itself, so that the error names the line of the site.
+            Some(Source::Service(service)) => block.backends = addresses_of(cx, service).unwrap_or_default(),
             Some(Source::Redirect(url)) => block.redirect = Some(quote("URL", url.trim_end_matches('/'))?),
             None => {}
         }
@@ -255,21 +260,21 @@ impl Declares for Site {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(Source::Service(service)) = &self.source {
+            addresses_of(cx, service)?;
+        }
         let Some((tls, (certificate, key))) = self.tls.as_ref().and_then(|tls| Some((tls, tls.content.as_ref()?)))
         else {
             return Ok(());
         };
-        let files = [
-            file(&tls.certificate_path).content(certificate.clone()).mode(0o644),
-            file(&tls.key_path).content(key.clone()).mode(0o600),
-        ];
-        let files = files.map(|file| {
-            cx.add(
-                file.after(resource::<Package>("nginx"))
-                    .before(resource::<File>(CONFIG)),
-            )
-        });
-        cx.add(service("nginx").reload_on(files));
+        let content = Content::text(format!("{}\n", certificate.trim_end())).and(Content::secret(key.source().clone()));
+        let pem = file(&tls.key_path)
+            .content(content)
+            .mode(0o600)
+            .verify([HELPER, "verify", "{}"]);
+        let pem = pem.after((resource::<Package>("nginx"), resource::<File>(HELPER)));
+        let pem = cx.add(pem.before(resource::<File>(CONFIG)));
+        cx.add(service("nginx").reload_on(pem));
         Ok(())
     }
 }
@@ -336,6 +341,14 @@ impl Declares for Nginx {
             });
         }
         let nginx = cx.add(package("nginx"));
+        let helper = cx.add(file(HELPER).content(include_str!("nginx-helper.sh")).mode(0o755));
+        cx.add(directory("/etc/systemd/system/nginx.service.d"));
+        let reload = unit_file("nginx.service").drop_in("reload").service("ExecReload", "");
+        cx.add(
+            reload
+                .service("ExecReload", format!("{HELPER} reload $MAINPID"))
+                .after(helper),
+        );
         let config = file(CONFIG)
             .content(config)
             .verify(["/usr/sbin/nginx", "-t", "-c", "{}"]);

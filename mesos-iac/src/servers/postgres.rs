@@ -13,7 +13,7 @@ const BACKUP_SCRIPT: &str = "/usr/local/sbin/postgres-backup";
 #[attributes(prefix = "servers.postgres")]
 pub struct PostgresSettings {
     /// Major version on the Debian family. Defaults to the version of the distribution. A change starts a new, empty
-    /// server; it does not migrate the data.
+    /// server. It does not migrate the data, and the dumps of the new server displace the old ones.
     #[attr(default_with = version_of_distribution)]
     version: u8,
     /// TCP port.
@@ -104,15 +104,16 @@ impl Database {
     }
 
     /// Returns the endpoint that a role exposes to get access to the database with this name.
-    pub fn client(name: &str) -> Client {
-        Client::of(service_name(name))
+    pub fn client(name: impl AsRef<str>) -> Client {
+        Client::of(service_name(name.as_ref()))
     }
 
     /// Finds the database with this name in the cluster.
     ///
     /// # Errors
     /// No host has the database, or several hosts have it.
-    pub fn login(cx: &Cx<'_>, name: &str) -> Result<DatabaseLogin> {
+    pub fn login(cx: &Cx<'_>, name: impl AsRef<str>) -> Result<DatabaseLogin> {
+        let name = name.as_ref();
         let all = cx.endpoints::<ServedDatabase>();
         let found: Vec<_> = all.iter().filter(|(_, served)| served.database.name == name).collect();
         match found[..] {
@@ -175,7 +176,10 @@ impl Declares for Database {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let name = &self.name;
         // The role would set the password of the superuser, or take over a template.
-        if ["postgres", "template0", "template1"].contains(&name.as_str()) || name.starts_with(['-', '.']) {
+        if ["postgres", "template0", "template1"].contains(&name.as_str())
+            || name.starts_with("pg_")
+            || !name.starts_with(char::is_alphabetic)
+        {
             return Err(Error::message(format!(
                 "invalid database name {name:?}: expected a name that starts with a letter and that PostgreSQL does not use"
             )));
@@ -190,7 +194,13 @@ impl Declares for Database {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let (name, port) = (&self.name, cx.get(PostgresSettings::PORT)?);
         let server = resource::<Service>(Layout::of(cx)?.unit);
-        cx.add(postgres_user(name).port(port).password(&self.password).after(server));
+        cx.add(
+            postgres_user(name)
+                .port(port)
+                .password(&self.password)
+                .superuser(false)
+                .after(server),
+        );
         let database = postgres_database(name).port(port).owner(name);
         let database = cx.add(database.encoding("UTF8").locale("C.UTF-8"));
         for extension in &self.extensions {
@@ -245,6 +255,7 @@ struct Layout {
     package: String,
     config_directory: String,
     unit: String,
+    program: String,
 }
 
 impl Layout {
@@ -254,6 +265,7 @@ impl Layout {
                 package: "postgresql-server".to_owned(),
                 config_directory: "/var/lib/pgsql/data".to_owned(),
                 unit: "postgresql".to_owned(),
+                program: "/usr/bin/postgres".to_owned(),
             });
         }
         let version = host.get(PostgresSettings::VERSION)?;
@@ -261,11 +273,17 @@ impl Layout {
             package: format!("postgresql-{version}"),
             config_directory: format!("/etc/postgresql/{version}/main"),
             unit: format!("postgresql@{version}-main"),
+            program: format!("/usr/lib/postgresql/{version}/bin/postgres"),
         })
     }
 }
 
 impl Declares for Postgres {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        cx.expose(Port::tcp("postgres", cx.get(PostgresSettings::PORT)?));
+        Ok(())
+    }
+
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let (layout, port) = (Layout::of(cx)?, check_port(cx.get(PostgresSettings::PORT)?)?);
         let server = cx.add(package(layout.package).provides_user("postgres"));
@@ -285,20 +303,62 @@ impl Declares for Postgres {
             options.push(format!("{name} = '{value}'"));
         }
         let config = block(format!("{}/postgresql.conf", layout.config_directory), "settings");
+        // With `-C`, the server only reads its configuration.
+        let script = r#"exec "$0" -C port -D "$1" --config_file="$2""#;
+        let config = config.verify(["sh", "-c", script, &layout.program, &layout.config_directory, "{}"]);
         let config = cx.add(config.content(options.join("\n")).after((server, data)));
         let access = file(format!("{}/pg_hba.conf", layout.config_directory)).content(access_rules(cx)?);
         let access = cx.add(access.owner("postgres").mode(0o600).after((server, data)));
         // Restart immediately, because the resources of the databases connect to `port`, which may have changed.
         let unit = service(layout.unit).enabled().running().listens_on(port);
-        cx.add(unit.reload_on(access).restart_on(config).immediately());
+        let unit = cx.add(unit.reload_on(access).restart_on(config).immediately());
+        // A reload succeeds even if the server rejects the file.
+        let query = "SELECT 1 / (count(error) = 0)::int FROM pg_hba_file_rules";
+        let psql = [
+            "runuser",
+            "-u",
+            "postgres",
+            "--",
+            "psql",
+            "-X",
+            "-p",
+            &port.to_string(),
+            "-c",
+            query,
+        ];
+        let message = "the server rejects pg_hba.conf, and would not start again: see its log, and correct `servers.postgres.access`";
+        cx.add(
+            assertion(message)
+                .name("pg_hba.conf is valid")
+                .command(psql)
+                .after(unit),
+        );
         Ok(())
+    }
+}
+
+/// Checks the form of a line of `pg_hba.conf`. Only the server can check the rest.
+fn check_access_rule(line: &str) -> Result<&str> {
+    let is_address = |word: &str| word.parse::<std::net::IpAddr>().is_ok();
+    let words: Vec<&str> = check_line("line of pg_hba.conf", line)?.split_whitespace().collect();
+    let is_valid = match words[..] {
+        ["local", _, _, _, ..] => true,
+        [kind, _, _, address, next, ..] => kind.starts_with("host") && is_address(address) == is_address(next),
+        _ => false,
+    };
+    match is_valid || line.contains('"') {
+        true => Ok(line),
+        false => Err(Error::message(format!(
+            "invalid line {line:?} in `servers.postgres.access`: expected `host DATABASE USER ADDRESS/LENGTH METHOD` or \
+             `local DATABASE USER METHOD`"
+        ))),
     }
 }
 
 fn access_rules(cx: &Cx<'_>) -> Result<String> {
     let mut lines = vec!["# Managed by mesos-iac.".to_owned(), "local all all peer".to_owned()];
     for line in cx.get(PostgresSettings::ACCESS)? {
-        lines.push(check_line("line of pg_hba.conf", &line)?.to_owned());
+        lines.push(check_access_rule(&line)?.to_owned());
     }
     let clients = Clients::of(cx);
     for ServedDatabase { database, .. } in cx.endpoints_here() {

@@ -8,6 +8,11 @@ use crate::prelude::*;
 use std::collections::BTreeMap;
 
 pub(super) const SERVICE: &str = "ssh";
+const CONFIG: &str = "/etc/ssh/sshd_config.d/00-hardening.conf";
+
+/// The keywords of which the server uses all values, instead of the first one.
+const CUMULATIVE: &str = "acceptenv allowgroups allowusers denygroups denyusers hostcertificate hostkey include \
+    listenaddress subsystem";
 
 /// Settings of [`SshHardening`]. The [`Firewall`](super::Firewall) uses `ports` and `networks` even without that role.
 #[derive(Debug, Attributes)]
@@ -73,6 +78,8 @@ impl Declares for SshHardening {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        // Reject the families whose SSH server has another layout.
+        is_debian(cx)?;
         let settings: SshSettings = cx.attributes()?;
         if let Some(problem) = settings.find_lockout(cx) {
             let finding = SSH_LOCKOUT
@@ -81,7 +88,7 @@ impl Declares for SshHardening {
             cx.report(finding.hint("change the setting, or the login of the host"));
         }
         let server = cx.add(package("openssh-server"));
-        let config = file("/etc/ssh/sshd_config.d/00-hardening.conf").content(settings.render()?);
+        let config = file(CONFIG).content(settings.render()?);
         let config = cx.add(
             config
                 .mode(0o600)
@@ -93,8 +100,9 @@ impl Declares for SshHardening {
         let include = include.insert_at_start().verify(["/usr/sbin/sshd", "-t", "-f", "{}"]);
         let include = cx.add(include.after(config));
         // Restart immediately, so that the firewall finds the server on its new ports.
-        let unit = service(if is_debian(cx)? { "ssh" } else { "sshd" });
-        cx.add(unit.restart_on((config, include)).immediately());
+        let unit = service("ssh").named_on(Family::RedHat, "sshd");
+        let unit = cx.add(unit.restart_on((config, include)).immediately());
+        cx.add(settings.assertion_of_effect().after(unit));
         Ok(())
     }
 }
@@ -126,6 +134,23 @@ impl SshSettings {
         Ok(lines.join("\n") + "\n")
     }
 
+    /// Returns an assertion that the whole configuration has the same values as the role's file alone.
+    fn assertion_of_effect(&self) -> crate::AssertionBuilder {
+        let keywords = self.options.keys().map(|keyword| keyword.to_lowercase());
+        let single = keywords.filter(|keyword| !CUMULATIVE.split(' ').any(|other| other == keyword));
+        let pattern = format!(
+            "^({}) ",
+            single.fold("permitrootlogin".to_owned(), |all, one| format!("{all}|{one}"))
+        );
+        let script = r#"[ "$(/usr/sbin/sshd -T | grep -E "$1")" = "$(/usr/sbin/sshd -T -f "$0" | grep -E "$1")" ]"#;
+        let message = format!(
+            "an earlier line overrides {CONFIG}: compare it with `sshd -T`, and move `Include` to the top of sshd_config"
+        );
+        assertion(message)
+            .name("ssh settings are in force")
+            .command(["sh", "-c", script, CONFIG, &pattern])
+    }
+
     /// Describes a setting that rejects the declared login of the host.
     fn find_lockout(&self, host: &HostView<'_>) -> Option<String> {
         let (user, port) = (host.login().unwrap_or("root"), host.ssh_port().unwrap_or(22));
@@ -133,14 +158,20 @@ impl SshSettings {
             let mut options = self.options.iter();
             options.find_map(|(keyword, value)| keyword.eq_ignore_ascii_case(name).then_some(value))
         };
-        let may_match = |entry: &str| entry.split('@').next() == Some(user) || entry.contains(['*', '?']);
+        let is_match = |pattern: &str| {
+            let pattern = regex::escape(pattern).replace(r"\*", ".*").replace(r"\?", ".");
+            regex::Regex::new(&format!("^{pattern}$")).is_ok_and(|pattern| pattern.is_match(user))
+        };
+        let may_match = |entry: &str| entry.split('@').next().is_some_and(is_match);
+        let is_key_enough = |methods: &str| ["any", "publickey"].contains(&methods);
         if user == "root" && !self.allows_root {
             Some("`servers.ssh.allows_root` locks out root".to_owned())
         } else if !self.ports.is_empty() && !self.ports.contains(&port) {
             Some(format!("`servers.ssh.ports` closes port {port}"))
         } else if option("AllowUsers").is_some_and(|users| !users.split(' ').any(may_match))
-            || option("DenyUsers").is_some_and(|users| users.split(' ').any(|entry| entry == user))
-            || option("PubkeyAuthentication").is_some_and(|value| value == "no")
+            || option("DenyUsers").is_some_and(|users| users.split(' ').any(is_match))
+            || option("PubkeyAuthentication").is_some_and(|value| value.eq_ignore_ascii_case("no"))
+            || option("AuthenticationMethods").is_some_and(|lists| !lists.split(' ').any(is_key_enough))
         {
             Some(format!("`servers.ssh.options` locks out {user}"))
         } else {

@@ -52,6 +52,10 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
         .assert_output_contains("the firewall would block SSH");
     assert_eq!(debian.sh("nft list ruleset"), unchanged);
 
+    check_rejected_settings(&program, &hosts);
+
+    // A process of the user must not keep the account open.
+    debian.sh("systemd-run --quiet --uid ben sleep infinity");
     converge(&program.with_env_var("STAGE", "changed"));
     for (host, other) in [(debian, rocky), (rocky, debian)] {
         assert!(
@@ -65,6 +69,32 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
         assert!(!can_connect(other, host, 443));
         host.sh("runuser -u postgres -- psql -p 5433 -Atc 'SHOW max_connections' | grep -x 60");
     }
+}
+
+/// Checks that a run fails on both hosts if a daemon rejects or ignores its settings.
+fn check_rejected_settings(program: &Program<'_>, hosts: &[Host<'_>]) {
+    let assert_fails = |variable, value: &str, text: &str| {
+        let run = program.clone().with_env_var(variable, value).run(&["apply"], 4);
+        run.assert_output_contains(text)
+            .assert_output_contains("hosts: 2 failed");
+    };
+    let on_all = |script| hosts.iter().for_each(|host| drop(host.sh(script)));
+    assert_fails("STAGE", "bad-option", "unrecognized configuration parameter");
+    assert_fails("STAGE", "bad-access", "the server rejects pg_hba.conf");
+
+    let other_key = hosts[1].sh("/opt/debian/usr/bin/openssl genpkey -algorithm ed25519");
+    assert_fails("TLS_KEY", &other_key, "key values mismatch");
+    on_all("nginx -t");
+
+    on_all(
+        "systemd-run --quiet --unit other perl -MIO::Socket::INET -e 'my $s = IO::Socket::INET->new(LocalPort => 8081, Listen => 1); sleep'",
+    );
+    assert_fails("STAGE", "busy-port", "nginx");
+    on_all("journalctl -u nginx | grep 'Address already in use' && systemctl stop other");
+
+    on_all("sed -i '1i PasswordAuthentication yes' /etc/ssh/sshd_config");
+    assert_fails("STAGE", "", "an earlier line overrides");
+    on_all("sed -i 1d /etc/ssh/sshd_config");
 }
 
 fn check_logins(host: &Host<'_>) {

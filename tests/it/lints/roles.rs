@@ -15,6 +15,12 @@ const OWNER: Key<String> = Key::new("lints.site_owner");
 #[expose(Client::of(self.0))]
 struct CacheAndClient(&'static str);
 
+#[derive(Role, Clone)]
+#[role(name = "listening-cache")]
+#[include(servers::Firewall)]
+#[resource(service("memcached").running().listens_on(11211))]
+struct ListeningCache;
+
 fn cluster() -> ClusterBuilder {
     one_host_per_family(Family::Debian).attribute(OWNER)
 }
@@ -30,6 +36,11 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &servers::UNKNOWN_SERVICE,
             bad: || cluster().role(CacheAndClient("cahce")),
             good: || cluster().role(CacheAndClient("cache")),
+        },
+        Case {
+            lint: &servers::UNEXPOSED_PORT,
+            bad: || cluster().role(ListeningCache),
+            good: || cluster().role(ListeningCache).role(CacheAndClient("cache")),
         },
         Case {
             lint: &servers::SSH_LOCKOUT,

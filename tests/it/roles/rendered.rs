@@ -87,7 +87,10 @@ fn create_root_directory(files: &BTreeSet<(String, String)>) -> tempfile::TempDi
     }
     for (path, text) in files {
         write(path, text, 0o644);
-        for line in text.lines().filter(|line| line.starts_with("Exec")) {
+        for line in text
+            .lines()
+            .filter(|line| line.starts_with("Exec") && !line.ends_with('='))
+        {
             let program = line
                 .split_once('=')
                 .and_then(|(_, words)| words.split_whitespace().next());
