@@ -331,7 +331,7 @@ impl Declares for Postgres {
             assertion(message)
                 .name("pg_hba.conf is valid")
                 .command(psql)
-                .after(unit),
+                .after((unit, access)),
         );
         Ok(())
     }

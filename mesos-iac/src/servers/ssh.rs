@@ -102,7 +102,7 @@ impl Declares for SshHardening {
         // Restart immediately, so that the firewall finds the server on its new ports.
         let unit = service("ssh").named_on(Family::RedHat, "sshd");
         let unit = cx.add(unit.restart_on((config, include)).immediately());
-        cx.add(settings.assertion_of_effect().after(unit));
+        cx.add(settings.assertion_of_effect().after((unit, config, include)));
         Ok(())
     }
 }

@@ -27,6 +27,7 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
         .with_env_var("CERTIFICATE", &certificate)
         .with_env_var("TLS_KEY", &rocky.sh("cat /srv/tls.key"))
         .with_env_var("PASSWORD", "sesame");
+    program.run(&["plan", "--detailed-exitcode"], 2);
     converge(&program);
     for host in &hosts {
         check_logins(host);

@@ -286,3 +286,21 @@ fn package_in_the_turn_of_another_role_is_awaited() {
         assert_eq!(fake.apply().changes(), [""; 0]);
     }
 }
+
+#[test]
+fn dependents_of_a_waiting_resource_are_unknown_too() {
+    let typo = part("typo", |cx| {
+        let key = cx.add(file("/etc/key").content("x").group("ssl-crt"));
+        cx.add(file("/etc/user-of-key").content("x").after(key));
+        cx.add(package("ssl-cert"));
+    });
+    let mut fake = FakeCluster::new(&cluster(host("one").role(typo))).unwrap();
+    let planned = fake.prepare("*", with_packages).plan();
+    let resources = &planned.plan("one").unwrap().resources;
+    let dependent = resources
+        .iter()
+        .find(|resource| resource.id.key == "/etc/user-of-key")
+        .unwrap();
+    assert!(matches!(dependent.planned, Planned::Unknown { .. }), "{dependent:?}");
+    assert_eq!(fake.apply().changes(), ["one: package[ssl-cert]"]);
+}

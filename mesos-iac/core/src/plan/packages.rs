@@ -107,6 +107,11 @@ impl<'c> TransactionForecast<'c> {
         names
     }
 
+    /// Returns whether a package is part of a transaction, and the package manager does not refuse it.
+    pub(super) fn may_succeed(&self, id: &ResourceId) -> bool {
+        self.contains(id) && !matches!(self.prediction_for(id), Some(PackagePrediction::Refused(_)))
+    }
+
     /// Returns whether a package is part of a transaction.
     pub(super) fn contains(&self, id: &ResourceId) -> bool {
         self.members.contains(id)

@@ -26,6 +26,8 @@ pub(super) struct Predictions<'c> {
     results: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
+    /// Entries that fail unless a package creates what they lack, and the entries that depend on them.
+    possible_failures: HashSet<&'c ResourceId>,
     /// Entries that a run would try to change. The attempt triggers the refreshes of their subscribers, even if the
     /// change fails.
     tried: HashSet<&'c ResourceId>,
@@ -38,6 +40,7 @@ impl<'c> Predictions<'c> {
         Self {
             results: HashMap::with_capacity(entries),
             failed: HashMap::new(),
+            possible_failures: HashSet::new(),
             tried: HashSet::new(),
             changes: BTreeMap::new(),
         }
@@ -47,6 +50,15 @@ impl<'c> Predictions<'c> {
         self.results
             .get(id)
             .map_or(PredictedResult::Same, |(result, _)| *result)
+    }
+
+    pub(super) fn record_possible_failure(&mut self, id: &'c ResourceId) {
+        self.possible_failures.insert(id);
+    }
+
+    /// Returns whether an entry may fail or be skipped, depending on the contents of packages.
+    pub(super) fn may_fail(&self, id: &ResourceId) -> bool {
+        self.possible_failures.contains(id)
     }
 
     /// Returns whether an entry would change or might change.
@@ -153,8 +165,10 @@ impl<'c> Predictions<'c> {
         let result = self.result_of(&entry.id);
         // The resource's own change may make the refresh unnecessary. For example, a service that this run starts reads
         // its new files anyway, and needs no restart.
-        let is_satisfied =
-            |action| result != PredictedResult::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
+        let may_fail = self.may_fail(&entry.id);
+        let is_satisfied = |action| {
+            result != PredictedResult::Fails && !may_fail && own.is_some_and(|diff| behavior.satisfies(diff, action))
+        };
         let (mut certainty, mut because) = (Certainty::IfChanged, Vec::new());
         if let Some(pending) = pending
             && let action = pending.action_for(entry)
@@ -198,6 +212,8 @@ impl<'c> Predictions<'c> {
                 Ok(system.and_then(|system| behavior.has_refresh(system, own, action)))
             }) {
                 Ok(Some(true)) => {}
+                // After a failure, the run would keep the refresh pending without asking the resource.
+                Ok(Some(false)) if may_fail || policy == AfterFailure::Hold && !self.possible_failures.is_empty() => {}
                 Ok(Some(false)) => return None,
                 // The resource cannot tell whether the refresh would have an effect. Report the refresh as "if needed",
                 // unless it is pending from an earlier run.
@@ -233,8 +249,10 @@ impl<'c> Predictions<'c> {
     }
 
     /// Returns whether the failure of an unrelated resource might postpone an immediate refresh. A run postpones the
-    /// refresh only if the failure happens first, and the plan cannot predict that order.
+    /// refresh only if the failure happens first, and the plan cannot predict that order. A failure that is only
+    /// possible might postpone a delayed refresh too.
     fn may_be_held(&self, timing: Timing, policy: AfterFailure) -> bool {
-        timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
+        let may_fail_first = timing == Timing::Immediate && !self.failed.is_empty();
+        policy == AfterFailure::Hold && (may_fail_first || !self.possible_failures.is_empty())
     }
 }
