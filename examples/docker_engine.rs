@@ -2,6 +2,7 @@
 //!
 //! Try it with `cargo run --example docker_engine -- render rocky`.
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 
 const APT_KEY_FILE: &str = "/etc/apt/keyrings/docker.asc";
@@ -118,11 +119,14 @@ fn add_repository(cx: &mut Cx<'_>, settings: &Settings) -> Result<()> {
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
     Cluster::new("docker")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, "debian-12")
         .role(Docker)
         .set(Settings::USERS, ["deploy"])
         .set(Settings::DAEMON_JSON, r#"{"log-driver": "local"}"#)
         .hosts(host("debian").addr("10.0.0.11").user("deploy").os(Os::debian("12")))
         .hosts(host("rocky").addr("10.0.0.12").user("deploy").os(Os::rocky("9")))
+        .hosts_matching("rocky", |host| host.set(Machine::IMAGE, "rocky-9"))
         .build()
 }
 

@@ -1,8 +1,8 @@
-//! A web shop on Debian and Rocky Linux, built from the library of server roles. The roles find each other: a new app
-//! server gets requests, access to the database and monitoring without any other edit.
+//! A web shop on Debian and Rocky Linux. Its server roles find each other, so a new app server needs no other edit.
 //!
 //! Try it with `DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop`.
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::servers::{Account, App, Database, Firewall, NodeExporter, Prometheus, SecurityUpdates, Site};
 use mesos_iac::servers::{SshHardening, TimeSync};
@@ -24,7 +24,6 @@ struct Shop {
 #[derive(Role, Clone)]
 #[role(name = "base")]
 #[include(Account::new("anna").key(include_str!("templates/anna.pub")).sudo())]
-#[include(Account::new("ben").key(include_str!("templates/ben.pub")).sudo())]
 #[include(SshHardening)]
 #[include(TimeSync)]
 #[include(SecurityUpdates)]
@@ -50,14 +49,16 @@ pub fn cluster() -> Result<Cluster> {
     let site = Site::new("shop.example").proxy_to("shop");
     let database = Database::new("shop", Secret::from_env("DATABASE_PASSWORD"));
     Cluster::new("shop")
+        .provider(Heat::new())
+        .os(attributes_of("debian").set(Machine::IMAGE, "debian-12"))
+        .os(attributes_of("rocky").set(Machine::IMAGE, "rocky-9"))
         .separate_environments()
         .environment(attributes_of("production"))
         .environment(attributes_of("staging").set(Shop::RELEASE, "1.5.0"))
         .role(Base)
         .hosts(host("lb").addr("10.0.0.11"))
         .hosts(hosts("app-[1-2]").addrs(["10.0.0.21", "10.0.0.22"]))
-        .hosts(host("db").addr("10.0.0.31"))
-        .hosts(host("monitor").addr("10.0.0.41"))
+        .hosts(host("db").addr("10.0.0.31").and(host("monitor").addr("10.0.0.41")))
         .hosts_matching("*", |host| host.environment("production").os(Os::debian("12")))
         .hosts(host("test").addr("10.0.1.11").environment("staging"))
         .hosts_matching("app-2, test", |host| host.os(Os::rocky("9")))
