@@ -60,6 +60,10 @@ impl Rpm {
             let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS_PREFIX, lock);
             if !result.as_ref().is_err_and(is_interruption) {
                 self.finish_transaction(&journal)?;
+            } else if self.interrupted_changes().is_ok_and(|changes| changes.is_empty()) {
+                // The package manager was killed after its last change. The next run finds no package to change, so it
+                // would never restore the configuration files.
+                self.recover(lock)?;
             }
             result
         })
