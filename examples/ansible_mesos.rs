@@ -2,8 +2,9 @@
 //! Three masters run ZooKeeper, Marathon and HAProxy, and two slaves run Docker. A wildcard DNS record points
 //! `*.example.com` to the masters, where HAProxy forwards `www.example.com` to the app `www`.
 //!
-//! This example uses Mesos 1.11, Marathon 1.4 and Debian 12's Docker 20.10. The article uses Mesos 0.21 and Docker 1.6,
+//! This example uses Mesos 1.11, Marathon 1.4 and Docker 20.10. The article uses Mesos 0.21 and Docker 1.6,
 //! but Mesos before 0.23 does not work with Docker 20.10 (see [`docker::clash`](mesos_iac::roles::docker::clash)).
+//! The slaves run Ubuntu 20.04, because Mesos runs Docker tasks only with version 1 of control groups.
 //!
 //! ```text
 //! cargo run --example ansible_mesos -- apply --sandbox target/ansible
@@ -61,6 +62,7 @@ pub fn cluster() -> Result<Cluster> {
         )
         .appliance(
             appliance("mesos_slaves")
+                .set(Machine::IMAGE, "ubuntu-20.04")
                 .role(Docker::new(Version::new(20, 10, 24), Source::packages(["docker.io"])))
                 .role(slave),
         )
@@ -75,11 +77,11 @@ pub fn cluster() -> Result<Cluster> {
         .hosts(
             hosts("slave-[1-2]")
                 .appliance("mesos_slaves")
-                .os(Os::debian("12"))
+                .os(Os::ubuntu("20.04"))
                 .addrs(["198.18.0.11", "198.18.0.12"])
                 .allow(
                     &lints::UNPINNED_VERSION,
-                    "Docker is Debian's, whose security updates are wanted",
+                    "Docker is Ubuntu's, whose security updates are wanted",
                 ),
         )
         .workload(www)

@@ -82,7 +82,7 @@ impl Tenant {
             .addrs(self.agents.iter().copied())
             .set(Machine::CPUS, 4)
             .set(Machine::MEMORY_MIB, 8192)
-            .role(mesos.agent().attribute("tenant", self.name));
+            .role(mesos.agent().without_cgroups().attribute("tenant", self.name));
         masters.and(agents).os(Os::debian("12"))
     }
 }

@@ -5,11 +5,14 @@
 
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
-use mesos_iac::roles::Version;
+use mesos_iac::roles::docker::Docker;
+use mesos_iac::roles::flags::agent;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
+use mesos_iac::roles::{Source, Version};
 use mesos_iac::workloads::marathon::{App, AppGroup, Constraint, HealthCheck, PortMapping, app, app_group, docker};
 use std::process::ExitCode;
+use std::time::Duration;
 
 /// Custom attributes of the `lab` cluster.
 #[derive(Attributes)]
@@ -55,16 +58,22 @@ pub fn cluster() -> Result<Cluster> {
         .zookeeper("zk://10.1.0.9:2181/mesos".parse()?);
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);
-    let agent = mesos.agent().attribute("storage", LabAttributes::STORAGE);
+    let agent = mesos
+        .agent()
+        .attribute("storage", LabAttributes::STORAGE)
+        .flag(agent::CONTAINERIZERS, ["docker", "mesos"])
+        .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60));
+    let engine = Source::packages(["docker.io"]).version("20.10.21-0ubuntu1~20.04.2");
     Cluster::new("lab")
         .provider(Heat::new().network("10.1.0.0/24"))
-        .set(Machine::IMAGE, "debian-12")
+        .set(Machine::IMAGE, "ubuntu-20.04")
         .set(Machine::CPUS, 2)
         .set(Machine::MEMORY_MIB, 4096)
         .hosts(hosts("master-[0-1]").addrs(["10.1.0.10", "10.1.0.11"]).role(marathon))
         .hosts(
             hosts("agent-[0-2]")
                 .addrs(["10.1.0.20", "10.1.0.21", "10.1.0.22"])
+                .role(Docker::new(Version::new(20, 10, 21), engine))
                 .role(agent),
         )
         .hosts_matching("agent-2", |host| host.set(LabAttributes::STORAGE, "ssd"))

@@ -37,8 +37,13 @@ struct Lab {
 #[resource(cluster = file("/etc/mesos-master/cluster").content(template!("mesos_cluster.j2", Lab)), when = is_mesos_master)]
 #[resource(master_ip = file("/etc/mesos-master/ip").content(template!("host_address.j2", Lab)), when = is_mesos_master)]
 #[resource(slave_ip = file("/etc/mesos-slave/ip").content(template!("host_address.j2", Lab)), when = is_mesos_slave)]
+// Debian has only version 2 of control groups, with which a slave starts only if it does not use them.
+#[resource(launcher = file("/etc/mesos-slave/launcher").content("posix\n"),
+    when = { Condition::os("debian") & Lab::IS_MESOS_SLAVE })]
+#[resource(systemd = file("/etc/mesos-slave/systemd_enable_support").content("false\n"),
+    when = { Condition::os("debian") & Lab::IS_MESOS_SLAVE })]
 #[resource(service("mesos-master").enabled().running().restart_on((zk, cluster, master_ip)), when = is_mesos_master)]
-#[resource(service("mesos-slave").enabled().running().restart_on((zk, slave_ip)), when = is_mesos_slave)]
+#[resource(service("mesos-slave").enabled().running().restart_on((zk, slave_ip, launcher, systemd)), when = is_mesos_slave)]
 // The Mesos package enables both the master and the slave service. Disable the one that this host does not need.
 #[resource(service("mesos-master").disabled().stopped(), when = !is_mesos_master)]
 #[resource(service("mesos-slave").disabled().stopped(), when = !is_mesos_slave)]

@@ -18,7 +18,7 @@ use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version};
-use mesos_iac::workloads::marathon::{Constraint, PortMapping, app, docker};
+use mesos_iac::workloads::marathon::{Constraint, app};
 use serde::{Deserialize, Serialize};
 use std::process::ExitCode;
 
@@ -87,7 +87,8 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
         .instances(2)
         .constraint(Constraint::cluster("storage_profile", "shared"));
     let nginx = app("/nginx")
-        .container(docker("nginx").bridge().map(PortMapping::new(80).service_port(10_080)))
+        .cmd("run-nginx --port $PORT0")
+        .port(10_080)
         .mem(64)
         .instances(10)
         .constraint(Constraint::like("storage_profile", "shared|local"));

@@ -112,8 +112,13 @@ fn sample_values(form: Form) -> &'static [&'static str] {
         Form::Int | Form::Uint | Form::Milliseconds | Form::Seconds | Form::Port | Form::UintList => &["1"],
         Form::Double => &["0.5"],
         Form::Path => &["/x"],
-        Form::Ip => &["10.0.0.1"],
-        Form::Json => &["{}", r#"{"fault_domain":{}}"#],
+        Form::Ip => &["10.0.0.1", "::1"],
+        Form::Json => &[
+            "{}",
+            r#"{"fault_domain":{"region":{"name":"a"},"zone":{"name":"b"}}}"#,
+            r#"{"type":"MESOS"}"#,
+            "file:///x",
+        ],
         Form::List => &["posix/cpu", "mesos", "DOCKER", "x"],
         Form::Rate => &["1/10mins"],
         Form::Percent => &["50%"],
@@ -129,7 +134,7 @@ fn sample_values(form: Form) -> &'static [&'static str] {
         Form::Zk | Form::Master => &["zk://a:2181/m"],
         Form::Attributes => &["rack:r1"],
         Form::Resources => &["cpus:1"],
-        _ => &["x"],
+        _ => &["x", "1", "a=1", "cpus:1", "[1-2]"],
     }
 }
 

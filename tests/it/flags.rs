@@ -152,7 +152,7 @@ fn invalid_combinations_are_reported() {
                 "1.0.0",
             ),
             agent(&[("domain", "{}")]),
-            agent(&[("perf_duration", "2mins")]),
+            agent(&[("perf_duration", "2mins"), ("isolation", "cgroups/perf_event")]),
             agent(&[("master", "a:5050"), ("master_detector", "x")]),
             agent(&[("ip6", "::1"), ("ip6_discovery_command", "x")]),
             agent(&[("executor_reregistration_timeout", "16secs")]),
@@ -199,7 +199,8 @@ fn each_missing_required_flag_is_reported() {
         ["set `--master`", "set `--work_dir`"]
     );
     assert_eq!(missing(Flags::<Agent>::new().missing(old)), ["set `--master`"]);
-    assert!(single_flag::<Agent>("master_detector", "x").missing(old).is_empty());
+    let detector = single_flag::<Agent>("master_detector", "x").set_text("modules_dir", "/etc/modules.d");
+    assert!(detector.missing(old).is_empty());
     assert_eq!(missing(Flags::<Marathon>::new().missing(new)), ["set `--master`"]);
     assert_eq!(missing(Flags::<Chronos>::new().missing(new)), ["set `--master`"]);
 }

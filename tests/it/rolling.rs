@@ -189,6 +189,73 @@ fn canary_precedes_larger_batches_as_planned() {
     assert_eq!((again.changes(), format_batches(&again)), (vec![], String::new()));
 }
 
+fn notes(run: &FakeRun) -> String {
+    let notes = run.events().iter().filter_map(|(_, event)| match event {
+        Event::Noted(text) => Some(text.as_str()),
+        _ => None,
+    });
+    notes.collect()
+}
+
+#[test]
+fn failed_precondition_spares_all_hosts() {
+    let update = || RollingUpdate::one_at_a_time().precondition(file("/busy").absent());
+    let mut site = FakeSite::new(3, settings_with_update(update));
+    site.write_file("h3", "/busy", "");
+    assert!(notes(&site.set_version("2").plan()).contains("`apply` would not update front"));
+    let run = site.fake.apply();
+    assert_eq!(
+        (format_batches(&run), site.drained_hosts()),
+        (String::new(), String::new())
+    );
+    assert!(matches!(last_turn_outcome(&run, "h3"), TurnOutcome::Failed(reason) if reason.contains("/busy")));
+}
+
+#[test]
+fn failed_install_check_is_repeated_by_the_next_run() {
+    let update =
+        || (RollingUpdate::one_at_a_time().timeout(Duration::from_millis(1))).install_check(file("/up").content(""));
+    let mut fake = FakeCluster::new(&site_definition(1, settings_with_update(update), None, BROKEN_VERSION)).unwrap();
+    for _ in 0..2 {
+        assert!(
+            fake.apply()
+                .failures()
+                .concat()
+                .contains("the installation did not pass its check")
+        );
+    }
+    fake.prepare("h1", |system| system.with_file(&AbsPath::new("/up").unwrap(), ""));
+    assert_eq!(fake.apply().failures(), [""; 0]);
+}
+
+#[test]
+fn excepted_resource_changes_without_a_turn() {
+    let settings = RoleSettings {
+        update: || RollingUpdate::one_at_a_time().except(mesos_iac::ResourceId::new("core.file", "/note").unwrap()),
+        extra: |cx| {
+            cx.add(file("/note").content("right"));
+        },
+    };
+    let mut site = FakeSite::new(1, settings);
+    site.write_file("h1", "/note", "wrong");
+    let run = site.fake.apply();
+    assert_eq!((run.changes().len(), format_batches(&run)), (1, String::new()));
+}
+
+#[test]
+fn plan_mentions_the_effect_of_pruning() {
+    let settings = RoleSettings {
+        update: || RollingUpdate::one_at_a_time().effect("closes all connections"),
+        extra: |cx| {
+            cx.add(file("/note").content(""));
+        },
+    };
+    let mut site = FakeSite::new(1, settings);
+    site.front.extra = |_| {};
+    let expected = "`apply --prune` takes a turn of front, which closes all connections";
+    assert_eq!(notes(&site.set_version("1").plan()), expected);
+}
+
 #[test]
 fn drain_and_hooks_run_before_and_after_update() {
     let steps = || {

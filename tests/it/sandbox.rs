@@ -55,7 +55,7 @@ fn second_apply_changes_nothing() {
     let again = lab
         .run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(0);
-    assert!(again.stdout.contains("0 changed, 32 unchanged"), "{}", again.stdout);
+    assert!(again.stdout.contains("0 changed, 40 unchanged"), "{}", again.stdout);
     assert_eq!(again.stderr, "");
 }
 

@@ -176,7 +176,7 @@ fn unusable_secrets_are_found_before_a_run() {
             "m",
             "ZK",
             "hunter 2",
-            &["/etc/default/mesos-master", "/etc/default/marathon"],
+            &["/etc/mesos/zk", "/etc/default/marathon"],
         ),
         (&new, "m", "AGENT", "hunter\"2\n", &[]),
         (&old, "m", "AGENT", "hunter 2", &["/etc/mesos/credentials"]),

@@ -10,7 +10,7 @@ use crate::words::{CommandLine, SecretText};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -54,6 +54,8 @@ pub(crate) struct DaemonApi {
     pub(crate) port: u16,
     /// Credentials for HTTP requests, in the form `USER:PASSWORD`.
     pub(crate) login: Option<Content>,
+    /// Unit of a Mesos daemon on this host. Until the daemon restarts, it may listen on another address or port.
+    pub(crate) mesos_unit: Option<String>,
 }
 
 impl DaemonApi {
@@ -62,6 +64,7 @@ impl DaemonApi {
             addresses: vec![DaemonAddress::Host(host.to_owned())],
             port,
             login,
+            mesos_unit: None,
         }
     }
 
@@ -74,10 +77,37 @@ impl DaemonApi {
                 what: format!("the reply of port {}", self.port),
             }));
         }
+        self.connect_to(&self.addresses, self.port, system).or_else(|error| {
+            let ip = self.read_running_flag("ip", system).map(DaemonAddress::Host);
+            let addresses = ip.map_or_else(|| self.addresses.clone(), |ip| vec![ip]);
+            let port = self
+                .read_running_flag("port", system)
+                .and_then(|port| port.parse().ok());
+            match port.unwrap_or(self.port) {
+                port if port == self.port && addresses == self.addresses => Err(error),
+                port => self.connect_to(&addresses, port, system),
+            }
+        })
+    }
+
+    /// Returns the value of a flag of the running Mesos daemon.
+    pub(super) fn read_running_flag(&self, flag: &str, system: &dyn ReadSystem) -> Option<String> {
+        const SCRIPT: &str = r#"process=/proc/$(systemctl show -p MainPID -- "$0" | cut -d= -f2)
+            cat "$process/environ" "$process/cmdline" | tr '\0' '\n' | sed -n -E "s/^(MESOS_$1|--$2)=//p""#;
+        let unit = self.mesos_unit.as_ref().filter(|_| !system.is_simulated())?;
+        let command = CommandLine::new(["sh", "-c", SCRIPT, unit, &flag.to_uppercase(), flag]).ok()?;
+        let output = system.capture(&Invocation::new(command), MAX_ADDRESS_BYTES).ok()?;
+        String::from_utf8_lossy(&output.stdout)
+            .lines()
+            .last()
+            .map(str::to_owned)
+    }
+
+    fn connect_to<'s>(&self, addresses: &[DaemonAddress], port: u16, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
         let login = self.login.as_ref().map(|login| login.reveal(system)).transpose()?;
-        let mut failure = Error::message(format!("missing address for port {}", self.port));
-        for candidate in &self.addresses {
-            for address in candidate.resolve(self.port, system)? {
+        let mut failure = Error::message(format!("missing address for port {port}"));
+        for candidate in addresses {
+            for address in candidate.resolve(port, system)? {
                 let login = login.clone().map(SecretText::new);
                 let client = Client { system, address, login };
                 match client.send_tcp_message("") {
@@ -129,9 +159,28 @@ impl Client<'_> {
     }
 
     pub(super) fn post(&self, system: &dyn System, path: &str, body: &Json) -> Result<()> {
+        self.require_success(path, &self.post_unchecked(system, path, body)?)
+    }
+
+    /// Like [`Self::post`], but returns the response whatever its status.
+    pub(super) fn post_unchecked(&self, system: &dyn System, path: &str, body: &Json) -> Result<HttpAnswer> {
         let request = self.build_request(path, WRITE_TIMEOUT);
-        let response = system.http_send(&request, HttpChange::Post, body.to_string().as_bytes())?;
-        self.require_success(path, &response)
+        Ok(system.http_send(&request, HttpChange::Post, body.to_string().as_bytes())?)
+    }
+
+    /// Asks a Mesos master for its leader and its time. The request needs no login.
+    pub(super) fn ask_for_leader(&self) -> Result<Redirect> {
+        let request = format!(
+            "GET /master/redirect HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n",
+            self.address
+        );
+        Ok(Redirect::parse(&self.send_tcp_message(&request)?))
+    }
+
+    /// Returns whether `host` and `port` name this daemon.
+    pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
+        let addresses = (host, port).to_socket_addrs();
+        addresses.is_ok_and(|mut addresses| addresses.any(|address| address == self.address))
     }
 
     pub(super) fn require_success(&self, path: &str, response: &HttpAnswer) -> Result<()> {
@@ -161,12 +210,42 @@ impl Client<'_> {
     }
 }
 
+/// The answer of a Mesos master to a request for `/master/redirect`.
+#[derive(Debug, PartialEq)]
+pub(super) struct Redirect {
+    /// Host name and port of the leading master, if there is one.
+    pub(super) leader: Option<(String, u16)>,
+    /// Time of the master in whole Unix seconds.
+    pub(super) time: Option<f64>,
+}
+
+impl Redirect {
+    fn parse(response: &str) -> Self {
+        let header = |name: &str| {
+            let mut headers = response.lines().filter_map(|line| line.split_once(": "));
+            headers.find_map(|(own, value)| own.eq_ignore_ascii_case(name).then_some(value))
+        };
+        let leader = header("Location").and_then(|url| {
+            let (host, port) = url.split_once("//")?.1.split('/').next()?.rsplit_once(':')?;
+            Some((host.to_owned(), port.parse().ok()?))
+        });
+        let time = header("Date").and_then(|date| httpdate::parse_http_date(date).ok());
+        Self {
+            leader,
+            time: time.and_then(|time| Some(time.duration_since(UNIX_EPOCH).ok()?.as_secs_f64())),
+        }
+    }
+}
+
 /// The metrics of a Mesos daemon.
 pub(super) struct Metrics(Json);
 
 impl Metrics {
     pub(super) const MASTER_ELECTED: &str = "master/elected";
-    pub(super) const AGENT_REGISTERED: &str = "slave/registered";
+    /// Metric that is 1 as soon as the agent has found a leader, even if that leader refuses the agent.
+    pub(super) const AGENT_HAS_LEADER: &str = "slave/registered";
+    /// Number of masters that take part in the replicated log.
+    pub(super) const MASTER_COUNT: &str = "registrar/log/ensemble_size";
 
     pub(super) fn get(&self, name: &str) -> Option<f64> {
         self.0[name].as_f64()
@@ -174,5 +253,19 @@ impl Metrics {
 
     pub(super) fn is_positive(&self, name: &str) -> bool {
         self.get(name).is_some_and(|value| value > 0.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redirect_has_the_leader_and_the_time() {
+        let answer =
+            "HTTP/1.1 307 Temporary Redirect\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\nLocation: //m1:5050\r\n\r\n";
+        let (leader, time) = (Some(("m1".to_owned(), 5050)), Some(784_111_777.0));
+        assert_eq!(Redirect::parse(answer), Redirect { leader, time });
+        assert_eq!(Redirect::parse("HTTP/1.1 503 Service Unavailable\r\n\r\n").leader, None);
     }
 }

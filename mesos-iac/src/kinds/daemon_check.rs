@@ -2,9 +2,16 @@
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use super::http_api::redact_and_shorten;
-use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, System};
+use super::mesos_api::{AgentState, Masters, NOT_ACCEPTED, Registration};
+use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, Step, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
+use std::time::{Duration, Instant};
+
+/// Time that the masters get to replace their leader. ZooKeeper notices a stopped master only when its session expires,
+/// by default after 10 s.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A read-only check of a daemon on this host. If the check fails, the returned diff gives the reason.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -31,7 +38,21 @@ pub(crate) enum PassCondition {
         peers: Option<Vec<DaemonApi>>,
     },
     LeadingMaster,
-    RegisteredAgent,
+    /// The running masters are too few to form two separate groups of `quorum` masters. A rolling update waits for this
+    /// condition before it restarts a master.
+    NoSurplusMasters {
+        quorum: u32,
+    },
+    /// The Mesos agent has found a leading master. This is all that the agent itself reports.
+    AgentWithLeader,
+    /// The leading master has accepted the running Mesos agent.
+    AcceptedAgent {
+        masters: Masters,
+        /// True if [`Self::AgentWithLeader`] is enough when the leader cannot be asked.
+        is_best_effort: bool,
+    },
+    /// The Mesos agent runs, and no leading master refuses it. A new cluster may have no leader yet.
+    UnrefusedAgent(Masters),
     /// `/ping` returns status 200.
     Ping,
     /// A request for `path` returns a JSON object whose `leader` field equals `address`.
@@ -43,7 +64,11 @@ pub(crate) enum PassCondition {
 
 impl Converge for DaemonCheck {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let daemon = self.api.connect(system)?;
+        let daemon = match self.api.connect(system) {
+            // A stopped master cannot count the others, and must remain repairable.
+            Err(_) if matches!(self.expected, PassCondition::NoSurplusMasters { .. }) => return Ok(Check::NoChange),
+            daemon => daemon?,
+        };
         let mut diff = Diff::new();
         match &self.expected {
             PassCondition::OpenPort => {}
@@ -57,24 +82,68 @@ impl Converge for DaemonCheck {
             }
             PassCondition::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.fetch_metrics()?;
-                // `ensemble_size` counts the masters that take part in the replicated log. Require only a quorum, so
-                // that one stopped master does not make the others look unhealthy. Skip missing metrics: a master does
-                // not report these metrics if it runs an old Mesos release or has no replicated log.
-                for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
+                // Require only a quorum, so that one stopped master does not make the others look unhealthy. Skip
+                // missing metrics: a master does not report these metrics if it runs an old Mesos release or has no
+                // replicated log.
+                for (name, minimum) in [("registrar/log/recovered", 1), (Metrics::MASTER_COUNT, *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
                     }
                 }
-                match count_leaders(&daemon, &metrics, peers.as_deref(), system)? {
+                // An election is no reason to restart a master, so wait for its result.
+                let started = Instant::now();
+                let mut leaders = count_leaders(&daemon, &metrics, peers.as_deref(), system);
+                while diff.is_empty() && !matches!(leaders, Ok(1)) && started.elapsed() < ELECTION_TIMEOUT {
+                    std::thread::sleep(POLL_INTERVAL);
+                    leaders = count_leaders(&daemon, &daemon.fetch_metrics()?, peers.as_deref(), system);
+                }
+                match leaders? {
                     1 => {}
                     leaders => diff.push("the number of leading masters", leaders.to_string(), "1"),
                 }
             }
             PassCondition::LeadingMaster => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::MASTER_ELECTED, &mut diff);
+                // A master that has not restarted yet may reject a new login, but still names its leader.
+                let is_leader = match daemon.fetch_metrics() {
+                    Ok(metrics) => metrics.is_positive(Metrics::MASTER_ELECTED),
+                    Err(_) => (daemon.ask_for_leader()?.leader).is_some_and(|(host, port)| daemon.is_at(&host, port)),
+                };
+                if !is_leader {
+                    diff.push(Metrics::MASTER_ELECTED, "0", "1");
+                }
             }
-            PassCondition::RegisteredAgent => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::AGENT_REGISTERED, &mut diff);
+            PassCondition::NoSurplusMasters { quorum } => {
+                let count = daemon
+                    .fetch_metrics()
+                    .ok()
+                    .and_then(|all| all.get(Metrics::MASTER_COUNT));
+                if let Some(count) = count.filter(|count| *count >= 2.0 * f64::from(*quorum)) {
+                    let expected = format!(
+                        "at most {} for a quorum of {quorum}; keep each surplus master in the definition with \
+                         `.retired()` until it is stopped",
+                        (2 * u64::from(*quorum)).saturating_sub(1)
+                    );
+                    diff.push("the number of running masters", count.to_string(), expected);
+                }
+            }
+            PassCondition::AgentWithLeader => require_leader(&daemon, &mut diff)?,
+            PassCondition::AcceptedAgent {
+                masters,
+                is_best_effort,
+            } => {
+                require_leader(&daemon, &mut diff)?;
+                if diff.is_empty() {
+                    match is_agent_accepted(&self.api, &daemon, masters, system) {
+                        Ok(false) => diff.push("the agent", NOT_ACCEPTED, "registered"),
+                        Err(error) if !is_best_effort => return Err(error),
+                        _ => {}
+                    }
+                }
+            }
+            PassCondition::UnrefusedAgent(masters) => {
+                if is_agent_refused(&self.api, &daemon, masters, system)? {
+                    diff.push("the agent", NOT_ACCEPTED, "registered");
+                }
             }
             PassCondition::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
             PassCondition::LeadingFramework { path, address } => {
@@ -97,12 +166,44 @@ impl Converge for DaemonCheck {
             self.name
         )))
     }
+
+    fn step(&self) -> Option<Step> {
+        matches!(self.expected, PassCondition::NoSurplusMasters { .. }).then_some(Step::Wait {
+            timeout: 2 * ELECTION_TIMEOUT,
+            interval: POLL_INTERVAL,
+        })
+    }
 }
 
-fn add_diff_unless_metric_is_positive(metrics: &Metrics, name: &str, diff: &mut Diff) {
+fn require_leader(agent: &Client<'_>, diff: &mut Diff) -> Result<()> {
+    let (metrics, name) = (agent.fetch_metrics()?, Metrics::AGENT_HAS_LEADER);
     if !metrics.is_positive(name) {
         diff.push(name, metrics.get(name).map_or("missing", |_| "0"), "1");
     }
+    Ok(())
+}
+
+/// Returns whether the leading master has accepted the agent. Returns `true` for an agent before Mesos 0.25.
+fn is_agent_accepted(api: &DaemonApi, agent: &Client<'_>, masters: &Masters, system: &dyn ReadSystem) -> Result<bool> {
+    let Some(state) = AgentState::read(agent)? else {
+        return Ok(true);
+    };
+    let leader = masters.connect_to_leader(api, Some(&state), system)?;
+    Ok(Registration::read(&leader, &state)?.is_some_and(|registration| registration.is_connected()))
+}
+
+/// Waits for an answer of a leading master about the agent. Returns `false` if there is none.
+fn is_agent_refused(api: &DaemonApi, agent: &Client<'_>, masters: &Masters, system: &dyn ReadSystem) -> Result<bool> {
+    let started = Instant::now();
+    while started.elapsed() < ELECTION_TIMEOUT {
+        if agent.fetch_metrics()?.is_positive(Metrics::AGENT_HAS_LEADER)
+            && let Ok(is_accepted) = is_agent_accepted(api, agent, masters, system)
+        {
+            return Ok(!is_accepted);
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(false)
 }
 
 fn count_leaders(
@@ -111,18 +212,19 @@ fn count_leaders(
     peers: Option<&[DaemonApi]>,
     system: &dyn ReadSystem,
 ) -> Result<usize> {
-    let mut leaders = usize::from(metrics.is_positive(Metrics::MASTER_ELECTED));
-    let mut is_complete = peers.is_some();
-    for peer in peers.unwrap_or_default() {
-        match peer.connect(system).and_then(|peer| peer.fetch_metrics()) {
-            Ok(metrics) => leaders += usize::from(metrics.is_positive(Metrics::MASTER_ELECTED)),
-            Err(_) => is_complete = false,
-        }
+    let peers = peers.unwrap_or_default().iter();
+    let of_peers = peers.filter_map(|peer| peer.connect(system).and_then(|peer| peer.fetch_metrics()).ok());
+    let leaders = of_peers
+        .filter(|peer| peer.is_positive(Metrics::MASTER_ELECTED))
+        .count()
+        + usize::from(metrics.is_positive(Metrics::MASTER_ELECTED));
+    // The local master redirects this request to its leader. The status is 503 if there is no leader, or if the leader
+    // cannot read its registry yet. That leader may be missing from the count: it may still use its old port or
+    // password, or have been removed from the definition.
+    match master.get("/master/maintenance/status") {
+        Ok(answer) if answer.status == 503 => Ok(0),
+        Ok(answer) if matches!(answer.status, 200 | 307) => Ok(leaders.max(1)),
+        _ if leaders > 0 => Ok(leaders),
+        _ => Ok(master.ask_for_leader()?.leader.iter().count()),
     }
-    if leaders > 0 || is_complete {
-        return Ok(leaders);
-    }
-    // The leader may be a master that could not be queried, for example because it still uses its old port or password.
-    // So ask the local master, which responds with status 503 if it knows of no leader.
-    Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

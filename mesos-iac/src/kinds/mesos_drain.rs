@@ -4,15 +4,18 @@
 //! run reads the journal and reactivates the agent. A run ends only drains that are in the journal, so it never ends a
 //! drain or maintenance window that an operator started.
 
-use super::daemon_api::{Client, DaemonApi, Metrics};
-use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
+use super::daemon_api::{Client, DaemonApi};
+use super::http_api::redact_and_shorten;
+use super::mesos_agent::read_stored_id;
+use super::mesos_api::{AgentState, DrainStatus, Masters, NOT_ACCEPTED, Registration, array_items, unix_time};
+use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System};
 use crate::words::{AbsPath, HumanDuration};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 const JOURNAL_PATH: &str = "/var/lib/mesos-iac-mesos-drain.json";
 const JOURNAL_FORMAT: u32 = 1;
@@ -24,7 +27,8 @@ const SCHEDULE_ENDPOINT: &str = "/master/maintenance/schedule";
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum time to wait for the Mesos agent to register with a newly elected master.
-const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(45);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time allowed for updating a drained host. A Mesos maintenance window covers the tasks' grace period plus this time.
 const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
@@ -40,14 +44,12 @@ const MAX_SCHEDULE_EDIT_ATTEMPTS: u32 = 20;
 pub(crate) struct MesosDrain {
     pub(crate) phase: DrainPhase,
     pub(crate) agent: DaemonApi,
-    /// Connection settings of all Mesos masters in the definition.
-    pub(crate) masters: Vec<DaemonApi>,
-    /// Port on which to contact the leading master. The leader's host name is read from the agent's state.
-    pub(crate) master_port: u16,
+    pub(crate) masters: Masters,
     /// `true` if the Mesos version in the definition supports the API call `DRAIN_AGENT`. During an upgrade, the
     /// running agent may be older and not support the call yet.
     pub(crate) has_drain_call: bool,
     pub(crate) grace_period: HumanDuration,
+    pub(crate) work_dir: AbsPath,
 }
 
 /// Phases of a drain, in execution order. The host is updated between `AwaitTasks` and `AwaitMaster`.
@@ -59,9 +61,13 @@ pub(crate) enum DrainPhase {
     AwaitLeader,
     Start,
     AwaitTasks,
-    /// Waits until the master reports the drain as complete. Until then, the master refuses to reactivate the agent.
+    /// Waits until the frameworks have acknowledged the end of their tasks. Until then, the master refuses to reactivate the agent.
     AwaitMaster,
     End,
+    /// Waits until the master can use the agent again.
+    AwaitActive,
+    /// Removes a drained agent from the cluster for good. This phase replaces the update and the later phases.
+    MarkGone,
 }
 
 impl fmt::Display for DrainPhase {
@@ -72,6 +78,8 @@ impl fmt::Display for DrainPhase {
             Self::AwaitTasks => "wait for tasks",
             Self::AwaitMaster => "wait for master",
             Self::End => "end",
+            Self::AwaitActive => "wait for activation",
+            Self::MarkGone => "mark gone",
         })
     }
 }
@@ -106,6 +114,10 @@ impl Journal {
         let mut journal = Self::read(system)?.unwrap_or_default();
         journal.format = JOURNAL_FORMAT;
         change(&mut journal);
+        if journal.agent_id.is_none() && journal.window.is_none() {
+            system.remove(&AbsPath::new(JOURNAL_PATH)?)?;
+            return Ok(system.sync()?);
+        }
         let text = json!(journal).to_string();
         system.write_file(&AbsPath::new(JOURNAL_PATH)?, &FileWrite::new(text.as_bytes()))?;
         Ok(system.sync()?)
@@ -121,6 +133,14 @@ struct MachineId {
 }
 
 impl MachineId {
+    fn of(agent: &AgentState) -> Self {
+        let address = agent.pid.rsplit('@').next().unwrap_or_default();
+        Self {
+            hostname: agent.hostname.clone(),
+            ip: address.rsplit_once(':').map_or(address, |(ip, _)| ip).to_owned(),
+        }
+    }
+
     fn matches(&self, id: &Json) -> bool {
         let hostname = id["hostname"].as_str().unwrap_or_default();
         hostname.eq_ignore_ascii_case(&self.hostname) && id["ip"] == self.ip
@@ -131,163 +151,107 @@ impl MachineId {
     }
 }
 
-/// Fields of a Mesos agent's `/state` response that a drain needs.
-#[derive(Deserialize)]
-struct AgentState {
-    id: String,
-    /// Process name and network address of the agent, such as `slave(1)@10.0.0.1:5051`.
-    pid: String,
-    hostname: String,
-    master_hostname: Option<String>,
-    #[serde(default)]
-    capabilities: Vec<String>,
-    frameworks: Vec<Json>,
-}
-
-impl AgentState {
-    fn machine_id(&self) -> MachineId {
-        let address = self.pid.rsplit('@').next().unwrap_or_default();
-        MachineId {
-            hostname: self.hostname.clone(),
-            ip: address.rsplit_once(':').map_or(address, |(ip, _)| ip).to_owned(),
-        }
-    }
-
-    fn task_count(&self) -> usize {
-        let executors = self
-            .frameworks
-            .iter()
-            .flat_map(|framework| array_items(&framework["executors"]));
-        executors
-            .map(|executor| array_items(&executor["tasks"]).len() + array_items(&executor["queued_tasks"]).len())
-            .sum()
-    }
-}
-
-/// Drain status of a Mesos agent, as reported by the leading master.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum DrainStatus {
-    Active,
-    Deactivated,
-    Draining,
-    Drained,
-}
-
-impl DrainStatus {
-    fn read(leader: &Client<'_>, id: &str) -> Result<Self> {
-        let list = leader.get_json(&format!("/master/slaves?slave_id={id}"))?;
-        let Some(agent) = array_items(&list["slaves"]).iter().find(|agent| agent["id"] == id) else {
-            return Err(Error::message(format!(
-                "unknown Mesos agent {id}: the leading master does not list it; apply again when it has registered"
-            )));
-        };
-        Ok(match agent["drain_info"]["state"].as_str() {
-            Some("DRAINED") => Self::Drained,
-            Some(_) => Self::Draining,
-            None if agent["deactivated"] == true => Self::Deactivated,
-            None => Self::Active,
-        })
-    }
+/// The local agent, which the leading master has accepted.
+struct AcceptedAgent<'s> {
+    state: AgentState,
+    leader: Client<'s>,
+    status: DrainStatus,
 }
 
 impl MesosDrain {
-    /// Reads the state of the local Mesos agent. Returns `None` if the agent cannot be drained because it is stopped,
-    /// unregistered or older than Mesos 0.25. An error in these cases would prevent the run from repairing or upgrading
-    /// the agent.
-    fn read_drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
-        let agent = match self.agent.connect(system) {
-            Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
-            agent => agent?,
-        };
-        if !agent.fetch_metrics()?.is_positive(Metrics::AGENT_REGISTERED) {
-            return Ok(None);
-        }
-        let response = agent.get("/state")?;
-        if response.status == 404 {
-            return Ok(None);
-        }
-        serde_json::from_value(agent.parse_json_response("/state", &response)?)
-            .map_err(|error| Error::message(format!("invalid `/state` of the Mesos agent: {error}")))
-    }
-
-    fn require_registered_agent(&self, system: &dyn ReadSystem) -> Result<AgentState> {
-        self.read_drainable_agent(system)?
-            .ok_or_else(|| Error::message("the Mesos agent is no longer registered; see its log"))
-    }
-
     fn uses_drain_call(&self, agent: &AgentState) -> bool {
         self.has_drain_call && agent.capabilities.iter().any(|name| name == "AGENT_DRAINING")
     }
 
-    /// Connects directly to the leading master. Going through a standby master does not work: the standby redirects to
-    /// the leader, and credentials are not forwarded in a redirect to another host.
     fn connect_to_leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
-        let named = || {
-            let missing = || Error::message("the Mesos agent knows no leading master");
-            let host = agent.master_hostname.as_ref().ok_or_else(missing)?;
-            let master = DaemonApi::for_host(host, self.master_port, self.agent.login.clone()).connect(system)?;
-            master.get_json(SCHEDULE_ENDPOINT).map(|_| master)
-        };
-        // First try the master that the agent reports as the leader. If that fails, query the metrics of each master to
-        // find the leader. The metrics endpoint is rate-limited, so trying it first would slow down a large batch of
-        // hosts.
-        named().or_else(|error| {
-            let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
-            masters
-                .find(|master| {
-                    master
-                        .fetch_metrics()
-                        .is_ok_and(|metrics| metrics.is_positive(Metrics::MASTER_ELECTED))
-                })
-                .ok_or_else(|| Error::message(format!("cannot reach the leading master: {error}")))
-        })
+        self.masters.connect_to_leader(&self.agent, Some(agent), system)
     }
 
-    fn read_drain_status(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<DrainStatus> {
-        DrainStatus::read(&self.connect_to_leader(agent, system)?, &agent.id)
+    /// Returns the local agent with the leader and the drain status. Returns `None` if the agent cannot be drained
+    /// because it is stopped, not accepted by the leader, or older than Mesos 0.25. An error in these cases would prevent
+    /// the run from repairing or upgrading the agent.
+    fn find_accepted_agent<'s>(&self, system: &'s dyn ReadSystem) -> Result<Option<AcceptedAgent<'s>>> {
+        let Some(state) = AgentState::read_if_running(&self.agent, system)? else {
+            return Ok(None);
+        };
+        let leader = self.connect_to_leader(&state, system)?;
+        let registration = Registration::read(&leader, &state)?.filter(Registration::is_connected);
+        Ok(registration.map(|registration| AcceptedAgent {
+            status: registration.drain_status(),
+            state,
+            leader,
+        }))
+    }
+
+    fn require_accepted_agent<'s>(&self, system: &'s dyn ReadSystem) -> Result<AcceptedAgent<'s>> {
+        self.find_accepted_agent(system)?
+            .ok_or_else(|| Error::message(format!("the Mesos agent is {NOT_ACCEPTED}")))
+    }
+
+    /// Gives a running agent time to register with a new leader. An agent that the leader refuses passes after that
+    /// time.
+    fn await_registration(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let started = Instant::now();
+        while started.elapsed() < REGISTRATION_TIMEOUT
+            && self.find_accepted_agent(system)?.is_none()
+            && AgentState::read_if_running(&self.agent, system)?.is_some()
+        {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(Check::NoChange)
     }
 
     fn check_drain_started(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let Some(agent) = self.read_drainable_agent(system)? else {
+        let Some(agent) = self.find_accepted_agent(system)? else {
             return Ok(Check::NoChange);
         };
+        let machine = MachineId::of(&agent.state);
+        let windows = read_maintenance_windows(&agent.leader);
+        let is_scheduled = windows.map(|windows| windows.iter().any(|window| machine.is_in_window(window)));
         let mut diff = Diff::new();
-        if self.uses_drain_call(&agent) {
-            match self.read_drain_status(&agent, system)? {
-                DrainStatus::Active => diff.push("agent", "active", "draining"),
-                DrainStatus::Deactivated => diff.push("agent", "deactivated", "draining"),
-                DrainStatus::Draining | DrainStatus::Drained => {}
+        match agent.status {
+            _ if !self.uses_drain_call(&agent.state) => {
+                if !is_scheduled? {
+                    diff.push("agent", "active", "scheduled for maintenance");
+                }
             }
-        } else {
-            let (windows, machine) = (
-                read_maintenance_windows(&self.connect_to_leader(&agent, system)?)?,
-                agent.machine_id(),
-            );
-            if !windows.iter().any(|window| machine.is_in_window(window)) {
-                diff.push("agent", "active", "scheduled for maintenance");
-            }
+            // Mesos refuses to drain an agent that is in the maintenance schedule. The call needs no permission to read
+            // the schedule, so ignore an error.
+            _ if is_scheduled.unwrap_or(false) => {}
+            DrainStatus::Active => diff.push("agent", "active", "draining"),
+            DrainStatus::Deactivated => diff.push("agent", "deactivated", "draining"),
+            DrainStatus::Draining | DrainStatus::Drained => {}
         }
         Ok(diff.into())
     }
 
-    fn start_drain(&self, system: &dyn System) -> Result<()> {
-        let agent = self.require_registered_agent(system)?;
-        let leader = self.connect_to_leader(&agent, system)?;
-        if !self.uses_drain_call(&agent) {
-            return self.add_maintenance_window(&leader, &agent.machine_id(), system);
-        }
-        if DrainStatus::read(&leader, &agent.id)? == DrainStatus::Active {
-            Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
-        }
+    fn drain_call(&self, agent: &AgentState) -> Json {
         // Send the grace period in the field `seconds`. Mesos rejects a duration string here, and treats a value in the
         // field `nanoseconds` as 0.
         let seconds = self.grace_period.0.as_millis().div_ceil(1000);
         let drain = json!({"agent_id": {"value": agent.id}, "max_grace_period": {"seconds": seconds}});
-        leader.post(
-            system,
-            OPERATOR_API_PATH,
-            &json!({"type": "DRAIN_AGENT", "drain_agent": drain}),
-        )
+        json!({"type": "DRAIN_AGENT", "drain_agent": drain})
+    }
+
+    fn start_drain(&self, system: &dyn System) -> Result<()> {
+        let AcceptedAgent { state, leader, status } = self.require_accepted_agent(system)?;
+        if !self.uses_drain_call(&state) {
+            return self.add_maintenance_window(&leader, &MachineId::of(&state), system);
+        }
+        if status == DrainStatus::Active {
+            Journal::update(system, |journal| journal.agent_id = Some(state.id.clone()))?;
+        }
+        // Without an answer, the drain may have started, so the journal stays. After a refusal, the journal would make a
+        // later run end a drain that an operator starts.
+        let answer = leader.post_unchecked(system, OPERATOR_API_PATH, &self.drain_call(&state))?;
+        if answer.status != 200 && status == DrainStatus::Active {
+            Journal::update(system, |journal| journal.agent_id = None)?;
+        }
+        // ACLs can hide the maintenance schedule, so that only this answer reveals the agent's window.
+        match answer.status == 400 && String::from_utf8_lossy(&answer.body).contains("maintenance schedule") {
+            true => Ok(()),
+            false => leader.require_success(OPERATOR_API_PATH, &answer),
+        }
     }
 
     fn add_maintenance_window(&self, leader: &Client<'_>, machine: &MachineId, system: &dyn System) -> Result<()> {
@@ -304,19 +268,16 @@ impl MesosDrain {
 
     fn check_remaining_tasks(&self, system: &dyn ReadSystem) -> Result<Check> {
         let journal = Journal::read(system)?.unwrap_or_default();
-        let Some(agent) = self.read_drainable_agent(system)? else {
+        let agent = AgentState::read_if_running(&self.agent, system)?;
+        let Some(agent) = agent.filter(|agent| agent.task_count() > 0) else {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // Stop waiting once the agent has no tasks, even if it is not yet DRAINED. The agent may never reach that
-            // state: if a framework does not acknowledge the end of a task, the agent stays DRAINING until it is
-            // restarted.
-            true => agent.task_count() > 0 && self.read_drain_status(&agent, system)? != DrainStatus::Drained,
+            true => (self.find_accepted_agent(system)?).is_some_and(|agent| agent.status == DrainStatus::Draining),
             // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move
             // their tasks, and many frameworks ignore the request.
-            false => journal.window.is_some_and(|(_, start)| {
-                agent.task_count() > 0 && unix_time().saturating_sub(Duration::from_secs(start)) < self.grace_period.0
-            }),
+            false => (journal.window)
+                .is_some_and(|(_, start)| unix_time().saturating_sub(Duration::from_secs(start)) < self.grace_period.0),
         };
         let mut diff = Diff::new();
         if must_wait {
@@ -325,14 +286,51 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
+    /// Checks that no framework holds up the drain. The agent stays DRAINING, even after a restart, until each framework
+    /// has acknowledged the end of its tasks.
     fn check_drain_reported_complete(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if Journal::read(system)?.is_some_and(|journal| journal.agent_id.is_some())
-            && self.read_drain_status(&self.require_registered_agent(system)?, system)? == DrainStatus::Draining
+            && let agent = self.require_accepted_agent(system)?
+            && agent.status == DrainStatus::Draining
+            && agent.state.has_frameworks()
         {
-            diff.push("agent", "DRAINING", "DRAINED");
+            let tasks = agent.state.describe_unacknowledged_tasks();
+            let state = match tasks.as_slice() {
+                [] => "DRAINING".to_owned(),
+                tasks => format!(
+                    "DRAINING, because the end of {} is not acknowledged; apply again when the framework runs",
+                    redact_and_shorten(&tasks.join(" and "), system)
+                ),
+            };
+            diff.push("agent", state, "DRAINED");
         }
         Ok(diff.into())
+    }
+
+    fn check_gone(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if read_stored_id(system, &self.work_dir)?.is_some() || Journal::read(system)?.is_some() {
+            diff.push("agent", "registered", "gone");
+        }
+        Ok(diff.into())
+    }
+
+    /// Uses the stored ID, because an agent is often retired when it no longer runs.
+    fn mark_gone(&self, system: &dyn System) -> Result<()> {
+        if let Some(id) = read_stored_id(system, &self.work_dir)? {
+            let agent = AgentState::read_if_running(&self.agent, system)?;
+            let leader = self.masters.connect_to_leader(&self.agent, agent.as_ref(), system)?;
+            let call = json!({"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": id}}});
+            let answer = leader.post_unchecked(system, OPERATOR_API_PATH, &call)?;
+            // With 404, the masters have already forgotten the agent.
+            if answer.status != 404 {
+                leader.require_success(OPERATOR_API_PATH, &answer)?;
+            }
+            // With its old ID, the agent could never join again.
+            system.remove(&self.work_dir.join("meta/slaves/latest")?)?;
+        }
+        Ok(system.remove(&AbsPath::new(JOURNAL_PATH)?)?)
     }
 
     fn check_drain_ended(system: &dyn ReadSystem) -> Result<Check> {
@@ -343,14 +341,32 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
+    /// Repeats the call, which makes the master count the tasks again. Mesos does not do so when a framework leaves
+    /// without acknowledging the end of its tasks.
+    fn complete_drain(&self, agent: &AgentState, leader: &Client<'_>, system: &dyn System) -> Result<()> {
+        leader.post(system, OPERATOR_API_PATH, &self.drain_call(agent))?;
+        let started = Instant::now();
+        while started.elapsed() < self.grace_period.0 + ACKNOWLEDGEMENT_TIMEOUT
+            && self.require_accepted_agent(system)?.status == DrainStatus::Draining
+        {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
     fn end_drain(&self, system: &dyn System) -> Result<()> {
         let journal = Journal::read(system)?.unwrap_or_default();
-        let agent = self.require_registered_agent(system)?;
-        let leader = self.connect_to_leader(&agent, system)?;
+        let AcceptedAgent {
+            state: agent,
+            leader,
+            status,
+        } = self.require_accepted_agent(system)?;
         // Reactivate the agent only if it still has the ID that was drained. An agent that has registered with a new ID
         // is already active.
-        if journal.agent_id.as_ref() == Some(&agent.id) && DrainStatus::read(&leader, &agent.id)? != DrainStatus::Active
-        {
+        if journal.agent_id.as_ref() == Some(&agent.id) && status != DrainStatus::Active {
+            if status == DrainStatus::Draining {
+                self.complete_drain(&agent, &leader, system)?;
+            }
             let call = json!({"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": agent.id}}});
             leader.post(system, OPERATOR_API_PATH, &call)?;
         }
@@ -367,8 +383,7 @@ impl Converge for MesosDrain {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         match self.phase {
             DrainPhase::AwaitLeader => self
-                .check_drain_started(system)
-                .map(|_| Check::NoChange)
+                .await_registration(system)
                 .map_err(|error| add_skip_drain_hint(&error)),
             DrainPhase::Start => self
                 .check_drain_started(system)
@@ -378,13 +393,19 @@ impl Converge for MesosDrain {
                 .check_drain_reported_complete(system)
                 .map_err(|error| add_manual_end_hint(&error)),
             DrainPhase::End => Self::check_drain_ended(system),
+            DrainPhase::AwaitActive if system.is_simulated() => Ok(Check::NoChange),
+            DrainPhase::AwaitActive => self.require_accepted_agent(system).map(|_| Check::NoChange),
+            DrainPhase::MarkGone => self.check_gone(system),
         }
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         match self.phase {
             DrainPhase::Start => self.start_drain(system).map_err(|error| add_skip_drain_hint(&error)),
-            DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => Ok(()),
+            DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster | DrainPhase::AwaitActive => {
+                Ok(())
+            }
+            DrainPhase::MarkGone => self.mark_gone(system),
             DrainPhase::End => self.end_drain(system).map_err(|error| add_manual_end_hint(&error)),
         }
     }
@@ -392,11 +413,11 @@ impl Converge for MesosDrain {
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: match self.phase {
-                DrainPhase::AwaitLeader => REGISTRATION_TIMEOUT,
+                DrainPhase::AwaitLeader | DrainPhase::AwaitActive => REGISTRATION_TIMEOUT,
                 DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => self.grace_period.0 + ACKNOWLEDGEMENT_TIMEOUT,
-                DrainPhase::Start | DrainPhase::End => return None,
+                DrainPhase::Start | DrainPhase::End | DrainPhase::MarkGone => return None,
             },
-            interval: Duration::from_millis(500),
+            interval: POLL_INTERVAL,
         })
     }
 }
@@ -454,14 +475,6 @@ fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Ve
     )))
 }
 
-fn array_items(list: &Json) -> &[Json] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
 fn to_nanoseconds_json(seconds: u64) -> Json {
     json!({"nanoseconds": seconds.saturating_mul(1_000_000_000)})
-}
-
-fn unix_time() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

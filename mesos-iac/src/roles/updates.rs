@@ -2,10 +2,11 @@
 //! Mesos health checks through a [`Gate`].
 
 use super::flags::{Flags, Program};
-use super::mesos::{Mesos, MesosAgent, MesosMaster};
+use super::mesos::{Mesos, MesosAgent, MesosMaster, MesosMasterAt};
 use super::zookeeper::ZooKeeper;
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
+use crate::kinds::mesos_api::Masters;
 use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
 
 /// Address that health checks connect to if a daemon listens on all interfaces.
@@ -40,10 +41,10 @@ impl DaemonChecks {
         }
     }
 
-    pub(super) const fn mesos_agent() -> Self {
+    pub(super) const fn mesos_agent(health: PassCondition) -> Self {
         Self {
             name: "mesos-agent",
-            health: PassCondition::RegisteredAgent,
+            health,
             leader: None,
         }
     }
@@ -129,7 +130,21 @@ fn rollout_to_rolling_update(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUp
     let (mut checks, port) = match rollout.gate {
         Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),
         Gate::MesosMaster { port } => (DaemonChecks::mesos_master(1, None), port),
-        Gate::MesosAgent { port } => (DaemonChecks::mesos_agent(), port),
+        Gate::MesosAgent { port } => {
+            let masters = cx.endpoints::<MesosMasterAt>().into_iter();
+            let masters = Masters {
+                port: masters.map(|(_, master)| master.port).next().unwrap_or(5050),
+                declared: Vec::new(),
+            };
+            let is_best_effort = true;
+            (
+                DaemonChecks::mesos_agent(PassCondition::AcceptedAgent {
+                    masters,
+                    is_best_effort,
+                }),
+                port,
+            )
+        }
         _ => return None,
     };
     if rollout.order != RolloutOrder::LeaderLast {

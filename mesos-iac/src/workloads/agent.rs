@@ -144,8 +144,8 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up all of the agent's resources, even though an app cannot use those reserved for another Mesos role. The
-        // `check` command may therefore miss a shortage, but it never reports a false one.
+        (view.region, view.zone) = agent.domain.clone().unzip();
+        // Add up all of the agent's resources. The lint `unplaceable-workload` knows which roles a workload can use.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add_resource_amount(resource.name(), *amount);

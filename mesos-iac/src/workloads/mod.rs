@@ -31,6 +31,7 @@ pub mod chronos;
 mod compile;
 mod json;
 pub mod marathon;
+pub(crate) mod offers;
 mod pattern;
 
 pub use agent::AgentView;

@@ -318,12 +318,10 @@ mod passwords {
     }
 
     #[test]
-    fn mesos_password_in_variable_or_file_is_hidden() {
+    fn mesos_password_is_hidden_only_in_a_file() {
         for layout in [
             MesosLayout::environment_file,
             MesosLayout::default_files,
-            // The next two layouts keep the password off the command line. They pass only the path of the password
-            // file.
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {
@@ -340,7 +338,10 @@ mod passwords {
             .running_service("mesos-master")
             .file("/etc/default/mesos", "MESOS_ZK=zk://u:p@10.0.0.1:2181/mesos\n")
             .file("/etc/default/mesos-master", "PORT=5050\n");
-        assert_eq!(password_warnings(one_host_cluster(by_hand)), [""; 0]);
+        assert_eq!(
+            password_warnings(one_host_cluster(by_hand)),
+            ["the Mesos master shows the ZooKeeper password at `/flags` (set by `MESOS_ZK` in /etc/default/mesos)"]
+        );
     }
 
     fn cluster_with_marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {

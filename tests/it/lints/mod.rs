@@ -9,6 +9,7 @@ mod late_failures;
 mod library;
 mod marathon;
 mod masters;
+mod mesos;
 mod releases;
 mod roles;
 mod security;
@@ -59,6 +60,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         haproxy::cases(),
         marathon::cases(),
         masters::cases(),
+        mesos::cases(),
         late_failures::cases(),
         late_failures::firewall_cases(),
         releases::cases(),

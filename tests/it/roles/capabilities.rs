@@ -14,7 +14,7 @@ const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 const UNSUPPORTED_ROWS: [&str; 0] = [];
 
 /// Numbers of the table rows whose features are only partly supported. Each of these rows must name the missing part.
-const PARTLY_SUPPORTED_ROWS: [&str; 0] = [];
+const PARTLY_SUPPORTED_ROWS: [&str; 2] = ["4.5", "5.9"];
 
 /// Text that precedes an unsupported feature in a table cell of `capabilities.md`.
 const UNSUPPORTED_PREFIX: &str = "not supported: ";

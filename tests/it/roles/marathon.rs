@@ -76,3 +76,13 @@ fn package_is_installed_before_secret_is_written() {
     let before = direct_dependencies_of(&compiled, "file[/etc/marathon/mesos-secret]");
     assert!(before.iter().any(|(id, _)| id == "package[marathon]"), "{before:?}");
 }
+
+#[test]
+fn marathon_listens_on_the_given_port() {
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
+    let mesos = mesos.zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
+    let marathon = Marathon::new(OLD_MARATHON, MarathonLayout::mesosphere(), &mesos).port(8085);
+    let cluster = Cluster::new("lab").hosts(host("m").addr("198.18.0.1").role(marathon));
+    let port = super::managed_file_text(&cluster.build().unwrap(), "m", "/etc/marathon/conf/http_port");
+    assert_eq!(port, "8085\n");
+}

@@ -9,6 +9,7 @@ mod marathon;
 mod mesos;
 mod rendered;
 mod rpm;
+mod settings;
 mod updates;
 mod zookeeper;
 

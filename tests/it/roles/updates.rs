@@ -8,7 +8,7 @@ use mesos_iac::roles::chronos::Chronos;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::{Flags, chronos};
 use mesos_iac::roles::haproxy::HaProxy;
-use mesos_iac::roles::mesos::{Credential, Mesos, MesosAgent, MesosLayout, MesosMaster, Tls};
+use mesos_iac::roles::mesos::{Credential, Credentials, Mesos, MesosAgent, MesosLayout, MesosMaster, Tls};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version, lints};
 use mesos_iac::system::FakeSystem;
@@ -95,6 +95,10 @@ fn login() -> Credential {
     Credential::new("operator", Secret::from_env("MESOS_LOGIN")).unwrap()
 }
 
+fn logins() -> Credentials {
+    Credentials::new().with(login()).unwrap()
+}
+
 /// Returns whether a rolling update would drain the agent, and the text of the `UNDRAINED_AGENT` warning, if any.
 fn drain_decision_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
     let master = host("m").addr("10.0.0.2").role(master);
@@ -139,7 +143,12 @@ fn check_warns_if_login_for_drain_is_missing() {
         (Version::new(0, 28, 2), "authenticate_http"),
     ] {
         let mesos = Mesos::new(version, MesosLayout::mesosphere());
-        let master = |value| mesos.master().flags(Flags::new().set_text(flag, value));
+        let master = |value| {
+            mesos
+                .master()
+                .credentials(logins())
+                .flags(Flags::new().set_text(flag, value))
+        };
         assert_drained(mesos.agent(), master("false"));
         assert_drained(mesos.clone().http_login(login()).agent(), master("true"));
         assert_undrained_with_warning(
@@ -151,7 +160,11 @@ fn check_warns_if_login_for_drain_is_missing() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
     let flags = Flags::new().set_text("authenticate_http_readonly", "true");
     let texts = ["the agent requires a login", "http_login"];
-    assert_undrained_with_warning(mesos.agent().flags(flags), mesos.master(), texts);
+    assert_undrained_with_warning(
+        mesos.agent().http_credentials(logins()).flags(flags),
+        mesos.master(),
+        texts,
+    );
 }
 
 #[test]
@@ -179,7 +192,7 @@ fn check_warns_if_drain_requires_tls() {
 }
 
 /// Answers the HTTP requests to `listener` in a background thread. `respond` receives the head and body of a request,
-/// and returns the status and body of the response.
+/// and returns the status and body of the response, or the target of a redirect.
 fn serve(listener: TcpListener, respond: impl Fn(&str, &str) -> (u16, String) + Send + 'static) {
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -195,7 +208,10 @@ fn serve(listener: TcpListener, respond: impl Fn(&str, &str) -> (u16, String) + 
             let length = length.map_or(0, |length| length.parse().unwrap());
             reader.take(length).read_to_string(&mut body).unwrap();
             let (status, text) = respond(&head.join("\n"), &body);
-            write!(&stream, "HTTP/1.0 {status} X\r\n\r\n{text}").unwrap();
+            match status {
+                307 => write!(&stream, "HTTP/1.0 307 X\r\nLocation: {text}\r\n\r\n").unwrap(),
+                _ => write!(&stream, "HTTP/1.0 {status} X\r\n\r\n{text}").unwrap(),
+            }
         }
     });
 }
@@ -352,6 +368,9 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
     let login = base64::engine::general_purpose::STANDARD.encode(format!("operator:{password}"));
     let log = Arc::clone(&shared);
     serve(listener, move |head, body| {
+        if head.starts_with("GET /master/redirect") {
+            return (307, format!("//127.0.0.1:{port}"));
+        }
         let mut log = log.lock().unwrap();
         if !head.contains(&format!("Authorization: Basic {login}")) {
             log.push("rejected");
@@ -363,9 +382,9 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         // Answer every endpoint with the same JSON object. It contains all fields needed for the health check and for
         // draining.
         let answer = serde_json::json!({
-            "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
+            "slave/registered": 1, "slaves": [{"id": "S0", "registered_time": 2, "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",
-            "capabilities": ["AGENT_DRAINING"], "frameworks": [],
+            "capabilities": ["AGENT_DRAINING"], "frameworks": [], "start_time": 1,
         });
         (200, answer.to_string())
     });
@@ -402,6 +421,7 @@ fn update_fails_if_earlier_drain_cannot_be_ended() {
         let agent = mesos_with_external_masters()
             .open_files(open_files)
             .agent()
+            .http_credentials(logins())
             .flags(flags.clone());
         let cluster = Cluster::new("updates").hosts(host("a").addr("10.0.0.1").role(agent));
         cluster.build().unwrap()
@@ -438,5 +458,49 @@ fn agent_restarts_after_its_unit_changes() {
             .text("/etc/systemd/system/mesos-slave.service.d/settings.conf");
         assert_eq!(drop_in.unwrap(), "[Unit]\nAfter=docker.service\n");
         assert_eq!(run.changes().last().unwrap(), "a: restart of service[mesos-slave]");
+    }
+}
+
+#[test]
+fn new_master_starts_after_the_others() {
+    let cluster = |count: u8| {
+        let master = mesos_with_external_masters().master().changing_from(3);
+        // The new host comes first in the order of names.
+        let masters = (5 - count..5).map(|number| host(&format!("m{number}")).addr(format!("10.0.0.{number}")));
+        let add = |cluster: ClusterBuilder, host: Hosts| cluster.hosts(host.role(master.clone()));
+        masters.fold(Cluster::new("updates"), add).build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster(3)).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    let run = fake.redefine(&cluster(4)).unwrap().apply();
+    assert_eq!(
+        (run.failures(), &*format_batches(&run)),
+        (vec![], "m2:1 m3:2 m4:3 m1:4")
+    );
+}
+
+#[test]
+fn changed_credentials_restart_their_daemon() {
+    let cluster = |principal: &str| {
+        let login = Credential::new(principal, Secret::from_env("MESOS_LOGIN")).unwrap();
+        let mesos = mesos_with_external_masters();
+        let master = mesos
+            .master()
+            .credentials(Credentials::new().with(login.clone()).unwrap());
+        let cluster = Cluster::new("updates")
+            .hosts(host("a").addr("10.0.0.1").role(mesos.agent().credential(login)))
+            .hosts(host("m").addr("10.0.0.2").role(master));
+        cluster.build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster("old")).unwrap();
+    let secret = Secret::<String>::from_env("MESOS_LOGIN");
+    fake.prepare("*", |system| system.with_secret(secret.source().clone(), "hunter2"));
+    assert_eq!(fake.apply().failures(), [""; 0]);
+    let changes = fake.redefine(&cluster("new")).unwrap().apply().changes();
+    for restart in [
+        "a: restart of service[mesos-slave]",
+        "m: restart of service[mesos-master]",
+    ] {
+        assert!(changes.iter().any(|change| change == restart), "{changes:?}");
     }
 }

@@ -165,10 +165,7 @@ fn invalid_settings_are_rejected() {
     for (role, reason) in [
         (ZooKeeper::new().autopurge(2, 24), "invalid number of snapshots 2"),
         (ZooKeeper::new().autopurge(3, 0), "0 disables purging"),
-        (
-            ZooKeeper::new().setting("tickTime", "1"),
-            "use the role's dedicated method",
-        ),
+        (ZooKeeper::new().setting("tickTime", "1"), "use `.tick(…)`"),
         (
             ZooKeeper::new().setting("reconfigEnabled", "true"),
             "invalid setting `reconfigEnabled`: ZooKeeper would rewrite zoo.cfg",

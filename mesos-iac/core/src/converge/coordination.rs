@@ -50,6 +50,8 @@ pub enum WaitReason {
     Step(ResourceId),
     /// The host is rebooting.
     Reboot,
+    /// The host has finished its own rolling updates, and waits until the other hosts have finished theirs.
+    OtherUpdates,
 }
 
 impl fmt::Display for Wait {
@@ -62,6 +64,7 @@ impl fmt::Display for Wait {
             WaitReason::Update(role) => (format!("for the update of {role}"), " on"),
             WaitReason::HealthCheck(role) => (format!("for the health check of {role}"), " on"),
             WaitReason::Step(id) => (format!("at {id}"), " on"),
+            WaitReason::OtherUpdates => ("for the rolling updates of other hosts".to_owned(), " on"),
             WaitReason::Reboot => ("for the reboot".to_owned(), " of"),
         };
         match self.hosts.is_empty() {
@@ -141,6 +144,9 @@ pub struct PlannedTurn {
     pub is_leader: bool,
     /// The hosts, such as load balancers, that take this host out of service during its turn.
     pub drained_by: Vec<HostName>,
+    /// Description of what the turn does besides its changes, such as `closes all connections`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<String>,
 }
 
 impl PlannedTurn {
@@ -153,6 +159,7 @@ impl PlannedTurn {
             is_canary: false,
             is_leader: false,
             drained_by: Vec::new(),
+            effect: None,
         }
     }
 }

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 pub(super) struct TurnGate<'c> {
     updates: &'c [RoleUpdate],
     /// Maps each resource to the roles that contain it. Roles that are being installed for the first time are omitted,
-    /// because they need no turn.
+    /// because they need no turn. If new hosts go last, the services of such a role are listed.
     owners: HashMap<&'c ResourceId, Vec<usize>>,
     /// Roles whose turn is in progress.
     pub(super) granted: BTreeSet<usize>,
@@ -33,11 +33,15 @@ pub(super) struct TurnRequest {
 impl<'c> TurnGate<'c> {
     pub(super) fn new(updates: &'c [RoleUpdate], roles: &[RoleStatus]) -> Self {
         let mut owners = HashMap::<_, Vec<usize>>::new();
-        for (role, update) in updates.iter().enumerate().filter(|(role, _)| !roles[*role].is_new) {
-            update
-                .resources
-                .iter()
-                .for_each(|id| owners.entry(id).or_default().push(role));
+        for (role, update) in updates.iter().enumerate() {
+            let gated: Vec<&ResourceId> = match roles[role].is_new {
+                false => update.resources.iter().collect(),
+                true if update.rules.new_hosts_go_last => update.services.iter().map(|(id, _)| id).collect(),
+                true => Vec::new(),
+            };
+            for id in gated {
+                owners.entry(id).or_default().push(role);
+            }
         }
         Self {
             updates,
@@ -83,7 +87,10 @@ impl<'c> TurnGate<'c> {
         catalog: &Catalog,
         schedule: &Schedule,
     ) -> TurnRequest {
-        let is_pending = |role: &usize| !status[*role].is_new && status[*role].progress == RoleProgress::Pending;
+        let is_pending = |role: &usize| {
+            (!status[*role].is_new || self.updates[*role].rules.new_hosts_go_last)
+                && status[*role].progress == RoleProgress::Pending
+        };
         let mut roles = BTreeSet::from([role]);
         loop {
             let work = self.remaining_work(&roles, catalog, schedule);

@@ -1,10 +1,13 @@
 //! Determines the status and health of a role on this host, as input for a rolling update. This module never changes
 //! the host.
 
+use super::event::Event;
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
-use crate::model::{CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name};
-use crate::plan::{Plan, call_kind_catching_panics};
+use crate::model::{
+    CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name, short_role_name,
+};
+use crate::plan::{Plan, Planned, PlannedOrphan, call_kind_catching_panics};
 use crate::state::UnfinishedRoles;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -29,6 +32,8 @@ impl RoleInspector<'_> {
         let was_applied = managed.any(|managed| managed.desired.is_some()) || !self.ledger.damage.is_none();
         let is_open = unfinished.updating.contains(&self.update.role) || (unfinished.is_damaged && was_applied);
         let is_installed = was_applied && !unfinished.installing.contains(&self.update.role);
+        // Another role may have managed the services before, to keep them disabled.
+        let is_installed = is_installed && !(self.update.rules.new_hosts_go_last && self.is_disabled());
         RoleStatus {
             is_new: !(is_open || is_installed || self.is_serving(was_applied)),
             is_open,
@@ -56,11 +61,18 @@ impl RoleInspector<'_> {
         if self.update.rules.health_checks.is_empty() && self.is_stopped() {
             return Err(Error::message("no service of the role is running"));
         }
-        let mut checks = self.update.rules.health_checks.iter();
-        checks.try_for_each(|check| match run_health_check(self.system, check) {
-            Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
-            result => result,
-        })
+        run_checks(self.system, &self.update.rules.health_checks)
+    }
+
+    /// Runs each precondition once, and stops at the first failure. A check whose result cannot be determined counts as
+    /// passed.
+    pub(super) fn check_preconditions(&self) -> Result<()> {
+        run_checks(self.system, &self.update.rules.preconditions)
+    }
+
+    /// Runs the checks of a first installation, like [`Self::check_preconditions`].
+    pub(super) fn check_installation(&self) -> Result<()> {
+        run_checks(self.system, &self.update.rules.install_checks)
     }
 
     /// Returns the health of the role. `is_passed` is true if [`RoleInspector::run_health_checks`] succeeded.
@@ -84,6 +96,13 @@ impl RoleInspector<'_> {
         !self.update.services.is_empty() && self.update.services.iter().all(is_stopped)
     }
 
+    /// Returns whether the role has services, and all of them are stopped and do not start at boot.
+    fn is_disabled(&self) -> bool {
+        let is_disabled =
+            |(_, unit): &(_, String)| self.system.unit(unit).is_ok_and(|state| state.file_state != "enabled");
+        self.is_stopped() && self.update.services.iter().all(is_disabled)
+    }
+
     pub(super) fn is_leader(&self) -> bool {
         let check = self.update.rules.leader_check.as_ref();
         check.is_some_and(|check| run_health_check(self.system, check).is_ok())
@@ -91,6 +110,7 @@ impl RoleInspector<'_> {
 }
 
 /// Returns the status of this host's roles during a `plan` run. The scheduler uses the status to predict the batches.
+/// Reports failed preconditions, and turns that only `--prune` would take, to `emit`.
 pub(crate) fn planned_status(
     updates: &HostUpdates,
     plan: &Plan,
@@ -98,13 +118,31 @@ pub(crate) fn planned_status(
     system: &dyn ReadSystem,
     ledger: &Ledger,
     unfinished: &UnfinishedRoles,
+    emit: &mut dyn FnMut(Event),
 ) -> TurnStatus {
+    let removes = |orphan: &PlannedOrphan| !matches!(orphan.removal, Planned::NoChange);
     let mut status = TurnStatus::default();
     for (index, update) in updates.roles.iter().enumerate() {
         let inspector = RoleInspector { update, system, ledger };
         let mut role = inspector.initial_status(unfinished);
         let is_interrupted = role.is_open && part.may_affect_any(&update.resources);
-        if !role.is_new && (is_interrupted || plan.may_change_any_of(&update.resources)) {
+        let name = short_role_name(&update.role);
+        if let Some(effect) = &update.rules.effect
+            && !role.is_new
+            && plan.orphans.iter().any(removes)
+        {
+            emit(Event::Noted(format!(
+                "`apply --prune` takes a turn of {name}, which {effect}"
+            )));
+        }
+        let takes_turns = !role.is_new || update.rules.new_hosts_go_last;
+        if takes_turns && (is_interrupted || plan.may_change_any_of(&update.resources)) {
+            // A plan that fails already shows an error, which is often that of the precondition.
+            if !plan.fails()
+                && let Err(error) = inspector.check_preconditions()
+            {
+                emit(Event::Noted(format!("`apply` would not update {name}: {error}")));
+            }
             role.health = inspector.health(inspector.run_health_checks().is_ok());
             role.is_leader = inspector.is_leader();
             status.requested.push(index);
@@ -114,6 +152,15 @@ pub(crate) fn planned_status(
         status.roles.push(role);
     }
     status
+}
+
+fn run_checks(system: &dyn ReadSystem, checks: &[CompiledHostCheck]) -> Result<()> {
+    checks
+        .iter()
+        .try_for_each(|check| match run_health_check(system, check) {
+            Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
+            result => result,
+        })
 }
 
 fn run_health_check(system: &dyn ReadSystem, check: &CompiledHostCheck) -> Result<()> {

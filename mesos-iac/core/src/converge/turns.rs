@@ -11,8 +11,10 @@ use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
 use crate::model::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
 use crate::model::updates::{DrainRule, HostUpdates, RoleUpdate};
-use crate::model::{AfterFailure, Catalog, Entry, Error, Ownership, Result, Timing, short_role_name};
+use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, Timing, short_role_name};
+use crate::plan::{Planned, call_kind_catching_panics, plan_orphan};
 use crate::state::UnfinishedRoles;
+use crate::system::PlanningSystem;
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -35,6 +37,8 @@ pub(super) struct Turns<'c> {
     refreshable: HashMap<&'c ResourceId, &'c Entry>,
     /// Indices of the roles that this run applies only in part, for example because of `--only`.
     partial_roles: BTreeSet<usize>,
+    /// Roles whose preconditions have been checked.
+    inspected: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
     abandoned: BTreeMap<usize, TurnOutcome>,
     /// Resources that are postponed to a later run, because their role gets no further turn. A role that depends on
@@ -82,11 +86,12 @@ impl Turns<'_> {
 
     /// Returns the reason why the host waits for the scheduler, or `None` if the rolling updates are over.
     pub(super) fn current_wait(&self) -> Option<Wait> {
-        let own = self.updates.iter().map(|update| &update.role);
-        let mut roles = self.drain_rules.iter().map(|rule| &rule.target.role).chain(own);
-        let reason = match self.status.requested.first() {
-            Some(role) => WaitReason::Turn(self.role_name(*role)),
-            None => WaitReason::Update(short_role_name(roles.next()?).to_owned()),
+        // Only the scheduler knows which role the other hosts are updating. It reports that role with each batch.
+        let reason = match (self.status.requested.first(), self.drain_rules.first()) {
+            (Some(role), _) => WaitReason::Turn(self.role_name(*role)),
+            (None, Some(rule)) => WaitReason::Update(short_role_name(&rule.target.role).to_owned()),
+            (None, None) if self.updates.is_empty() => return None,
+            (None, None) => WaitReason::OtherUpdates,
         };
         self.is_active.then(|| Wait::new(reason))
     }
@@ -170,17 +175,15 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns whether pruning must wait for a turn. The run does not know which role an orphan belonged to, so it
-    /// prunes only during a turn that covers all installed roles.
+    /// removes orphans only during a turn that covers all installed roles.
     pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
+        let (ledger, bounds) = (self.store.ledger(), self.options.bounds.as_ref());
         self.options.prune
-            && self.turns.installed_roles() != self.turns.gate.granted
-            && self.store.ledger().orphans(catalog).iter().any(|orphan| {
-                let is_planned = self
-                    .options
-                    .bounds
-                    .as_ref()
-                    .is_none_or(|bounds| bounds.removed.contains(&orphan.id));
-                is_planned && orphan.ownership == Ownership::Created && orphan.inverse.is_some()
+            && ledger.damage.is_none()
+            && !self.turns.installed_roles().is_subset(&self.turns.gate.granted)
+            && ledger.orphans(catalog).into_iter().any(|orphan| {
+                bounds.is_none_or(|bounds| bounds.removed.contains(&orphan.id))
+                    && plan_orphan(orphan, catalog, &PlanningSystem(self.system)).removal != Planned::NoChange
             })
     }
 
@@ -204,6 +207,11 @@ impl<'c> Run<'c, '_> {
             return true;
         }
         let request = self.next_turn_request(catalog);
+        if let Some(request) = &request
+            && !self.inspect_requested_roles(&request.roles, catalog)
+        {
+            return true;
+        }
         self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial);
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
         self.exchange.send_turn_status(self.turns.status.clone());
@@ -256,7 +264,34 @@ impl<'c> Run<'c, '_> {
                     self.abandon_role(role, outcome.clone());
                 }
             }
-            TurnReply::Finish => self.turns.is_active = false,
+            TurnReply::Finish => {
+                self.check_installations();
+                self.turns.is_active = false;
+            }
+        }
+    }
+
+    /// Checks the roles that this run has installed. A role that fails stays uninstalled, so the next run checks it again.
+    fn check_installations(&mut self) {
+        for role in 0..self.turns.updates.len() {
+            let status = self.turns.status.roles[role];
+            let is_installed = status.is_new && status.progress == RoleProgress::Done;
+            if !is_installed
+                || self.turns.partial_roles.contains(&role)
+                || self.turns.updates[role].rules.install_checks.is_empty()
+            {
+                continue;
+            }
+            self.set_phase(&format!("checking the installation of {}", self.turns.role_name(role)));
+            let timeout = self.turns.updates[role].rules.timeout;
+            if let Err(error) = self.poll(timeout.0, || self.inspector(role).check_installation()) {
+                let error = Error::message(format!(
+                    "the installation did not pass its check within {timeout}: {error}"
+                ));
+                self.turns.status.roles[role].progress = RoleProgress::Pending;
+                self.fail_turn(&[role], &error);
+                self.save_unfinished_roles_or_warn();
+            }
         }
     }
 
@@ -444,6 +479,35 @@ impl<'c> Run<'c, '_> {
             }
         }
         self.save_unfinished_roles_or_warn();
+    }
+
+    /// Checks the preconditions of the roles of a turn, and finds out which of the roles will change. Each role is
+    /// inspected once. Returns `false` if a role was abandoned.
+    fn inspect_requested_roles(&mut self, roles: &BTreeSet<usize>, catalog: &Catalog) -> bool {
+        for &role in roles {
+            if !self.turns.inspected.insert(role) {
+                continue;
+            }
+            if let Err(error) = self.inspector(role).check_preconditions() {
+                self.abandon_role(role, TurnOutcome::Failed(error.to_string()));
+                return false;
+            }
+            self.turns.status.roles[role].has_own_change = roles.len() > 1 && self.has_own_change(role, catalog);
+        }
+        true
+    }
+
+    /// Returns whether an unfinished resource that only this role has differs from the host. The resource may still
+    /// wait for its dependencies, so the answer is an estimate.
+    fn has_own_change(&self, role: usize, catalog: &Catalog) -> bool {
+        catalog.entries.iter().enumerate().any(|(index, entry)| {
+            let check = || entry.resource.behavior().check(&PlanningSystem(self.system));
+            !self.schedule.is_finished(index)
+                && self.turns.gate.owning_roles(entry) == [role]
+                && !entry.depends_on_observed_values()
+                && entry.resource.behavior().step().is_none()
+                && matches!(call_kind_catching_panics("check", check), Ok(Check::Change(_)))
+        })
     }
 
     fn next_turn_request(&self, catalog: &Catalog) -> Option<TurnRequest> {

@@ -41,6 +41,8 @@ pub(super) struct HostRole {
     exclusive_drainers: BTreeSet<usize>,
     /// True if this host has received a turn (permission to change) for the role during this run.
     pub(super) had_turn: bool,
+    /// Description of what a turn does besides its changes.
+    pub(super) effect: Option<String>,
 }
 
 /// A member of an update group: one role on one host, identified by indices.
@@ -95,6 +97,8 @@ enum AvailabilityRank {
     Interrupted,
     Healthy,
     Leader,
+    /// The member installs the role for the first time, and waits until the other members are updated.
+    Joining,
 }
 
 /// An exception to the usual update order. The scheduler makes an exception only if no host could continue otherwise.
@@ -118,6 +122,7 @@ struct BatchCapacity {
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
     has_pending_followers: bool,
+    has_pending_members: bool,
     taken: Vec<AvailabilityRank>,
 }
 
@@ -136,6 +141,7 @@ impl BatchCapacity {
                 AvailabilityRank::Unhealthy => has_room,
                 AvailabilityRank::Interrupted | AvailabilityRank::Healthy => has_room && keeps_quorum,
                 AvailabilityRank::Leader => has_room && keeps_quorum && may_lead && self.taken.is_empty(),
+                AvailabilityRank::Joining => !self.has_pending_members || relaxation >= OrderException::PartialTurn,
             }
     }
 }
@@ -197,6 +203,7 @@ impl UpdateState {
                 drainers: BTreeSet::new(),
                 exclusive_drainers: BTreeSet::new(),
                 had_turn: false,
+                effect: update.rules.effect.clone(),
             });
         }
         self.indices.insert(name.clone(), host);
@@ -338,6 +345,9 @@ impl UpdateState {
         let is_drained = self.is_drained_by(member, &self.role(member).exclusive_drainers);
         match (status.health, status.is_open || is_drained) {
             _ if !self.hosts[member.host].is_present => AvailabilityRank::Down,
+            _ if status.is_new && self.hosts[member.host].status.requested.contains(&member.role) => {
+                AvailabilityRank::Joining
+            }
             (Health::Stopped, _) | (Health::Unhealthy, true) => AvailabilityRank::Down,
             (Health::Unhealthy, false) => AvailabilityRank::Unhealthy,
             // A drained member is out of service, so it counts as down. But if the group needs a quorum, the member is
@@ -367,7 +377,7 @@ impl UpdateState {
             *unavailable.entry(rank).or_default() += 1;
         }
         let serving = members
-            .filter(|member| self.rank(*member) >= AvailabilityRank::Interrupted)
+            .filter(|member| (AvailabilityRank::Interrupted..AvailabilityRank::Joining).contains(&self.rank(*member)))
             .count();
         BatchCapacity {
             limit: group.max_unavailable(group.successful_batches),
@@ -379,6 +389,7 @@ impl UpdateState {
             has_pending_followers: installed
                 .iter()
                 .any(|member| self.is_pending(*member) && !self.status(*member).is_leader),
+            has_pending_members: installed.iter().any(|member| self.is_pending(*member)),
             taken: Vec::new(),
         }
     }
@@ -418,9 +429,13 @@ impl UpdateState {
     pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {
         candidates.sort_by_cached_key(|host| {
             let ranks = self.requested_members(*host).map(|member| self.rank(member));
-            let is_leader = self
-                .requested_members(*host)
-                .any(|member| self.status(member).is_leader);
+            // In a turn for several roles, the leaders may be different hosts. The leader of a role that is known to
+            // change goes last.
+            let led = self.requested_members(*host).map(|member| self.status(member));
+            let leadership = led
+                .filter(|status| status.is_leader)
+                .map(|status| status.has_own_change)
+                .max();
             let urgency = ranks.fold(AvailabilityRank::Healthy, AvailabilityRank::min);
             // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. If
             // such a host is down, update it first, because it cannot drain any host until it is back.
@@ -429,7 +444,7 @@ impl UpdateState {
                 urgency,
                 !blocks_drains,
                 self.requested_groups(*host).pop_first(),
-                is_leader,
+                leadership,
             )
         });
         [

@@ -5,7 +5,7 @@
 //! decisions do not depend on timing.
 
 use super::Outbox;
-use super::batches::{Member, UpdateState};
+use super::batches::{Member, UpdateHost, UpdateState};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
@@ -448,6 +448,12 @@ impl TurnScheduler {
             };
             outbox.events.push((name(&host), Event::Waiting(wait)));
         }
+        let Some(group) = updating.keys().next() else { return };
+        let is_idle = |host: &&UpdateHost| host.is_selected && host.is_present && host.status.requested.is_empty();
+        for host in self.state.hosts.iter().filter(is_idle) {
+            let wait = Wait::new(WaitReason::Update(self.state.groups[*group].name.clone()));
+            outbox.events.push((host.name.clone(), Event::Waiting(wait)));
+        }
     }
 
     fn send_grant(&self, host: usize, outbox: &mut Outbox) {
@@ -498,6 +504,7 @@ fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
                     && group.max_unavailable(group.successful_batches) < group.max_unavailable(usize::MAX),
                 is_leader: state.status(member).is_leader,
                 drained_by: drainers.map(|host| state.hosts[*host].name.clone()).collect(),
+                effect: state.role(member).effect.clone(),
                 ..PlannedTurn::new(&group.name, group.successful_batches + 1)
             };
             let host = &mut state.hosts[member.host];

@@ -36,7 +36,7 @@
 
 mod context;
 mod findings;
-mod rules;
+pub(crate) mod rules;
 
 pub use crate::model::{Allowance, Finding, Level, Lint};
 pub use context::{LintCx, LintHost, RenderedFile};

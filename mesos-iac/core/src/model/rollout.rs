@@ -55,7 +55,8 @@ pub enum Gate {
         /// The HTTP port of the master.
         port: u16,
     },
-    /// Passes if the Mesos agent reports `slave/registered` as 1 in `/metrics/snapshot`.
+    /// Passes if the leading master has accepted the Mesos agent. If that master cannot be asked, passes if the agent has
+    /// found it.
     MesosAgent {
         /// The HTTP port of the agent.
         port: u16,

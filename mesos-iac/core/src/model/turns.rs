@@ -27,12 +27,16 @@ pub(crate) struct TurnStatus {
 /// The state of one role on one host.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct RoleStatus {
-    /// Set if the role was never applied to the host. The host then installs the role without waiting for a turn.
+    /// Set if the role was never applied to the host. The host then installs the role without waiting for a turn,
+    /// unless new hosts go last.
     pub(crate) is_new: bool,
     /// Set if the host began to update the role, in this or an earlier run, and the update has not succeeded yet.
     pub(crate) is_open: bool,
     pub(crate) is_leader: bool,
+    /// Set if the role is part of a requested turn for several roles, and one of its own resources is known to change.
+    pub(crate) has_own_change: bool,
     pub(crate) progress: RoleProgress,
     pub(crate) health: Health,
 }

@@ -22,10 +22,13 @@ impl HostUpdates {
     pub(crate) fn auxiliary_entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
             let checks = rules.health_checks.iter().chain(&rules.leader_check);
-            let checks = checks.filter_map(|check| match check {
-                CompiledHostCheck::Resource(entry) => Some(entry),
-                _ => None,
-            });
+            let checks = checks
+                .chain(&rules.preconditions)
+                .chain(&rules.install_checks)
+                .filter_map(|check| match check {
+                    CompiledHostCheck::Resource(entry) => Some(entry),
+                    _ => None,
+                });
             checks.chain(&rules.before_turn).chain(&rules.after_turn)
         });
         of_roles.chain(self.drains.iter().flat_map(DrainRule::entries))
@@ -68,6 +71,12 @@ pub(crate) struct UpdateSettings {
     pub(crate) pause: HumanDuration,
     pub(crate) before_turn: Vec<Entry>,
     pub(crate) after_turn: Vec<Entry>,
+    pub(crate) preconditions: Vec<CompiledHostCheck>,
+    pub(crate) install_checks: Vec<CompiledHostCheck>,
+    /// Description of what a turn does besides its changes.
+    pub(crate) effect: Option<String>,
+    /// True if the first installation starts the role's services in a turn, after all other turns.
+    pub(crate) new_hosts_go_last: bool,
 }
 
 /// A [`HostCheck`](super::HostCheck) compiled for one host, in a form that can be sent to that host.

@@ -39,6 +39,7 @@ fn add_host_to_batch(batches: &mut Vec<PlannedBatch>, host: &HostName, turn: &Pl
     batch.is_canary |= turn.is_canary;
     batch.leaders.extend(turn.is_leader.then(|| host.clone()));
     batch.drained_by.extend(turn.drained_by.iter().cloned());
+    batch.effects.extend(turn.effect.clone());
 }
 
 /// Writes the batches of each role as text.
@@ -88,5 +89,6 @@ fn format_remarks(batch: &PlannedBatch, format_names: fn(&str) -> String) -> Str
     if !batch.drained_by.is_empty() {
         remarks.push(format!("drained by {}", format_names(&fold_names(&batch.drained_by))));
     }
+    remarks.extend(batch.effects.iter().map(|effect| format_names(effect)));
     remarks.join(", ")
 }

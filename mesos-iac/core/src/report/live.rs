@@ -256,7 +256,7 @@ impl Activity {
         let reason = self.wait.as_ref().map(|wait| &wait.reason);
         matches!(
             reason,
-            Some(WaitReason::Value(_) | WaitReason::Turn(_) | WaitReason::Update(_))
+            Some(WaitReason::Value(_) | WaitReason::Turn(_) | WaitReason::Update(_) | WaitReason::OtherUpdates)
         )
     }
 

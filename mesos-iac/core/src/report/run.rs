@@ -428,7 +428,7 @@ impl<W: Write> RunReporter<W> {
         // `report_progress` prints them if they take long.
         let is_routine = match wait.reason {
             WaitReason::Turn(_) | WaitReason::Update(_) => wait.hosts.is_empty(),
-            WaitReason::Drain(_) => true,
+            WaitReason::Drain(_) | WaitReason::OtherUpdates => true,
             _ => false,
         };
         let printed = self.printed_waits.entry(host.clone()).or_default();

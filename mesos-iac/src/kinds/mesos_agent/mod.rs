@@ -7,9 +7,14 @@ mod identity;
 mod reconfiguration;
 mod resources;
 mod role_name;
+mod stored;
+
+pub(super) use stored::read_stored_id;
 mod value;
 
 pub use attributes::Attributes;
+#[cfg(feature = "roles")]
+pub(crate) use identity::MesosAgentPrecondition;
 pub use identity::{MesosAgentIdentity, MesosAgentIdentityBuilder, mesos_agent_identity};
 pub use reconfiguration::{AgentDescription, Change, Subject, Verdict, reconfiguration};
 pub use resources::{AgentResource, DiskSource, Resources};

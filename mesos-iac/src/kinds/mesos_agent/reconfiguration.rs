@@ -1,3 +1,4 @@
+use super::stored::Reservation;
 use super::value::{covers, union};
 use super::{Attributes, DiskSource, Resources, RoleName, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -169,7 +170,9 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     for key in keys {
         let (old, new) = (old.attributes.get(key), new.attributes.get(key));
         let subject = Subject::Attribute(key.to_owned());
-        add(subject, text(old), text(new), verdict(includes_old_value(old, new)));
+        // Unlike a resource, a numeric attribute must not grow.
+        let is_addition = includes_old_value(old, new) && !matches!(old, Some(Value::Scalar(_)));
+        add(subject, text(old), text(new), verdict(is_addition));
     }
 
     let (old, new) = (sum_resources_by_pool(old), sum_resources_by_pool(new));
@@ -196,7 +199,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
 
 /// Resources whose amount an agent detects by itself, unless `--resources` lists them. An entry for a single Mesos
 /// role, such as `cpus(prod):2`, is enough to turn off the detection of that resource.
-const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
+pub(super) const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
 /// Returns whether `new` includes everything in `old`. For example, `new` may be a larger number, or a set with
 /// additional items.
@@ -255,6 +258,37 @@ fn sum_resources_by_pool(agent: &AgentDescription) -> Pools {
     pools
 }
 
+/// Returns a message for each pool of resources that is too small for the agent's dynamic reservations and volumes.
+/// The agent refuses to start in this case, even with a new ID. Skips the resources that the agent detects.
+pub(super) fn find_uncovered_reservations(agent: &AgentDescription, reservations: &[Reservation]) -> Vec<String> {
+    let pools_of = |reservations: &[Reservation]| {
+        sum_resources_by_pool(&AgentDescription {
+            resources: reservations.iter().map(|one| one.resource.clone()).collect(),
+            ..agent.clone()
+        })
+    };
+    let offered = sum_resources_by_pool(agent);
+    let describe = |(key, reserved): (PoolKey, Value)| {
+        // The agent gives its default role to what it detects.
+        let is_detected = DETECTED_RESOURCES.contains(&key.name.as_str())
+            && offered.keys().all(|pool| pool.name != key.name)
+            && key.role == agent.default_role.clone().unwrap_or_else(RoleName::any);
+        if is_detected || includes_old_value(Some(&reserved), offered.get(&key)) {
+            return None;
+        }
+        let in_pool = reservations
+            .iter()
+            .filter(|one| pools_of(std::slice::from_ref(one)).contains_key(&key));
+        let labels: Vec<&str> = in_pool.map(|one| one.label.as_str()).collect();
+        let amount = offered.get(&key).map_or_else(|| "none".to_owned(), ToString::to_string);
+        Some(format!(
+            "resource {key} would be {amount}, which does not cover {}",
+            labels.join(" and ")
+        ))
+    };
+    pools_of(reservations).into_iter().filter_map(describe).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -295,7 +329,7 @@ mod tests {
             ("rack:r1", "rack:r1;ssd:true", kept),
             ("rack:r1", "rack:r2", lost),
             ("rack:r1", "", lost),
-            ("n:1", "n:2", kept),
+            ("n:1", "n:2", lost),
             ("n:2", "n:1", lost),
             ("n:2", "n:x", lost),
             ("p:[1-5]", "p:[1-9]", kept),
@@ -368,5 +402,17 @@ mod tests {
             .1,
             Verdict::NewAgentId
         );
+    }
+
+    #[test]
+    fn detected_resources_must_keep_their_role() {
+        let mut agent = agent("", "cpus:2");
+        let reservations = [Reservation {
+            resource: super::super::AgentResource::mem(64).role(RoleName::any()),
+            label: "the reservation".to_owned(),
+        }];
+        assert_eq!(find_uncovered_reservations(&agent, &reservations), [""; 0]);
+        agent.default_role = Some("prod".parse().unwrap());
+        assert_eq!(find_uncovered_reservations(&agent, &reservations).len(), 1);
     }
 }

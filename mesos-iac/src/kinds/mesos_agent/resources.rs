@@ -334,6 +334,18 @@ fn reject_overlaps(text: &str) -> Result<(), String> {
 }
 
 impl Resources {
+    /// Rejects the kinds of disks that only a resource provider can offer.
+    #[cfg(feature = "roles")]
+    pub(crate) fn check_disk_sources(&self) -> Result<(), GrammarError> {
+        let is_provided = |one: &AgentResource| matches!(one.disk_source(), Some(DiskSource::Block | DiskSource::Raw));
+        match self.iter().any(is_provided) {
+            true => Err(GrammarError::new(
+                "invalid disk source of a Mesos agent: expected `PATH` or `MOUNT`, not `BLOCK` or `RAW`".to_owned(),
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Creates an empty list. An agent with an empty list detects all resources itself.
     #[must_use]
     pub const fn new() -> Self {

@@ -1,7 +1,8 @@
 use super::options_file;
 use crate::kinds::{directory, file, service};
 use crate::model::{
-    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, Rollout, RolloutOrder,
+    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, RollingUpdate, Rollout,
+    RolloutOrder,
 };
 use crate::roles::common::RestartTriggers;
 use crate::roles::{Source, Version};
@@ -94,6 +95,13 @@ impl Declares for Docker {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(DockerAt { version: self.version });
         Ok(())
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = self.rollout().map(|rollout| RollingUpdate::from_rollout(&rollout, cx));
+        Ok(update
+            .transpose()?
+            .map(|update| update.effect("stops the containers of Docker")))
     }
 
     fn rollout(&self) -> Option<Rollout> {

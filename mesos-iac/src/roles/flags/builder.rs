@@ -134,11 +134,12 @@ impl<P: Program> Flags<P> {
     /// [`checked`](Self::checked) picks the name that the target version of the program uses.
     #[track_caller]
     pub fn set<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>) -> Self {
-        self.add(
-            FlagName::Typed(flag.facts),
-            Some(value.into().written()),
-            Location::caller(),
-        )
+        self.set_at(flag, value, Location::caller())
+    }
+
+    /// Sets a flag to a value that the definition gave at `location`.
+    pub(crate) fn set_at<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>, location: Location) -> Self {
+        self.add(FlagName::Typed(flag.facts), Some(value.into().written()), location)
     }
 
     /// Sets a flag from strings. `name` has no leading dashes and must be the name used by the program version that you

@@ -6,8 +6,9 @@ use super::form::{self, find_closest_word};
 use super::program::{Dialect, Known};
 use super::rules::{FlagSetting, FlagSettings};
 use super::{Basis, CheckedFlag, Facts, FlagText, Form, FormError, Program, Written};
-use crate::model::{Code, Problem, Problems};
+use crate::model::{Code, Content, Problem, Problems};
 use crate::roles::Version;
+use crate::words::Location;
 use std::collections::BTreeMap;
 
 /// A flag from the definition, resolved to its name in the target version of the program.
@@ -78,7 +79,30 @@ pub(super) fn find_missing_flags(known: &'static Known, entries: &[UnvalidatedFl
         })
         .collect();
     let mut problems = Problems::new();
-    (known.rules.missing)(&FlagSettings::new(known, version, &settings), &mut problems);
+    let settings = FlagSettings::new(known, version, &settings);
+    (known.rules.missing)(&settings, &mut problems);
+    (known.rules.unmet)(&settings, &mut problems);
+    problems
+}
+
+/// Reports flags that exclude or lack each other, among flags that the user wrote without the typed `Flags` API. Each
+/// flag has its newest name, and its value if that is known. The locations of the problems are meaningless.
+pub(in crate::roles) fn check_manual_combination<'a, P: Program>(
+    flags: impl Iterator<Item = (&'a str, Option<&'a str>)>,
+    version: Version,
+) -> Problems {
+    let setting = |(name, value): (&str, Option<&str>)| FlagSetting {
+        identity: name.to_owned(),
+        name: name.to_owned(),
+        value: value.map_or(FlagText::Secret(Content::empty()), |text| {
+            FlagText::Text(text.to_owned())
+        }),
+        location: Location::caller(),
+    };
+    let settings: Vec<FlagSetting> = flags.map(setting).collect();
+    let (settings, mut problems) = (FlagSettings::new(P::KNOWN, version, &settings), Problems::new());
+    (P::KNOWN.rules.forbidden)(&settings, &mut problems);
+    (P::KNOWN.rules.unmet)(&settings, &mut problems);
     problems
 }
 

@@ -59,6 +59,7 @@ pub struct Facts {
     pub(super) defaults: &'static [(&'static str, Option<&'static str>)],
     pub(super) choices: &'static [(&'static str, &'static [&'static str])],
     pub(super) members: &'static [&'static str],
+    pub(super) ignores_case: bool,
     pub(super) special_items: VersionDependentItems,
     pub(super) min: Option<&'static str>,
     pub(super) max: Option<&'static str>,
@@ -102,6 +103,7 @@ impl Facts {
             defaults: &[],
             choices: &[],
             members: &[],
+            ignores_case: false,
             special_items: &[],
             min: None,
             max: None,
@@ -171,6 +173,12 @@ impl Facts {
     /// unknown item without a `/` counts as the name of a Mesos module.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
+        self
+    }
+
+    /// Accepts the built-in items in upper and lower case.
+    pub(super) const fn any_case(mut self) -> Self {
+        self.ignores_case = true;
         self
     }
 

@@ -25,7 +25,7 @@ impl FormError {
         }
     }
 
-    fn invalid(label: &str, text: &str, expected: &str) -> Self {
+    pub(super) fn invalid(label: &str, text: &str, expected: &str) -> Self {
         Self::new(format!("invalid {label} {text:?}: expected {expected}"))
     }
 
@@ -132,6 +132,9 @@ pub(super) fn parse_flag_value(
         }
     }
     check_choice(facts, version, text)?;
+    if dialect == Dialect::Mesos {
+        super::mesos_values::check_value(facts.name, text, version)?;
+    }
     Ok(Written::Text(text.to_owned()))
 }
 
@@ -225,7 +228,8 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
             Some(meaning) => return Err(outdated_item_error(item, meaning, text)),
             None => {}
         }
-        if facts.members.is_empty() || facts.members.contains(&item) {
+        let is_member = |member: &&str| *member == item || (facts.ignores_case && member.eq_ignore_ascii_case(item));
+        if facts.members.is_empty() || facts.members.iter().any(is_member) {
             continue;
         }
         let added = |(word, _, _): &(&'static str, &'static str, ItemMeaning)| {
@@ -300,7 +304,7 @@ fn unknown_word_error(item: &str, known: &[&str], suggestion: Option<String>) ->
 }
 
 /// Finds the known word that is closest to a misspelled one. Returns `None` if no word is similar.
-pub(super) fn find_closest_word<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
+pub(in crate::roles) fn find_closest_word<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let word = word.to_ascii_lowercase();
     let distance = |known: &str| strsim::damerau_levenshtein(&word, &known.to_ascii_lowercase());
     let close = known.iter().map(|known| (distance(known), *known));

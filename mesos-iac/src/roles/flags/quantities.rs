@@ -287,14 +287,14 @@ impl FromStr for Rate {
     fn from_str(text: &str) -> Result<Self, FormError> {
         let invalid = || {
             FormError::new(format!(
-                "invalid rate {text:?}: expected a whole number, `/` and a duration, such as `1/10mins`"
+                "invalid rate {text:?}: expected a whole number above 0, `/` and a duration, such as `1/10mins`"
             ))
         };
         let (count, per) = text.split_once('/').ok_or_else(invalid)?;
         if count.is_empty() || !count.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(invalid());
         }
-        let number = count.parse().map_err(|_| invalid())?;
+        let number = count.parse().ok().filter(|number| *number > 0).ok_or_else(invalid)?;
         match per.parse::<MesosDuration>() {
             Ok(per) if per.get().is_zero() => Err(invalid()),
             Ok(per) => Ok(Self { count: number, per }),

@@ -1,7 +1,7 @@
 //! Rules for combinations of flags, and for flags that a program requires.
 
 use super::program::Known;
-use super::{FlagText, MesosDuration};
+use super::{FlagText, MesosDuration, mesos_requirements};
 use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
 use crate::words::Location;
@@ -11,6 +11,8 @@ use crate::words::Location;
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
     pub(super) forbidden: fn(&FlagSettings<'_>, &mut Problems),
+    /// Reports flags that lack another flag. Unlike `forbidden`, this needs the complete set of flags.
+    pub(super) unmet: fn(&FlagSettings<'_>, &mut Problems),
     /// Reports missing flags that the program needs in order to start.
     pub(super) missing: fn(&FlagSettings<'_>, &mut Problems),
 }
@@ -41,14 +43,15 @@ impl<'a> FlagSettings<'a> {
         }
     }
 
-    fn get(&self, identity: &str) -> Option<&'a FlagSetting> {
+    pub(super) fn get(&self, identity: &str) -> Option<&'a FlagSetting> {
         self.settings.iter().find(|setting| setting.identity == identity)
     }
 
-    /// Returns the value of a flag as text. Returns `None` if the flag is a switch or a secret, or is not set.
-    fn value_as_text(&self, identity: &str) -> Option<&'a str> {
+    /// Returns the value of a flag as text. Returns `None` if the flag is a switch or a secret, is read from a
+    /// file, or is not set.
+    pub(super) fn value_as_text(&self, identity: &str) -> Option<&'a str> {
         match &self.get(identity)?.value {
-            FlagText::Text(text) => Some(text),
+            FlagText::Text(text) if !text.starts_with("file://") => Some(text),
             _ => None,
         }
     }
@@ -56,11 +59,29 @@ impl<'a> FlagSettings<'a> {
     fn text_or_default(&self, identity: &str) -> Option<&'a str> {
         match self.get(identity) {
             Some(_) => self.value_as_text(identity),
-            None => {
-                let facts = self.known.flags().find(|facts| facts.name == identity)?;
-                facts.default_in(self.version)
-            }
+            None => self.default_of(identity),
         }
+    }
+
+    pub(super) fn default_of(&self, identity: &str) -> Option<&'static str> {
+        let facts = self.known.flags().find(|facts| facts.name == identity)?;
+        facts.default_in(self.version)
+    }
+
+    pub(super) fn is_on(&self, identity: &str) -> bool {
+        matches!(self.value_as_text(identity), Some("true" | "1" | ""))
+            || self
+                .get(identity)
+                .is_some_and(|setting| setting.value == FlagText::Switch(true))
+    }
+
+    /// Returns whether a list or its default contains `item`. Returns `None` if the list is unknown.
+    pub(super) fn has_item(&self, identity: &str, item: &str) -> Option<bool> {
+        Some(self.text_or_default(identity)?.split(',').any(|own| own == item))
+    }
+
+    pub(super) fn is_since(&self, major: u16, minor: u16) -> bool {
+        self.version >= Version::new(major, minor, 0)
     }
 
     fn invalid_flag_problem(&self, message: String) -> Problem {
@@ -71,7 +92,7 @@ impl<'a> FlagSettings<'a> {
     }
 
     /// Reports an error if the flags `a` and `b` are both set.
-    fn reject_combination(&self, a: &str, b: &str, problems: &mut Problems) {
+    pub(super) fn reject_combination(&self, a: &str, b: &str, problems: &mut Problems) {
         if let (Some(a), Some(b)) = (self.get(a), self.get(b)) {
             let problem =
                 self.invalid_flag_problem(format!("`--{}` and `--{}` cannot be used together", a.name, b.name));
@@ -85,7 +106,7 @@ impl<'a> FlagSettings<'a> {
     }
 
     /// Reports an error if `flag` is set but `other` is not.
-    fn require_other_flag(&self, flag: &str, other: &str, problems: &mut Problems) {
+    pub(super) fn require_other_flag(&self, flag: &str, other: &str, problems: &mut Problems) {
         if let (Some(flag), None) = (self.get(flag), self.get(other)) {
             let problem = self.invalid_flag_problem(format!("`--{}` requires `--{other}`", flag.name));
             problems.push(
@@ -97,7 +118,7 @@ impl<'a> FlagSettings<'a> {
     }
 
     /// Reports an error with `reason` and `hint` if `flag` is set.
-    fn reject_if_set(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
+    pub(super) fn reject_if_set(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
         if let Some(flag) = self.get(flag) {
             let problem = self.invalid_flag_problem(format!("`--{}` {reason}", flag.name));
             problems.push(problem.at("set here", flag.location.clone()).hint(hint));
@@ -134,6 +155,7 @@ pub(super) const MASTER_RULES: Rules = Rules {
         }
         reject_different_sorters(flags, problems);
     },
+    unmet: mesos_requirements::check_master,
     missing: |flags, problems| {
         let is_replicated = flags.text_or_default("registry") == Some("replicated_log");
         if is_replicated {
@@ -180,14 +202,6 @@ pub(super) const AGENT_RULES: Rules = Rules {
         reject_common_conflicts(flags, problems);
         flags.reject_combination("ip6", "ip6_discovery_command", problems);
         flags.reject_combination("master", "master_detector", problems);
-        let lacks_fault_domain = |text: &str| {
-            let value = serde_json::from_str::<serde_json::Value>(text);
-            value.is_ok_and(|value| value.get("fault_domain").is_none())
-        };
-        if flags.value_as_text("domain").is_some_and(lacks_fault_domain) {
-            let hint = r#"write `{"fault_domain":{"region":{"name":…},"zone":{"name":…}}}`"#;
-            flags.reject_if_set("domain", "requires a `fault_domain`", hint, problems);
-        }
         if flags
             .value_as_text("domain_socket_location")
             .is_some_and(|path| path.len() >= 108)
@@ -202,6 +216,8 @@ pub(super) const AGENT_RULES: Rules = Rules {
         };
         if let (Some(duration), Some(interval)) = (duration("perf_duration"), duration("perf_interval"))
             && duration > interval
+            && (["cgroups/perf_event", "cgroups/all"].iter())
+                .any(|name| flags.has_item("isolation", name) == Some(true))
         {
             let is_set = flags.get("perf_duration").is_some();
             let flag = if is_set { "perf_duration" } else { "perf_interval" };
@@ -210,6 +226,7 @@ pub(super) const AGENT_RULES: Rules = Rules {
             flags.reject_if_set(flag, &reason, hint, problems);
         }
     },
+    unmet: mesos_requirements::check_agent,
     missing: |flags, problems| {
         if flags.get("master_detector").is_none() {
             flags.require_flag("master", "the agent requires the address of the masters", problems);
@@ -241,10 +258,12 @@ pub(super) const MARATHON_RULES: Rules = Rules {
             flags.reject_if_set("zk", "requires a path", hint, problems);
         }
     },
+    unmet: |_, _| {},
     missing: |flags, problems| flags.require_flag("master", "Marathon requires the address of the masters", problems),
 };
 
 pub(super) const CHRONOS_RULES: Rules = Rules {
     forbidden: |_, _| {},
+    unmet: |_, _| {},
     missing: |flags, problems| flags.require_flag("master", "Chronos requires the address of the masters", problems),
 };

@@ -9,20 +9,22 @@ use crate::lint_rule;
 use crate::model::Family;
 use crate::roles::docker::{DOCKER_VERSION, clash};
 use crate::roles::flags::MesosDuration;
+use mesos_iac_core::internal::join_list;
 use std::time::Duration;
 
 lints! {
     WIPED_AGENT_METADATA = Warning "wiped-agent-metadata": "a Mesos agent loses its tasks at every start, because a unit or job deletes its metadata";
     WORK_DIR_IN_TMP = Warning "work-dir-in-tmp": "a Mesos daemon keeps its state in a directory that is cleared regularly";
     OTHER_DAEMON_RUNS = Warning "other-daemon-runs": "the package `mesos` starts a Mesos master or agent that the definition does not declare";
-    CGROUP_V2 = Error "cgroup-v2": "a Mesos agent needs version 1 of control groups, but its operating system has only version 2";
+    CGROUP_V2 = Error "cgroup-v2": "a Mesos agent has cgroup isolators, but its operating system has only version 2 of control groups";
+    CGROUP_V2_DEFAULT = Warning "cgroup-v2-default": "a Mesos agent doesn't start, unless its host is booted with version 1 of control groups";
     DOCKER_TIMEOUT = Warning "docker-timeout": "a Mesos agent gives Docker tasks too little time to pull their images";
     NO_DOCKER = Warning "no-docker": "a Mesos agent needs Docker, but nothing installs Docker on its host";
 }
 
 lint_rule!(check_mesos_hosts => [
-    &WIPED_AGENT_METADATA, &WORK_DIR_IN_TMP, &OTHER_DAEMON_RUNS, &CGROUP_V2, &DOCKER_TIMEOUT, &NO_DOCKER,
-    &DOCKER_VERSION
+    &WIPED_AGENT_METADATA, &WORK_DIR_IN_TMP, &OTHER_DAEMON_RUNS, &CGROUP_V2, &CGROUP_V2_DEFAULT, &DOCKER_TIMEOUT,
+    &NO_DOCKER, &DOCKER_VERSION
 ]);
 
 /// Packages that contain Docker.
@@ -117,15 +119,8 @@ fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon)
 }
 
 fn check_cgroup_version(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
-    let Some(isolation) = agent
-        .get("isolation")
-        .filter(|setting| setting.value.contains("cgroups/"))
-    else {
-        return;
-    };
-    let (Some(release), Some(os)) = (agent.release, host.view().os()) else {
-        return;
-    };
+    let Some(os) = host.view().os() else { return };
+    let release = agent.release.unwrap_or(Release([1, 11, 0]));
     // Find the first release of this operating system in which cgroup v1 is disabled by default.
     let first = match os.id.as_str() {
         "debian" => (11, 0),
@@ -141,19 +136,64 @@ fn check_cgroup_version(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemo
     if release::parse_os_version(os).is_some_and(|version| version >= first)
         && release <= Release([1, 11, u32::MAX])
         && !is_version_1_enabled
+        && let uses = find_uses_of_cgroups(agent, release)
+        && !uses.is_empty()
     {
         let message = format!(
-            "Mesos {release} needs version 1 of control groups for isolation with `{}` (set by {}), but {} {} has only \
-             version 2",
-            isolation.value.trim(),
-            isolation.source,
+            "the Mesos agent needs version 1 of control groups for {}, but {} {} has only version 2",
+            join_list(uses.iter().map(|(name, _)| *name)),
             os.id,
             os.version.as_deref().unwrap_or_default()
         );
-        cx.report(finding(&CGROUP_V2, host, isolation.id, message).hint(
-            "use the isolators `posix/cpu,posix/mem`, or boot the kernel with `systemd.unified_cgroup_hierarchy=0`",
+        let id = uses.iter().find_map(|(_, flag)| agent.get(flag)?.id);
+        let lint = match agent.release.is_some() && uses[0].1 == "isolation" {
+            true => &CGROUP_V2,
+            false => &CGROUP_V2_DEFAULT,
+        };
+        cx.report(finding(lint, host, id, message).hint(
+            "add `.without_cgroups()` to the role (`--launcher=posix --no-systemd_enable_support`) and use neither \
+             Docker nor `cgroups/` isolators, or boot the kernel with `systemd.unified_cgroup_hierarchy=0`",
         ));
     }
+}
+
+/// Returns the features of an agent that need version 1 of control groups, each with the flag that selects it.
+fn find_uses_of_cgroups(agent: &MesosDaemonConfig<'_>, release: Release) -> Vec<(&'static str, &'static str)> {
+    let value = |flag| agent.get(flag).map(|setting| setting.value.trim());
+    let lacks_systemd_support = matches!(value("systemd_enable_support"), Some("false" | "0"))
+        || agent.get("no_systemd_enable_support").is_some();
+    let has_launchers = release.is_at_least(0, 25);
+    let uses = [
+        (
+            value("isolation").is_some_and(|text| text.contains("cgroups")),
+            "its isolators",
+            "isolation",
+        ),
+        (
+            value("agent_subsystems").is_some(),
+            "`--agent_subsystems`",
+            "agent_subsystems",
+        ),
+        (
+            agent.has_containerizer("docker"),
+            "the containerizer `docker`",
+            "containerizers",
+        ),
+        (
+            has_launchers && value("launcher") != Some("posix"),
+            "the launcher `linux`",
+            "launcher",
+        ),
+        (
+            has_launchers && !lacks_systemd_support,
+            "its support for systemd",
+            "systemd_enable_support",
+        ),
+    ];
+    uses.into_iter()
+        .filter(|(is_used, ..)| *is_used)
+        .map(|(_, name, flag)| (name, flag))
+        .collect()
 }
 
 fn check_docker_containerizer(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {

@@ -2,7 +2,8 @@ use super::finding;
 use super::read::mesos::{Daemon, Setting, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
-use crate::roles::mesos::{Attributes, GrammarError, Resources, Value};
+use crate::roles::flags::find_closest_word;
+use crate::roles::mesos::{AgentResource, Attributes, GrammarError, Resources, Value};
 use std::collections::BTreeSet;
 
 lints! {
@@ -10,10 +11,11 @@ lints! {
     ATTRIBUTE_SPACES = Warning "attribute-spaces": "an attribute value contains spaces, which the Mesos agent removes";
     ATTRIBUTE_GIVEN_TWICE = Warning "attribute-given-twice": "a Mesos agent has two values for one attribute";
     RESOURCE_GRAMMAR = Error "resource-grammar": "a Mesos agent has invalid resources and doesn't start";
+    RESOURCE_NAME = Warning "resource-name": "a resource of a Mesos agent has a misspelled standard name";
 }
 
 lint_rule!(check_attributes_and_resources => [
-    &ATTRIBUTE_GRAMMAR, &ATTRIBUTE_SPACES, &ATTRIBUTE_GIVEN_TWICE, &RESOURCE_GRAMMAR
+    &ATTRIBUTE_GRAMMAR, &ATTRIBUTE_SPACES, &ATTRIBUTE_GIVEN_TWICE, &RESOURCE_GRAMMAR, &RESOURCE_NAME
 ]);
 
 fn check_attributes_and_resources(cx: &LintCx<'_>) {
@@ -35,6 +37,33 @@ fn check_attributes_and_resources(cx: &LintCx<'_>) {
             get_static("resources").filter(|setting| !setting.value.trim_start().starts_with(['[', '{', '/']))
         {
             check_resources(cx, host, setting);
+        }
+        if let Some(setting) = get_static("resources") {
+            check_resource_names(cx, host, setting);
+        }
+    }
+}
+
+fn check_resource_names(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>) {
+    const NAMES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
+    let resources: Resources = setting.value.trim().parse().unwrap_or_default();
+    for name in resources
+        .iter()
+        .map(AgentResource::name)
+        .filter(|name| !NAMES.contains(name))
+    {
+        let standard = match name.to_lowercase().as_str() {
+            "cpu" | "cores" | "vcpus" => Some("cpus"),
+            "memory" | "ram" => Some("mem"),
+            "tpus" | "npus" | "dpus" => None,
+            _ => find_closest_word(name, &NAMES),
+        };
+        if let Some(standard) = standard {
+            let message = format!(
+                "`{name}` is a custom resource, not `{standard}` (set by {})",
+                setting.source
+            );
+            cx.report(finding(&RESOURCE_NAME, host, setting.id, message).hint(format!("write `{standard}`")));
         }
     }
 }

@@ -3,38 +3,105 @@ use super::masters::ClusterDaemons;
 use super::read::mesos::{Daemon, MesosDaemonConfig, Setting, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
+use crate::roles::flags::json_items;
+use crate::roles::mesos::{MesosAgentAt, MesosMasterAt};
 use serde_json::Value;
 
 lints! {
-    CREDENTIALS_MISMATCH = Error "credentials-mismatch": "a Mesos master rejects an agent, because the agent has no credential or an unknown one";
+    CREDENTIALS_MISMATCH = Error "credentials-mismatch": "Mesos rejects an agent, a framework or rolling updates, because their principal is missing or unknown";
+    CREDENTIALS_INVALID = Error "credentials-invalid": "a Mesos daemon doesn't start, because its credentials file is invalid";
     PLAIN_TEXT_CREDENTIALS = Warning "plain-text-credentials": "Mesos credentials are in the deprecated text format";
     CREDENTIALS_READABLE = Warning "credentials-readable": "users other than root can read Mesos credentials";
 }
 
-lint_rule!(check_credential_files => [&PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE]);
+lint_rule!(check_credential_files => [&CREDENTIALS_INVALID, &PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE]);
 
 fn check_credential_files(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
-            check_credential_file(cx, host, &mesos);
+            for flag in ["credential", "credentials", "http_credentials"] {
+                check_credential_file(cx, host, &mesos, flag);
+            }
+            check_http_login(cx, host, &mesos);
         }
     }
 }
 
-fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
-    let flag = match mesos.daemon {
-        Daemon::Master => "credentials",
-        Daemon::Agent => "credential",
+/// Returns why Mesos cannot read the text of the file that `flag` names, or `None` if it can.
+fn find_format_error(text: &str, flag: &str, needs_json: bool) -> Option<&'static str> {
+    // A leading `«` means that the file starts with a secret, which lints see only as a placeholder such as
+    // `«env:NAME»`. The secret might be JSON.
+    match text.trim_start() {
+        "" => Some("is empty"),
+        text if text.starts_with('«') => None,
+        text if !text.starts_with('{') => needs_json.then_some("is not JSON, which Mesos requires since 1.11"),
+        text => match serde_json::from_str::<Value>(text) {
+            Err(_) => (!text.contains('«')).then_some("is invalid JSON"),
+            Ok(json) => {
+                let entries = match flag {
+                    "credential" => std::slice::from_ref(&json),
+                    _ if json["credentials"].is_null() => return Some("lacks the list `credentials`"),
+                    _ => json_items(&json["credentials"]),
+                };
+                let is_valid = |entry: &Value| {
+                    entry["principal"].is_string() && (entry["secret"].is_string() || entry["secret"].is_null())
+                };
+                (!entries.iter().all(is_valid)).then_some("has an entry without the strings `principal` and `secret`")
+            }
+        },
+    }
+}
+
+/// Reports a daemon that requires a login for HTTP, but does not know the principal of `Mesos::http_login`.
+fn check_http_login(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
+    let (login, flag, switches): (_, _, &[&str]) = match mesos.daemon {
+        Daemon::Master => (
+            host.endpoints::<MesosMasterAt>()
+                .find_map(|own| own.http_principal.as_ref()),
+            "credentials",
+            &["authenticate_http_readonly", "authenticate_http_readwrite"],
+        ),
+        Daemon::Agent => (
+            host.endpoints::<MesosAgentAt>()
+                .find_map(|own| own.http_principal.as_ref()),
+            "http_credentials",
+            &["authenticate_http_readonly"],
+        ),
     };
+    if let (Some(login), Some(setting)) = (login, mesos.get(flag))
+        && switches
+            .iter()
+            .any(|switch| mesos.get(switch).is_some_and(Setting::is_on))
+        && mesos
+            .get("http_authenticators")
+            .is_none_or(|own| own.value.trim() == "basic")
+        && read_principals(host, setting).is_some_and(|principals| !principals.contains(login))
+    {
+        let message = format!(
+            "the {} rejects the principal `{login}` of `Mesos::http_login`, which {} lacks",
+            mesos.daemon,
+            setting.value.trim()
+        );
+        cx.report(
+            finding(&CREDENTIALS_MISMATCH, host, setting.id, message).hint(format!("add the login to `.{flag}(…)`")),
+        );
+    }
+}
+
+fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, flag: &str) {
     let Some(setting) = mesos.get(flag) else { return };
     let path = setting.value.trim();
     let Some(file) = host.file(path.strip_prefix("file://").unwrap_or(path)) else {
         return;
     };
-    // Warn if the credentials file is not JSON. A leading `«` means that the file starts with a secret, which lints see
-    // only as a placeholder such as `«env:NAME»`. The secret might be JSON, so do not warn in that case.
-    if !file.text.trim_start().starts_with(['{', '«']) && mesos.release.is_none_or(|release| release.is_at_least(1, 0))
-    {
+    let is_since = |minor| mesos.release.map(|release| release.is_at_least(1, minor));
+    if let Some(error) = find_format_error(&file.text, flag, is_since(11) == Some(true)) {
+        let message = format!("{} of `--{flag}` {error}", file.path);
+        cx.report(
+            finding(&CREDENTIALS_INVALID, host, Some(file.id), message)
+                .hint(format!("let `.{flag}(…)` of the role write the file")),
+        );
+    } else if !file.text.trim_start().starts_with(['{', '«']) && is_since(0) != Some(false) {
         let message = format!("{} has the text format, which is deprecated since 1.0", file.path);
         cx.report(finding(&PLAIN_TEXT_CREDENTIALS, host, Some(file.id), message).hint("write the credentials as JSON"));
     }
@@ -53,28 +120,22 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaem
     }
 }
 
-/// The Mesos agents that a master accepts, as determined by its `--credentials` flag.
-enum AcceptedAgents<'c> {
-    /// The master has no `--credentials` flag, so it accepts only agents without a credential.
-    Anonymous,
-    /// The master accepts only agents with one of these principals. The second field is the master's `--credentials`
-    /// flag.
-    Principals(Vec<String>, Setting<'c>),
-}
-
 /// Reports each Mesos agent that a master would reject. Either the agent lacks a required credential, or the master
 /// does not know the agent's principal.
 pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // Skip this master if it or the agent uses a custom authentication module, because the rules of such a
-            // module are unknown.
-            if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
+            if master.has_authentication_module() || agent.has_authentication_module() {
                 return None;
             }
             match credential {
-                Some(credential) => explain_rejected_principal(master_host, master, &read_principal(host, credential)?),
+                Some(credential) => explain_rejected_principal(
+                    master_host,
+                    master,
+                    "the Mesos agent",
+                    &read_principal(host, credential)?,
+                ),
                 None => explain_missing_credential(master_host, master),
             }
         });
@@ -85,43 +146,38 @@ pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_
     }
 }
 
-/// If `master` would reject an agent that logs in as `principal`, returns the message and the hint for the finding.
-fn explain_rejected_principal(
+/// If `master` would reject a `client` that logs in as `principal`, returns the message and the hint for the finding.
+pub(super) fn explain_rejected_principal(
     host: &LintHost<'_>,
     master: &MesosDaemonConfig<'_>,
+    client: &str,
     principal: &str,
-) -> Option<(String, &'static str)> {
-    match read_accepted_agents(host, master)? {
-        AcceptedAgents::Anonymous => Some((
-            format!(
-                "the master on {} rejects the Mesos agent's principal `{principal}`, because the master has no \
-                 credentials",
-                host.name()
-            ),
-            "add the principal to the masters with `.credentials(…)`, or remove the credential of the Mesos agent",
-        )),
-        AcceptedAgents::Principals(principals, setting) if !principals.iter().any(|known| known == principal) => {
-            Some((
-                format!(
-                    "the master on {} rejects the Mesos agent's principal `{principal}`: expected {} (set by {})",
-                    host.name(),
-                    match principals.is_empty() {
-                        true => "no principal".to_owned(),
-                        false => format!("`{}`", principals.join("`, `")),
-                    },
-                    setting.source
-                ),
-                "add the principal to the masters' credentials, or give the Mesos agent one that they accept",
-            ))
-        }
-        AcceptedAgents::Principals(..) => None,
-    }
+) -> Option<(String, String)> {
+    let rejection = format!(
+        "the master on {} rejects {client}'s principal `{principal}`",
+        host.name()
+    );
+    let Some(setting) = master.get("credentials") else {
+        return Some((
+            format!("{rejection}, because the master has no credentials"),
+            format!("add the principal to the masters with `.credentials(…)`, or remove the credential of {client}"),
+        ));
+    };
+    let principals = read_principals(host, setting).filter(|known| known.iter().all(|own| own != principal))?;
+    let expected = match principals.is_empty() {
+        true => "no principal".to_owned(),
+        false => format!("`{}`", principals.join("`, `")),
+    };
+    Some((
+        format!("{rejection}: expected {expected} (set by {})", setting.source),
+        format!("add the principal to the masters' credentials, or give {client} one that they accept"),
+    ))
 }
 
 /// If `master` rejects agents that have no credential, returns the message and the hint for the finding.
-fn explain_missing_credential(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>) -> Option<(String, &'static str)> {
+fn explain_missing_credential(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>) -> Option<(String, String)> {
     let setting = master.get("authenticate_agents")?;
-    matches!(setting.value.trim(), "true" | "1").then(|| {
+    setting.is_on().then(|| {
         let message = format!(
             "the Mesos agent has no credential, but the master on {} requires one (set by {})",
             host.name(),
@@ -129,32 +185,27 @@ fn explain_missing_credential(host: &LintHost<'_>, master: &MesosDaemonConfig<'_
         );
         (
             message,
-            "give the Mesos agent a credential with a principal that the masters know",
+            "give the Mesos agent a credential with a principal that the masters know".to_owned(),
         )
     })
 }
 
-/// Reads a master's `--credentials` file to determine which agents the master accepts. Returns `None` if the content of
-/// the file is unknown or invalid.
-fn read_accepted_agents<'c>(host: &LintHost<'c>, master: &MesosDaemonConfig<'c>) -> Option<AcceptedAgents<'c>> {
-    let Some(setting) = master.get("credentials") else {
-        return Some(AcceptedAgents::Anonymous);
-    };
+/// Reads the principals in a file of credentials. Returns `None` if the content of the file is unknown or invalid.
+fn read_principals(host: &LintHost<'_>, setting: &Setting<'_>) -> Option<Vec<String>> {
     let text = referenced_file_content(host, setting)?;
-    let principals = match text.trim_start().starts_with('{') {
+    match text.trim_start().starts_with('{') {
         true => {
             let json: Value = serde_json::from_str(text).ok()?;
-            let entries = json.get("credentials")?.as_array()?.iter();
-            entries.map(principal_from_json).collect::<Option<Vec<String>>>()?
+            let entries = json_items(json.get("credentials")?).iter();
+            entries.map(principal_from_json).collect()
         }
-        false => text.lines().filter_map(first_word).collect(),
-    };
-    Some(AcceptedAgents::Principals(principals, setting.clone()))
+        false => Some(text.lines().filter_map(first_word).collect()),
+    }
 }
 
 /// Reads an agent's principal from its `--credential` file. Returns `None` if the content of the file is unknown or
 /// invalid.
-fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
+pub(super) fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
     let text = referenced_file_content(host, credential)?;
     match text.trim_start().starts_with('{') {
         true => principal_from_json(&serde_json::from_str(text).ok()?),

@@ -8,9 +8,12 @@ use super::read::zk_url;
 use crate::kinds::Package;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
-use crate::model::Problem;
+use crate::model::{Effect, Problem};
 use crate::roles::Version;
-use crate::roles::flags::{Agent, ManualFlagError, Marathon, Master, check_manual_flag, known_versions};
+use crate::roles::flags::{
+    Agent, Facts, Form, ManualFlagError, Marathon, Master, check_manual_combination, check_manual_flag, facts,
+    known_versions,
+};
 use crate::roles::mesos::{TlsVariableSupport, tls_variable_support};
 use crate::words::ResourceId;
 
@@ -18,6 +21,9 @@ lints! {
     UNKNOWN_FLAG = Error "unknown-flag": "a daemon doesn't start, because its release doesn't support one of its flags";
     UNKNOWN_VARIABLE = Warning "unknown-variable": "a variable begins with `MESOS_` but matches no flag, so it has no effect";
     FLAG_VALUE_FORM = Error "flag-value-form": "a flag has an invalid value, so the daemon doesn't start";
+    FLAG_CONFLICT = Error "flag-conflict": "a Mesos daemon doesn't start, because a flag excludes or needs another one";
+    FLAG_NEEDS_BUILD = Warning "flag-needs-build": "a flag exists only if Mesos was built with an optional isolator";
+    FLAG_FILE_MISSING = Warning "flag-file-missing": "a flag of Mesos names a file that the definition doesn't create";
     DEPRECATED_FLAG = Warning "deprecated-flag": "a flag has a deprecated name or value";
     MISSING_WORK_DIR = Error "missing-work-dir": "a Mesos daemon has no working directory and doesn't start";
     REGISTRY_STRICT = Error "registry-strict": "a Mesos master has the removed flag `--registry_strict` and doesn't start";
@@ -28,7 +34,8 @@ lints! {
 
 lint_rule!(check_flags => [
     &UNKNOWN_FLAG, &UNKNOWN_VARIABLE, &FLAG_VALUE_FORM, &DEPRECATED_FLAG, &MISSING_WORK_DIR, &REGISTRY_STRICT,
-    &OBSOLETE_ROLES_FLAG, &TLS_VARIABLE, &UNKNOWN_RELEASE
+    &OBSOLETE_ROLES_FLAG, &TLS_VARIABLE, &UNKNOWN_RELEASE, &FLAG_CONFLICT, &FLAG_FILE_MISSING,
+    &FLAG_NEEDS_BUILD
 ]);
 
 /// Environment variables that begin with `MESOS_` but don't set flags. They are listed in lower case, without the
@@ -47,6 +54,9 @@ fn check_flags(cx: &LintCx<'_>) {
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             if let Some(release) = mesos.release {
                 check_mesos_flags(cx, host, &mesos, release);
+                check_combination(cx, host, &mesos, release);
+                check_referenced_files(cx, host, &mesos);
+                check_build_options(cx, host, &mesos);
                 check_deprecated_names(cx, host, &mesos, release);
                 check_missing_work_dir(cx, host, &mesos, release);
                 check_tls_variables(cx, host, &mesos, release);
@@ -65,6 +75,7 @@ fn check_flags(cx: &LintCx<'_>) {
             {
                 check_flag(cx, host, setting, release, &setting.name, check_manual_flag::<Marathon>);
             }
+            check_marathon_switches(cx, host, &marathon.settings);
         }
         check_unknown_release(cx, host);
     }
@@ -88,7 +99,98 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonCo
         };
         // Skip deprecated names, which `check_deprecated_names` reports.
         if mesos.daemon.find_replacement_name(name, release).is_none() {
-            check_flag(cx, host, setting, release, name, check);
+            // Mesos reads other values from a file, but takes a path as it is.
+            let is_path = mesos
+                .daemon
+                .find_flag(name)
+                .is_some_and(|facts| facts.form() == Form::Path);
+            let resolved = (!is_path).then(|| setting.resolve_file_url(host));
+            check_flag(cx, host, resolved.as_ref().unwrap_or(setting), release, name, check);
+        }
+    }
+}
+
+fn check_combination(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
+    let effective = mesos.settings.iter().filter_map(|setting| mesos.get(&setting.name));
+    let flags = effective.map(|setting| {
+        let value = (!setting.is_dynamic()).then(|| setting.value.trim());
+        (mesos.daemon.current_flag_name(&setting.name), value)
+    });
+    let problems = match mesos.daemon {
+        Daemon::Master => check_manual_combination::<Master>(flags, release.version()),
+        Daemon::Agent => check_manual_combination::<Agent>(flags, release.version()),
+    };
+    for Problem { message, hint, .. } in problems {
+        cx.report(finding(&FLAG_CONFLICT, host, None, message).hint(hint.unwrap_or_default()));
+    }
+}
+
+fn check_build_options(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
+    for setting in &mesos.settings {
+        let option = mesos.daemon.find_flag(&setting.name).and_then(Facts::build_option);
+        if let Some(option) = option.filter(|option| option.ends_with("_ISOLATOR")) {
+            let message = format!(
+                "`--{}` exists only if Mesos was built with {option} (set by {})",
+                setting.name, setting.source
+            );
+            let hint = "allow the lint if `--help` of the daemon lists the flag";
+            cx.report(finding(&FLAG_NEEDS_BUILD, host, setting.id, message).hint(hint));
+        }
+    }
+}
+
+fn check_referenced_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
+    for setting in mesos.settings.iter().filter(|setting| !setting.is_dynamic()) {
+        let value = setting.value.trim();
+        let is_read = matches!(
+            &*setting.name,
+            "credential" | "credentials" | "http_credentials" | "jwt_secret_key"
+        );
+        let is_directory = matches!(
+            &*setting.name,
+            "csi_plugin_config_dir"
+                | "modules_dir"
+                | "network_cni_config_dir"
+                | "resource_provider_config_dir"
+                | "seccomp_config_dir"
+        );
+        let Some(path) = value
+            .strip_prefix("file://")
+            .or((is_read || is_directory).then_some(value))
+        else {
+            continue;
+        };
+        let mut writes = host
+            .catalog()
+            .resources()
+            .flat_map(|entry| entry.resource.behavior().effects().writes);
+        if path != "/etc/mesos/zk" && !writes.any(|effect| matches!(effect, Effect::Path(own) if own.as_str() == path))
+        {
+            let message = format!(
+                "nothing creates {path}, which `--{}` names (set by {})",
+                setting.name, setting.source
+            );
+            let kind = if is_directory { "directory" } else { "file" };
+            cx.report(
+                finding(&FLAG_FILE_MISSING, host, setting.id, message).hint(format!("declare `{kind}({path:?})`")),
+            );
+        }
+    }
+}
+
+/// Reports a value in a variable or a file that sets a switch. Marathon takes the value for a surplus argument.
+fn check_marathon_switches(cx: &LintCx<'_>, host: &LintHost<'_>, settings: &[Setting<'_>]) {
+    let is_switch = |name: &str| {
+        let name = name.strip_prefix("disable_").unwrap_or(name);
+        facts::<Marathon>().any(|flag| flag.form() == Form::Bool && flag.name().trim_start_matches("disable_") == name)
+    };
+    for setting in settings.iter().filter(|setting| is_switch(&setting.name)) {
+        let is_file = setting.source.starts_with('/') && !setting.source.contains("/?");
+        if (is_file || setting.channel == FlagChannel::Environment) && !setting.value.trim().is_empty() {
+            let (name, source) = (&setting.name, &setting.source);
+            let message = format!("`--{name}` of Marathon is a switch, which takes no value (set by {source})");
+            let hint = format!("leave the value empty; to turn the switch off, remove it or set `disable_{name}`");
+            cx.report(finding(&FLAG_VALUE_FORM, host, setting.id, message).hint(hint));
         }
     }
 }

@@ -12,12 +12,13 @@ lints! {
     HAPROXY_NO_TIMEOUTS = Warning "haproxy-no-timeouts": "HAProxy has no timeouts and never closes dead connections";
     HAPROXY_DUPLICATE_SECTION = Error "haproxy-duplicate-section": "two sections of HAProxy's configuration have the same name";
     HAPROXY_UNKNOWN_BACKEND = Error "haproxy-unknown-backend": "an HAProxy rule names a backend that doesn't exist";
+    HAPROXY_MODE_MISMATCH = Error "haproxy-mode-mismatch": "an HAProxy frontend in HTTP mode uses a backend in TCP mode";
     HAPROXY_NO_BIND = Warning "haproxy-no-bind": "a section of HAProxy's configuration has no `bind` line and is unreachable";
 }
 
 lint_rule!(check_haproxy => [
     &HAPROXY_OLD_KEYWORDS, &HAPROXY_OPEN_STATS, &HAPROXY_PREFIX_HOST, &HAPROXY_NO_TIMEOUTS, &HAPROXY_DUPLICATE_SECTION,
-    &HAPROXY_UNKNOWN_BACKEND, &HAPROXY_NO_BIND
+    &HAPROXY_UNKNOWN_BACKEND, &HAPROXY_NO_BIND, &HAPROXY_MODE_MISMATCH
 ]);
 
 /// Keywords that HAProxy 2.1 removed, each with its replacement.
@@ -59,6 +60,7 @@ fn check_haproxy(cx: &LintCx<'_>) {
             };
             config.check_removed_keywords();
             config.check_duplicate_section_names();
+            config.check_modes();
             for section in &config.sections {
                 config.check_section(section);
             }
@@ -236,6 +238,45 @@ impl ConfigChecker<'_, '_> {
                     "set them in `defaults`: `timeout connect 5s`, `timeout client 50s`, `timeout server 50s`",
                 );
                 return;
+            }
+        }
+    }
+
+    /// Returns the mode of a section: its own, or else that of the last `defaults` before it.
+    fn mode_of<'s>(&'s self, section: &'s Section) -> Option<&'s str> {
+        let own = |section: &'s Section| Some(section.lines_with_keyword("mode").last()?.1.first()?.as_str());
+        let is_defaults = |other: &&Section| other.kind == "defaults";
+        // A section can select named defaults with `from`, which the lints do not read.
+        if own(section).is_none() && self.sections.iter().filter(is_defaults).any(|one| !one.name.is_empty()) {
+            return None;
+        }
+        let defaults = self
+            .sections
+            .iter()
+            .filter(is_defaults)
+            .rfind(|other| other.line < section.line);
+        // Without `defaults`, another file may set the mode.
+        own(section).or_else(|| own(defaults?).or(Some("tcp")))
+    }
+
+    fn check_modes(&self) {
+        let is_proxy = |section: &&Section| matches!(section.kind.as_str(), "frontend" | "listen");
+        let frontends = self.sections.iter().filter(is_proxy);
+        for frontend in frontends.filter(|section| self.mode_of(section) == Some("http")) {
+            let rules =
+                (frontend.lines_with_keyword("use_backend")).chain(frontend.lines_with_keyword("default_backend"));
+            for (line, words) in rules {
+                let is_target =
+                    |one: &&Section| words.first() == Some(&one.name) && matches!(&*one.kind, "backend" | "listen");
+                if let Some(backend) = self.sections.iter().find(is_target)
+                    && self.mode_of(backend) == Some("tcp")
+                {
+                    let message = format!(
+                        "line {} of {} sends `{}` in `mode http` to `{}` in `mode tcp`",
+                        line.number, self.file.path, frontend.name, backend.name
+                    );
+                    self.report(&HAPROXY_MODE_MISMATCH, message, "give both sections the same mode");
+                }
             }
         }
     }

@@ -1,4 +1,7 @@
+use super::admission::{self, ACCESS_DENIED, DOMAIN_MISMATCH};
 use super::credentials::{self, CREDENTIALS_MISMATCH};
+use super::frameworks::{self, LAUNCH_TIMEOUT};
+use super::read::framework::{FrameworkConfig, read_frameworks};
 use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
 use super::read::zk_url;
 use super::{add_host_locations, finding};
@@ -14,15 +17,17 @@ lints! {
 }
 
 lint_rule!(check_clusters => [
-    &MESOS_QUORUM, &TWO_MASTERS, &EVEN_MASTERS, &AGENT_NEWER_THAN_MASTER, &CREDENTIALS_MISMATCH
+    &MESOS_QUORUM, &TWO_MASTERS, &EVEN_MASTERS, &AGENT_NEWER_THAN_MASTER, &CREDENTIALS_MISMATCH, &ACCESS_DENIED,
+    &DOMAIN_MISMATCH, &LAUNCH_TIMEOUT
 ]);
 
-/// Masters and agents that use the same ZooKeeper address and therefore form one Mesos cluster. Each daemon is paired
+/// Masters, agents and frameworks that use the same ZooKeeper address and therefore form one Mesos cluster. Each daemon is paired
 /// with its host.
 #[derive(Default)]
 pub(super) struct ClusterDaemons<'a, 'c> {
     pub(super) masters: Vec<(&'a LintHost<'c>, MesosDaemonConfig<'c>)>,
     pub(super) agents: Vec<(&'a LintHost<'c>, MesosDaemonConfig<'c>)>,
+    pub(super) frameworks: Vec<(&'a LintHost<'c>, FrameworkConfig<'c>)>,
 }
 
 fn check_clusters(cx: &LintCx<'_>) {
@@ -46,12 +51,20 @@ fn check_clusters(cx: &LintCx<'_>) {
                 Daemon::Agent => group.agents.push((host, mesos)),
             }
         }
+        for framework in read_frameworks(host) {
+            if let Some(zk) = framework.get("master").map(|zk| zk.resolve_file_url(host)) {
+                let group = groups.entry(cluster_key(host, &zk.value)).or_default();
+                group.frameworks.push((host, framework));
+            }
+        }
     }
     for group in groups.values() {
         check_master_count(cx, group);
         check_quorum(cx, group);
         check_agents_newer_than_masters(cx, group);
         credentials::check_agent_credentials(cx, group);
+        frameworks::check_frameworks(cx, group);
+        admission::check_admission(cx, group);
     }
 }
 

@@ -33,6 +33,7 @@ macro_rules! lints {
 }
 
 mod addresses;
+mod admission;
 mod agents;
 mod apps;
 mod attributes;
@@ -43,10 +44,12 @@ mod ensembles;
 mod firewall;
 mod flag_files;
 mod flags;
+mod frameworks;
 mod haproxy;
 mod java;
 mod marathon;
 mod masters;
+mod placement;
 mod ports;
 mod read;
 mod repositories;
@@ -55,8 +58,10 @@ mod shell_variables;
 mod units;
 mod zk_addresses;
 mod zookeeper;
+mod zookeeper_values;
 
 pub use addresses::*;
+pub use admission::*;
 pub use agents::*;
 pub use apps::*;
 pub use attributes::*;
@@ -67,10 +72,12 @@ pub use ensembles::*;
 pub use firewall::*;
 pub use flag_files::*;
 pub use flags::*;
+pub use frameworks::*;
 pub use haproxy::*;
 pub use java::*;
 pub use marathon::*;
 pub use masters::*;
+pub use placement::*;
 pub use ports::*;
 pub use repositories::*;
 pub use schedulers::*;
@@ -78,6 +85,7 @@ pub use shell_variables::*;
 pub use units::*;
 pub use zk_addresses::*;
 pub use zookeeper::*;
+pub use zookeeper_values::*;
 
 // These lints are defined next to the roles that report them.
 pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNDRAINED_AGENT};
@@ -85,7 +93,26 @@ pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIF
 
 use crate::lint::{Finding, Lint, LintHost};
 use crate::words::{Location, ResourceId};
+use mesos_iac_core::internal::PackageDirectories;
 use std::collections::BTreeSet;
+
+mesos_iac_core::__private::inventory::submit! {
+    PackageDirectories {
+        packages: &["mesos"],
+        directories: &["/etc/mesos-agent", "/etc/mesos-master", "/etc/mesos-slave"],
+    }
+}
+
+mesos_iac_core::__private::inventory::submit! {
+    PackageDirectories {
+        packages: &["mesosphere-zookeeper", "zookeeper", "zookeeper-server", "zookeeperd"],
+        directories: &["/etc/zookeeper", "/etc/zookeeper/conf", "/var/lib/zookeeper", "/var/log/zookeeper"],
+    }
+}
+
+mesos_iac_core::__private::inventory::submit! {
+    PackageDirectories { packages: &DOCKER_PACKAGES, directories: &["/etc/docker"] }
+}
 
 /// Creates a lint finding for a host. If `id` is given, the finding also names that resource.
 fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, message: impl Into<String>) -> Finding {

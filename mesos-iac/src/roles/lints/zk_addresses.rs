@@ -1,4 +1,5 @@
 use super::read::chronos::read_chronos_flags;
+use super::read::framework::read_frameworks;
 use super::read::marathon::{MarathonConfig, read_marathon};
 use super::read::mesos::{Daemon, FlagChannel, Setting, read_mesos};
 use super::read::zk_url::{self, ZkUrl};
@@ -17,11 +18,13 @@ lints! {
     ZK_SERVERS_DIFFER = Warning "zk-servers-differ": "daemons of one cluster have different lists of ZooKeeper servers";
     ZK_LOCALHOST = Error "zk-localhost": "a daemon looks for ZooKeeper on its own host, where ZooKeeper is not installed";
     ZK_ONE_SERVER = Warning "zk-one-server": "several masters depend on a single ZooKeeper server";
-    ZK_PASSWORD_SHOWN = Warning "zk-password-shown": "a password of ZooKeeper, Marathon or Chronos is visible on a command line";
+    ZK_WRONG_PORT = Error "zk-wrong-port": "a ZooKeeper address has the port of a Mesos master";
+    ZK_PASSWORD_SHOWN = Warning "zk-password-shown": "a password of ZooKeeper, Marathon or Chronos is visible to other users";
 }
 
 lint_rule!(check_zookeeper_addresses => [
-    &ZK_URL_FORM, &LEADING_BLANK_LINE, &ZK_PATH_MISMATCH, &ZK_SERVERS_DIFFER, &ZK_LOCALHOST, &ZK_ONE_SERVER, &ZK_PASSWORD_SHOWN
+    &ZK_URL_FORM, &LEADING_BLANK_LINE, &ZK_PATH_MISMATCH, &ZK_SERVERS_DIFFER, &ZK_LOCALHOST, &ZK_ONE_SERVER, &ZK_PASSWORD_SHOWN,
+    &ZK_WRONG_PORT
 ]);
 
 /// A daemon that uses ZooKeeper, with the ZooKeeper address in its configuration.
@@ -45,6 +48,12 @@ fn check_zookeeper_addresses(cx: &LintCx<'_>) {
                 };
                 if setting.channel == FlagChannel::CommandLine && zk_url::has_password(&setting.value) {
                     report_visible_password(cx, host, name, "the ZooKeeper password", &setting, PASSWORD_FILE_HINT);
+                } else if zk_url::has_password(&setting.value) {
+                    let message = format!(
+                        "{name} shows the ZooKeeper password at `/flags` (set by {})",
+                        setting.source
+                    );
+                    cx.report(finding(&ZK_PASSWORD_SHOWN, host, setting.id, message).hint(PASSWORD_FILE_HINT));
                 }
                 clients.extend(parse_zookeeper_client(
                     cx,
@@ -56,6 +65,12 @@ fn check_zookeeper_addresses(cx: &LintCx<'_>) {
             }
         }
         check_chronos_passwords(cx, host);
+        if let Some(setting) = read_chronos_flags(host)
+            .into_iter()
+            .find(|setting| setting.name == "master")
+        {
+            clients.extend(parse_zookeeper_client(cx, host, "Chronos", false, setting));
+        }
         if let Some(marathon) = read_marathon(host) {
             check_marathon_passwords(cx, host, &marathon);
             if let Some(setting) = marathon.get("master").cloned() {
@@ -63,6 +78,7 @@ fn check_zookeeper_addresses(cx: &LintCx<'_>) {
             }
         }
     }
+    check_ports(cx);
     check_zookeeper_paths(cx, &clients);
     check_server_lists(cx, &clients);
     check_missing_ensemble_servers(cx, &clients);
@@ -167,6 +183,42 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
             _ => continue,
         };
         report_visible_password(cx, host, "Chronos", &password, &setting, hint);
+    }
+}
+
+/// Reports flags that name a Mesos master where they need a ZooKeeper server.
+fn check_ports(cx: &LintCx<'_>) {
+    let mut masters = BTreeSet::new();
+    for host in cx.hosts() {
+        let port = read_mesos(host, Daemon::Master).and_then(|master| master.port());
+        let names = host.view().addr().ok().into_iter().chain([host.name().as_str()]);
+        masters.extend(names.filter_map(|name| Some(format!("{name}:{}", port?))));
+    }
+    for host in cx.hosts() {
+        let daemons = Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon));
+        let mut settings: Vec<Setting<'_>> = daemons.filter_map(|mesos| mesos.zk_setting().cloned()).collect();
+        for framework in read_frameworks(host) {
+            settings.extend(
+                ["master", "zk", "zk_hosts"]
+                    .iter()
+                    .filter_map(|flag| framework.get(flag).cloned()),
+            );
+        }
+        for setting in settings.iter().map(|setting| setting.resolve_file_url(host)) {
+            let value = zk_url::strip_login(&setting.value);
+            let list = value
+                .strip_prefix("zk://")
+                .or((setting.name == "zk_hosts").then_some(&value));
+            let mut servers = list.into_iter().flat_map(|list| list.split([',', '/']));
+            if let Some(server) = servers.find(|server| masters.contains(*server)) {
+                let message = format!(
+                    "{server} is a Mesos master, not a ZooKeeper server (set by {})",
+                    setting.source
+                );
+                let hint = "use the client port of ZooKeeper, which is 2181 by default";
+                cx.report(finding(&ZK_WRONG_PORT, host, setting.id, message).hint(hint));
+            }
+        }
     }
 }
 

@@ -178,6 +178,16 @@ fn check_required_settings(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg
         };
         cx.report(finding(&ZOOKEEPER_SETTING_MISSING, host, Some(config.file.id), message).hint(hint));
     }
+    // A server line may end with `;PORT`, also in the file of `dynamicConfigFile`.
+    let mut lines = config.file.text.lines().map(str::trim_start);
+    let has_client_port = lines.any(|line| line.starts_with("server.") && line.contains(';'))
+        || (["clientPort", "secureClientPort", "dynamicConfigFile"].iter()).any(|name| config.get(name).is_some());
+    if !has_client_port {
+        let message = format!("missing setting `clientPort` in {}", config.file.path);
+        cx.report(
+            finding(&ZOOKEEPER_SETTING_MISSING, host, Some(config.file.id), message).hint("set `clientPort=2181`"),
+        );
+    }
 }
 
 fn check_data_directory(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {

@@ -155,6 +155,10 @@ impl Marathon {
             defaults = defaults
                 .set(marathon::MESOS_AUTHENTICATION_PRINCIPAL, name.as_str())
                 .set(marathon::MESOS_AUTHENTICATION_SECRET_FILE, path);
+            // Since 1.3, Marathon ignores the principal's secret without this switch.
+            if self.version >= Version::new(1, 3, 0) {
+                defaults = defaults.set(marathon::MESOS_AUTHENTICATION, true);
+            }
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), self.version)?;
         check_port_flag(&flags, marathon::HTTP_PORT.name(), self.port)?;

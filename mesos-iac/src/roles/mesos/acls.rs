@@ -40,11 +40,11 @@ pub enum AclAction {
     RegisterFrameworks,
     /// Run tasks as the given users of the host.
     RunTasks,
-    /// Tear down frameworks that belong to the given principals. Before Mesos 0.23, the action was called
+    /// Tear down frameworks that belong to the given principals. Before Mesos 0.27, the action was called
     /// `shutdown_frameworks`.
     TeardownFrameworks,
     /// Any other action. Set the action's name, such as `reserve_resources`, and the JSON field that lists its objects,
-    /// such as `roles`. **Neither name is validated.**
+    /// such as `roles`. `check` rejects names that the release of Mesos does not have.
     Other {
         /// Name of the action.
         action: String,
@@ -54,12 +54,20 @@ pub enum AclAction {
 }
 
 impl AclAction {
+    /// Creates [`AclAction::Other`].
+    pub fn other(action: impl Into<String>, objects: impl Into<String>) -> Self {
+        Self::Other {
+            action: action.into(),
+            objects: objects.into(),
+        }
+    }
+
     /// Returns the name of the action, and the name of the field that lists its objects.
     fn action_and_field_names(&self, version: Version) -> (&str, &str) {
         match self {
             Self::RegisterFrameworks => ("register_frameworks", "roles"),
             Self::RunTasks => ("run_tasks", "users"),
-            Self::TeardownFrameworks if version < Version::new(0, 23, 0) => {
+            Self::TeardownFrameworks if version < Version::new(0, 27, 0) => {
                 ("shutdown_frameworks", "framework_principals")
             }
             Self::TeardownFrameworks => ("teardown_frameworks", "framework_principals"),
@@ -183,10 +191,10 @@ mod tests {
     }
 
     #[test]
-    fn teardown_action_has_old_name_before_0_23() {
+    fn teardown_action_has_old_name_before_0_27() {
         let acls = Acls::new().rule(AclAction::TeardownFrameworks, Entities::Any, Entities::Any);
-        assert!(acls.json(Version::new(0, 22, 2)).get("shutdown_frameworks").is_some());
-        assert!(acls.json(Version::new(0, 23, 0)).get("teardown_frameworks").is_some());
+        assert!(acls.json(Version::new(0, 26, 2)).get("shutdown_frameworks").is_some());
+        assert!(acls.json(Version::new(0, 27, 0)).get("teardown_frameworks").is_some());
         let other = AclAction::Other {
             action: "view_roles".into(),
             objects: "roles".into(),

@@ -3,27 +3,37 @@ use super::cluster::{Mesos, ZooKeeperLocation, invalid_value};
 use super::daemon::{self, DaemonSetup};
 use super::layout::FlagStorage;
 use super::master::DEFAULT_PORT as DEFAULT_MASTER_PORT;
-use super::{Attributes, Credential, Daemon, IntoAttribute, MesosMaster, Resources};
+use super::{Attributes, Credential, Credentials, Daemon, IntoAttribute, MesosMaster, MesosMasterAt, Resources};
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
+use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
 use crate::kinds::file;
-use crate::kinds::mesos_agent::mesos_agent_identity;
+use crate::kinds::mesos_agent::{MesosAgentIdentityBuilder, MesosAgentPrecondition, mesos_agent_identity};
+use crate::kinds::mesos_api::Masters;
 use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
 use crate::model::{
-    Cx, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown, MaxUnavailable, Result,
-    RollingUpdate, Rollout, RolloutOrder,
+    Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown,
+    MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder,
 };
 use crate::roles::Version;
 use crate::roles::common::check_flags;
 use crate::roles::docker::{DOCKER_VERSION, DockerAt, clash};
-use crate::roles::flags::{Agent, CheckedFlag, Flag, FlagText, FlagValue, Flags, ReconfigurationPolicy, agent};
+use crate::roles::flags::{
+    Agent, CheckedFlag, Flag, FlagText, FlagValue, Flags, Launcher, ReconfigurationPolicy, agent,
+};
 use crate::roles::updates::DaemonChecks;
 use crate::roles::zookeeper::ZooKeeper;
-use crate::words::HumanDuration;
+use crate::words::{AbsPath, HumanDuration, ResourceId};
 use mesos_iac_macros::Role;
 use std::time::Duration;
 
 const FIRST_VERSION_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
+const FIRST_VERSION_WITH_GONE_CALL: Version = Version::new(1, 5, 0);
 const FIRST_VERSION_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
+/// First version in which the agent itself runs the script that prints its address. For older versions, the systemd
+/// unit or `mesos-init-wrapper` runs the script.
+const FIRST_VERSION_WITH_IP_DISCOVERY: Version = Version::new(0, 24, 0);
+const CREDENTIAL_FILE: &str = "/etc/mesos/credential";
+const HTTP_CREDENTIALS_FILE: &str = "/etc/mesos/http-credentials";
 const MAX_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
 /// Role that runs a Mesos agent. Before Mesos 1.0, agents were called slaves. [`Mesos::agent`] creates the role.
@@ -54,8 +64,8 @@ const MAX_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3
 /// # Changes of attributes and resources
 ///
 /// An agent refuses to start after certain changes to its attributes, resources, host name or port. It starts again
-/// only after its saved state (`meta/slaves/latest`) is removed, which kills its tasks. The role therefore records
-/// these values on the host, and compares them with the definition on each run. If the agent would reject a change, the
+/// only after its saved state (`meta/slaves/latest`) is removed, which kills its tasks. The role therefore compares
+/// the values that the agent has stored with the definition on each run. If the agent would reject a change, the
 /// run fails before any file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
 ///
 /// # Rolling updates
@@ -67,6 +77,7 @@ const MAX_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-agent")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct MesosAgent {
     mesos: Mesos,
     flags: Flags<Agent>,
@@ -74,6 +85,9 @@ pub struct MesosAgent {
     resources: Resources,
     port: u16,
     credential: Option<Credential>,
+    http_credentials: Option<Credentials>,
+    uses_cgroups: bool,
+    is_retired: bool,
     tasks_may_be_lost: bool,
     told_before: bool,
     address: AgentAddress,
@@ -110,9 +124,31 @@ pub struct MesosAgentAt {
     pub version: Version,
     /// The ZooKeeper ensemble and path where the agent finds its masters.
     pub(super) election: (ZooKeeperLocation, String),
+    /// Region and zone of the agent's fault domain.
+    pub(crate) domain: Option<(String, String)>,
+    /// Principal of [`Mesos::http_login`].
+    pub(in crate::roles) http_principal: Option<String>,
+    /// `true` if rolling updates drain the agent.
+    pub(in crate::roles) drains: bool,
+    pub(super) credential: Option<Credential>,
 }
 
 impl Endpoint for MesosAgentAt {}
+
+/// Endpoint of an agent with [`MesosAgent::retired`].
+#[derive(Debug, Clone, PartialEq)]
+pub(in crate::roles) struct RetiredAgent {
+    election: (ZooKeeperLocation, String),
+    pub(in crate::roles) drains: bool,
+}
+
+impl Endpoint for RetiredAgent {}
+
+impl RetiredAgent {
+    pub(in crate::roles) fn belongs_to(&self, master: &MesosMasterAt) -> bool {
+        self.election == master.election
+    }
+}
 
 impl MesosAgent {
     pub(super) fn new(mesos: Mesos) -> Self {
@@ -123,6 +159,9 @@ impl MesosAgent {
             resources: Resources::default(),
             port: 5051,
             credential: None,
+            http_credentials: None,
+            uses_cgroups: true,
+            is_retired: false,
             tasks_may_be_lost: false,
             told_before: false,
             address: AgentAddress::Declared,
@@ -173,6 +212,29 @@ impl MesosAgent {
         self
     }
 
+    /// Sets the logins that the agent's own HTTP API accepts. The flags `authenticate_http_readonly` and
+    /// `authenticate_http_readwrite` need them. Include the login of [`Mesos::http_login`].
+    pub fn http_credentials(mut self, credentials: Credentials) -> Self {
+        self.http_credentials = Some(credentials);
+        self
+    }
+
+    /// Makes the agent start on a system that has only version 2 of control groups, such as Debian 11 and later. Sets
+    /// the flags `launcher=posix` and `systemd_enable_support=false`. Tasks then run without limits and without Docker.
+    pub const fn without_cgroups(mut self) -> Self {
+        self.uses_cgroups = false;
+        self
+    }
+
+    /// Removes this agent from the cluster. `apply` drains the agent, marks it as gone, and stops and disables it.
+    /// Afterwards, remove the role or the host from the definition.
+    ///
+    /// Before Mesos 1.5, or without access to the masters' API, the agent only stops, and its tasks may keep running.
+    pub const fn retired(mut self) -> Self {
+        self.is_retired = true;
+        self
+    }
+
     /// Sets the method by which the agent determines its address. Defaults to [`AgentAddress::Declared`].
     pub fn address(mut self, address: AgentAddress) -> Self {
         self.address = address;
@@ -200,9 +262,8 @@ impl MesosAgent {
     }
 
     /// Confirms that an existing agent already uses the attributes, resources, host name and port in this definition.
-    /// Call this method when mesos-iac takes over an agent that another tool set up. Without the call, the run fails
-    /// because the agent's current values are unknown. Layouts with flag files don't need the call, because the role
-    /// reads the values from those files.
+    /// Call this method when mesos-iac takes over an agent that another tool set up. The call is needed only if the role
+    /// can read the current values neither from the agent's stored state nor from flag files.
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self
@@ -215,7 +276,8 @@ impl MesosAgent {
         self
     }
 
-    /// Sets how long tasks may take to shut down when their agent is drained. Defaults to two minutes.
+    /// Limits how long tasks may take to shut down when their agent is drained. Defaults to two minutes. The limit never
+    /// extends a task's own grace period, which is 3 s for a command unless its framework sets another one.
     pub const fn drain_grace_period(mut self, period: Duration) -> Self {
         self.grace_period = period;
         self
@@ -228,7 +290,7 @@ impl MesosAgent {
         self
     }
 
-    /// Sets the port of the masters' API, to which drain requests are sent. Defaults to the port of the masters in the
+    /// Sets the port of the masters' API, for health checks and drains. Defaults to the port of the masters in the
     /// definition, or to 5050 if the definition has no masters.
     pub const fn master_port(mut self, port: u16) -> Self {
         self.master_port = Some(port);
@@ -256,31 +318,152 @@ impl MesosAgent {
         }
     }
 
-    fn add_drain_steps(&self, mut update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> RollingUpdate {
+    fn masters(&self, cx: &Cx<'_>) -> Masters {
         let masters = self.mesos.masters(cx);
         let declared_port = masters.first().map_or(DEFAULT_MASTER_PORT, |master| master.port);
-        let drain = |phase| MesosDrain {
-            phase,
-            agent: agent.clone(),
-            masters: masters
-                .iter()
-                .map(|master| self.mesos.api_at(&master.address, master.port))
-                .collect(),
-            master_port: self.master_port.unwrap_or(declared_port),
-            has_drain_call: self.mesos.version >= FIRST_VERSION_WITH_DRAIN_CALL,
-            grace_period: HumanDuration(self.grace_period),
-        };
-        if self.drains && self.undrained_agent_finding(cx).is_none() {
-            update = update
-                .before_turn(drain(DrainPhase::AwaitLeader))
-                .before_turn(drain(DrainPhase::Start))
-                .before_turn(drain(DrainPhase::AwaitTasks));
+        let api = |master: &MesosMasterAt| self.mesos.api_at(&master.address, master.port);
+        Masters {
+            declared: masters.iter().map(api).collect(),
+            port: self.master_port.unwrap_or(declared_port),
         }
+    }
+
+    /// Adds the steps before and after a turn, and describes their effect on the agent's tasks.
+    fn add_drain_steps(&self, update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> Result<RollingUpdate> {
+        use DrainPhase::{AwaitActive, AwaitLeader, AwaitMaster, AwaitTasks, End, MarkGone, Start};
+        let version = self.mesos.version;
+        let has_drain_call = version >= FIRST_VERSION_WITH_DRAIN_CALL;
+        let has_api = version >= FIRST_VERSION_WITH_MAINTENANCE && self.undrained_agent_finding(cx).is_none();
+        let drains = self.drains && has_api;
         // Always add the steps that end a drain, even if draining is disabled. An earlier run may have left the agent
         // drained.
-        update
-            .after_turn(drain(DrainPhase::AwaitMaster))
-            .after_turn(drain(DrainPhase::End))
+        let (before, after, effect): (&[_], &[_], _) = match (self.is_retired, drains) {
+            (true, true) if has_drain_call => (
+                &[AwaitLeader, Start, AwaitTasks, MarkGone],
+                &[],
+                "drains the agent, kills its tasks and marks it gone",
+            ),
+            (true, _) if has_api && version >= FIRST_VERSION_WITH_GONE_CALL => {
+                (&[MarkGone], &[], "marks the agent gone and kills its tasks")
+            }
+            (true, _) => (&[], &[], "stops the agent and loses its tasks"),
+            (false, true) => (
+                &[AwaitLeader, Start, AwaitTasks],
+                &[AwaitMaster, End, AwaitActive],
+                match has_drain_call {
+                    true => "drains the agent and kills its tasks",
+                    false => "schedules maintenance and kills the tasks of frameworks without checkpoints",
+                },
+            ),
+            (false, false) => (
+                &[],
+                &[AwaitMaster, End],
+                "kills the tasks of frameworks without checkpoints",
+            ),
+        };
+        let masters = self.masters(cx);
+        let work_dir = AbsPath::new(self.flags.value_as_text("work_dir").unwrap_or(&self.mesos.work_dir))?;
+        let step = |phase: &DrainPhase| MesosDrain {
+            phase: *phase,
+            agent: agent.clone(),
+            masters: masters.clone(),
+            has_drain_call,
+            grace_period: HumanDuration(self.grace_period),
+            work_dir: work_dir.clone(),
+        };
+        let after = after.iter().filter(|_| version >= FIRST_VERSION_WITH_MAINTENANCE);
+        let update = before.iter().map(step).fold(update, RollingUpdate::before_turn);
+        Ok(after.map(step).fold(update, RollingUpdate::after_turn).effect(effect))
+    }
+
+    /// Returns the name under which other roles know the agent. A host that detects its address needs no declared one.
+    fn hostname<'h>(&self, host: &HostView<'h>) -> Result<&'h str> {
+        match self.address {
+            AgentAddress::Declared => host.addr(),
+            AgentAddress::OfInterface(_) => Ok(host.addr().unwrap_or(host.name().as_str())),
+        }
+    }
+
+    /// Returns whether the layout has a directory with one file per flag.
+    const fn has_flag_directory(&self) -> bool {
+        matches!(
+            self.mesos.layout.flags,
+            FlagStorage::Wrapper | FlagStorage::ApacheWrapper
+        )
+    }
+
+    /// Returns whether each resource gets its own file. Resources in JSON format cannot be split into files.
+    fn has_resource_files(&self) -> bool {
+        self.has_flag_directory() && !self.resources.to_string().starts_with('[')
+    }
+
+    /// Returns the user's flags together with those of the role.
+    fn checked_flags(&self, cx: &Cx<'_>, attributes: &Attributes) -> Result<Vec<CheckedFlag>> {
+        let mesos = &self.mesos;
+        let hostname = self.hostname(cx)?;
+        let mut defaults = Flags::<Agent>::new()
+            .set(agent::MASTER, mesos.zk_url(cx)?)
+            .set(agent::WORK_DIR, mesos.work_dir.as_str())
+            .set(agent::LOG_DIR, mesos.log_dir.as_str())
+            .set(agent::PORT, self.port);
+        if mesos.version >= Version::new(1, 5, 0) {
+            defaults = defaults.set(agent::RECONFIGURATION_POLICY, ReconfigurationPolicy::Additive);
+        }
+        if self.address == AgentAddress::Declared {
+            defaults = defaults.set(agent::HOSTNAME, hostname);
+            if let Ok(ip) = hostname.parse::<std::net::IpAddr>() {
+                defaults = defaults.set(agent::IP, ip);
+            }
+        } else if mesos.version >= FIRST_VERSION_WITH_IP_DISCOVERY {
+            defaults = defaults.set(agent::IP_DISCOVERY_COMMAND, ADDRESS_SCRIPT);
+        }
+        if self.credential.is_some() {
+            defaults = defaults.set(agent::CREDENTIAL, CREDENTIAL_FILE);
+        }
+        if self.http_credentials.is_some() {
+            defaults = defaults.set(agent::HTTP_CREDENTIALS, HTTP_CREDENTIALS_FILE);
+        }
+        if !self.uses_cgroups && mesos.version >= Version::new(0, 25, 0) {
+            defaults = defaults.set(agent::LAUNCHER, Launcher::Posix);
+        }
+        if !self.uses_cgroups && mesos.version >= Version::new(0, 27, 1) {
+            defaults = defaults.set(agent::SYSTEMD_ENABLE_SUPPORT, false);
+        }
+        if !self.has_flag_directory() && !attributes.is_empty() {
+            defaults = defaults.set(agent::ATTRIBUTES, attributes.clone());
+        }
+        if !self.has_resource_files() && !self.resources.is_empty() {
+            defaults = defaults.set(agent::RESOURCES, self.resources.clone());
+        }
+        check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)
+    }
+
+    /// Builds the agent's identity from the merged `flags`, because the user's flags override the role's own settings.
+    fn identity(&self, flags: &[CheckedFlag], attributes: &Attributes) -> MesosAgentIdentityBuilder {
+        let mesos = &self.mesos;
+        let flag_text = |name| flag_text(flags, name);
+        let identity = mesos_agent_identity(flag_text("work_dir").unwrap_or(&mesos.work_dir))
+            .hostname(flag_text("hostname"))
+            .port(
+                flag_text("advertise_port")
+                    .or_else(|| flag_text("port"))
+                    .and_then(|port| port.parse().ok())
+                    .unwrap_or(self.port),
+            )
+            .domain(flag_text("domain"))
+            .default_role(flag_text("default_role"))
+            .told_before(self.told_before)
+            .attributes(flag_text("attributes").map_or_else(|| attributes.to_string(), ToOwned::to_owned))
+            .resources(flag_text("resources").map_or_else(|| self.resources.to_string(), ToOwned::to_owned))
+            .additive(flag_text("reconfiguration_policy") == Some("additive"))
+            .tasks_may_be_lost(self.tasks_may_be_lost);
+        match self.has_flag_directory() {
+            true => identity.flags(format!(
+                "/etc/{}",
+                mesos.layout.config_name(Daemon::Agent, mesos.version)
+            )),
+            false => identity,
+        }
     }
 
     fn resolve_attributes(&self, host: &HostView<'_>) -> Result<Attributes> {
@@ -315,15 +498,40 @@ impl MesosAgent {
     }
 }
 
+fn flag_text<'f>(flags: &'f [CheckedFlag], name: &str) -> Option<&'f str> {
+    flags.iter().find_map(|flag| match flag.value() {
+        FlagText::Text(text) if flag.name() == name => Some(text.as_str()),
+        _ => None,
+    })
+}
+
 impl Declares for MesosAgent {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        if self.is_retired {
+            cx.expose(RetiredAgent {
+                election: self.mesos.election_key(),
+                drains: self.drains,
+            });
+            return Ok(());
+        }
+        // The user's flags override the role's own settings. `declare` reports invalid values.
+        let flag = |name| self.flags.value_as_text(name);
+        let domain = flag("domain").and_then(|text| serde_json::from_str::<serde_json::Value>(text).ok());
+        let domain_name = |part: &str| Some(domain.as_ref()?["fault_domain"][part]["name"].as_str()?.to_owned());
+        let attributes = self.resolve_attributes(cx)?;
         let agent = MesosAgentAt {
-            attributes: self.resolve_attributes(cx)?,
-            resources: self.resources.clone(),
-            hostname: cx.addr()?.to_owned(),
+            attributes: flag("attributes")
+                .and_then(|text| text.parse().ok())
+                .unwrap_or(attributes),
+            resources: (flag("resources").and_then(|text| text.parse().ok())).unwrap_or_else(|| self.resources.clone()),
+            domain: domain_name("region").zip(domain_name("zone")),
+            hostname: self.hostname(cx)?.to_owned(),
             port: self.port,
             version: self.mesos.version,
             election: self.mesos.election_key(),
+            http_principal: self.mesos.http_principal(),
+            drains: self.drains,
+            credential: self.credential.clone(),
         };
         cx.expose(agent);
         Ok(())
@@ -331,61 +539,32 @@ impl Declares for MesosAgent {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mesos = &self.mesos;
+        if self.is_retired {
+            daemon::stop_daemon(cx, mesos, Daemon::Agent);
+            if !cx.has_role::<MesosMaster>() {
+                daemon::disable_daemon(cx, mesos, Daemon::Master);
+            }
+            return Ok(());
+        }
         let attributes = self.resolve_attributes(cx)?;
         self.resources.check().map_err(invalid_value)?;
-        let hostname = cx.addr()?.to_owned();
-        let zk = mesos.zk_url(cx)?;
-        let mut defaults = Flags::<Agent>::new()
-            .set(agent::MASTER, zk)
-            .set(agent::WORK_DIR, mesos.work_dir.as_str())
-            .set(agent::LOG_DIR, mesos.log_dir.as_str())
-            .set(agent::PORT, self.port);
-        if mesos.version >= Version::new(1, 5, 0) {
-            defaults = defaults.set(agent::RECONFIGURATION_POLICY, ReconfigurationPolicy::Additive);
-        }
+        self.resources.check_disk_sources().map_err(invalid_value)?;
         let mut gate = Vec::new();
         let mut address_program = None;
-        match &self.address {
-            AgentAddress::Declared => {
-                defaults = defaults.set(agent::HOSTNAME, hostname.as_str());
-                if let Ok(ip) = hostname.parse::<std::net::IpAddr>() {
-                    defaults = defaults.set(agent::IP, ip);
-                }
-            }
-            AgentAddress::OfInterface(pattern) => {
-                cx.add(
-                    file(ADDRESS_SCRIPT)
-                        .content(render_address_script(pattern)?)
-                        .mode(0o755),
-                )
-                .add_to(&mut gate);
-                // Since Mesos 0.24, the agent itself runs the script that prints its address. For older versions, the
-                // systemd unit or `mesos-init-wrapper` runs the script.
-                if mesos.version >= Version::new(0, 24, 0) {
-                    defaults = defaults.set(agent::IP_DISCOVERY_COMMAND, ADDRESS_SCRIPT);
-                } else {
-                    address_program = Some(ADDRESS_SCRIPT);
-                }
-            }
+        if let AgentAddress::OfInterface(pattern) = &self.address {
+            let script = file(ADDRESS_SCRIPT).content(render_address_script(pattern)?);
+            cx.add(script.mode(0o755)).add_to(&mut gate);
+            address_program = (mesos.version < FIRST_VERSION_WITH_IP_DISCOVERY).then_some(ADDRESS_SCRIPT);
         }
-        if let Some(credential) = &self.credential {
-            let path = "/etc/mesos/credential";
-            cx.add(file(path).content(credential.content(mesos.version)))
-                .add_to(&mut gate);
-            defaults = defaults.set(agent::CREDENTIAL, path);
+        let mut credential_files = Vec::new();
+        let credential = self.credential.as_ref().map(|own| own.content(mesos.version));
+        let http_credentials = self.http_credentials.as_ref().map(|all| all.content(mesos.version));
+        for (path, content) in [(CREDENTIAL_FILE, credential), (HTTP_CREDENTIALS_FILE, http_credentials)] {
+            let handle = content.map(|content| cx.add(file(path).content(content)));
+            handle.add_to(&mut credential_files);
         }
-        // If the layout has a flag directory, write one file into it for each attribute and each resource. Otherwise,
-        // use the flags `--attributes` and `--resources`. Resources in JSON format (starting with `[`) cannot be split
-        // into files, so they always go in `--resources`.
-        let has_flag_directory = matches!(mesos.layout.flags, FlagStorage::Wrapper | FlagStorage::ApacheWrapper);
-        let resources_in_directory = has_flag_directory && !self.resources.to_string().starts_with('[');
-        if !has_flag_directory && !attributes.is_empty() {
-            defaults = defaults.set(agent::ATTRIBUTES, attributes.clone());
-        }
-        if !resources_in_directory && !self.resources.is_empty() {
-            defaults = defaults.set(agent::RESOURCES, self.resources.clone());
-        }
-        let flags = check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)?;
+        gate.extend(credential_files.iter().cloned());
+        let flags = self.checked_flags(cx, &attributes)?;
         self.check_docker_version(cx, &flags);
         if self.drains
             && mesos.version >= FIRST_VERSION_WITH_MAINTENANCE
@@ -393,46 +572,19 @@ impl Declares for MesosAgent {
         {
             cx.report(finding);
         }
-        // Build the agent's identity from the merged `flags`, because the user's flags override the role's own
-        // settings.
-        let flag_text = |name: &str| {
-            flags.iter().find_map(|flag| match flag.value() {
-                FlagText::Text(text) if flag.name() == name => Some(text.as_str()),
-                _ => None,
-            })
-        };
-        let mut identity = mesos_agent_identity(flag_text("work_dir").unwrap_or(&mesos.work_dir))
-            .hostname(flag_text("hostname"))
-            .port(
-                flag_text("port")
-                    .and_then(|port| port.parse().ok())
-                    .unwrap_or(self.port),
-            )
-            .domain(flag_text("domain"))
-            .default_role(flag_text("default_role"))
-            .told_before(self.told_before)
-            .attributes(flag_text("attributes").map_or_else(|| attributes.to_string(), ToOwned::to_owned))
-            .resources(flag_text("resources").map_or_else(|| self.resources.to_string(), ToOwned::to_owned))
-            .additive(flag_text("reconfiguration_policy") == Some("additive"))
-            .tasks_may_be_lost(self.tasks_may_be_lost);
-        if has_flag_directory {
-            identity = identity.flags(format!(
-                "/etc/{}",
-                mesos.layout.config_name(Daemon::Agent, mesos.version)
-            ));
-        }
-        cx.add(identity).add_to(&mut gate);
+        cx.add(self.identity(&flags, &attributes)).add_to(&mut gate);
         DaemonSetup {
             mesos,
             daemon: Daemon::Agent,
             flags,
-            attributes: has_flag_directory.then_some(&attributes),
-            resources: resources_in_directory.then_some(&self.resources),
+            attributes: self.has_flag_directory().then_some(&attributes),
+            resources: self.has_resource_files().then_some(&self.resources),
             port: self.port,
             environment: mesos.tls_environment()?,
             unit: self.unit.clone(),
             address_program,
             gate,
+            credential_files,
         }
         .declare(cx)?;
         if !cx.has_role::<MesosMaster>() {
@@ -443,22 +595,57 @@ impl Declares for MesosAgent {
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         self.check_drain_settings()?;
-        let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
+        let mesos = &self.mesos;
+        let mut api = mesos.local_api(Daemon::Agent, self.hostname(cx)?, &self.flags, self.port);
         if let AgentAddress::OfInterface(pattern) = &self.address {
             // The health check finds the agent's address by running a script. Pass the script's text instead of its
             // path, because the check may run before the script has been installed on the host.
             api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
-        let mut update = DaemonChecks::mesos_agent()
-            .keep_api_checks_if(self.mesos.local_api_obstacle(&self.flags).is_none())
-            .into_update(&api, self.max_unavailable)
-            .group(self.mesos.update_group_name())
-            .after::<ZooKeeper>()
-            .after::<MesosMaster>();
-        if self.mesos.version >= FIRST_VERSION_WITH_MAINTENANCE {
-            update = self.add_drain_steps(update, &api, cx);
+        let health = match mesos.can_read_masters(cx) {
+            true => PassCondition::AcceptedAgent {
+                masters: self.masters(cx),
+                is_best_effort: false,
+            },
+            false => PassCondition::AgentWithLeader,
+        };
+        let has_api = mesos.local_api_obstacle(&self.flags).is_none();
+        let installed = DaemonCheck {
+            name: "mesos-agent".to_owned(),
+            api: api.clone(),
+            expected: match has_api && mesos.can_read_masters(cx) {
+                true => PassCondition::UnrefusedAgent(self.masters(cx)),
+                false => PassCondition::OpenPort,
+            },
+        };
+        let mut update = match self.is_retired {
+            true => RollingUpdate::new(self.max_unavailable),
+            false => DaemonChecks::mesos_agent(health)
+                .keep_api_checks_if(has_api)
+                .into_update(&api, self.max_unavailable)
+                .install_check(installed),
+        };
+        // `declare` reports invalid settings.
+        let identity = self.resolve_attributes(cx).and_then(|attributes| {
+            let flags = self.checked_flags(cx, &attributes)?;
+            let ip = ["advertise_ip", "ip"]
+                .into_iter()
+                .find_map(|name| flag_text(&flags, name));
+            let identity = self.identity(&flags, &attributes).build(cx)?;
+            Ok(MesosAgentPrecondition::new(identity, api.clone(), ip))
+        });
+        if let (Ok(identity), false) = (identity, self.is_retired) {
+            update = update.precondition(identity);
         }
-        Ok(Some(update))
+        let mut masters = mesos.masters(cx).into_iter().filter(|_| !self.is_retired);
+        if let Some(check) = masters.find_map(|master| master.credentials?.secret_check(self.credential.as_ref()?)) {
+            update = update.precondition(check);
+        }
+        // A master that this host no longer has must stop before the other masters get their new quorum.
+        let master = ResourceId::new("core.service", mesos.layout.service_name(Daemon::Master, mesos.version))?;
+        let update = update.except(master).group(mesos.update_group_name());
+        let update = update.after::<ZooKeeper>().after::<MesosMaster>();
+        self.add_drain_steps(update, &api, cx).map(Some)
     }
 
     fn rollout(&self) -> Option<Rollout> {

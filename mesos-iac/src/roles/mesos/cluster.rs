@@ -1,5 +1,5 @@
 use super::lints::ApiObstacle;
-use super::{Credential, MesosAgent, MesosControl, MesosLayout, MesosMaster, Tls, ZkUrl};
+use super::{Credential, Daemon, Init, MesosAgent, MesosControl, MesosLayout, MesosMaster, Tls, ZkUrl};
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::model::{Code, Cx, Endpoint, Problem, Problems, Result};
 use crate::roles::Version;
@@ -65,6 +65,11 @@ pub struct MesosMasterAt {
     /// `true` if the master requires authentication for any part of its HTTP API.
     pub(super) requires_login: bool,
     pub(super) accepts_only_tls: bool,
+    /// `true` if the master requires authentication for reading its list of agents.
+    pub(super) requires_login_to_read: bool,
+    /// Principal of [`Mesos::http_login`].
+    pub(in crate::roles) http_principal: Option<String>,
+    pub(super) credentials: Option<super::Credentials>,
 }
 
 impl Endpoint for MesosMasterAt {}
@@ -236,12 +241,21 @@ impl Mesos {
     }
 
     /// Returns the address and login for the HTTP API of the Mesos daemon on the current host.
-    pub(super) fn local_api<P: Program>(&self, cx: &Cx<'_>, flags: &Flags<P>, port: u16) -> Result<DaemonApi> {
-        let mut api = self.api_at(flags.value_as_text("ip").unwrap_or(cx.addr()?), port);
+    pub(super) fn local_api<P: Program>(
+        &self,
+        daemon: Daemon,
+        address: &str,
+        flags: &Flags<P>,
+        port: u16,
+    ) -> DaemonApi {
+        let mut api = self.api_at(flags.value_as_text("ip").unwrap_or(address), port);
+        if self.layout.init == Init::Systemd {
+            api.mesos_unit = Some(self.layout.service_name(daemon, self.version).to_owned());
+        }
         if let Some(script) = flags.value_as_text("ip_discovery_command") {
             api.addresses = vec![DaemonAddress::PrintedBy(script.to_owned())];
         }
-        Ok(api)
+        api
     }
 
     pub(super) fn accepts_only_tls(&self) -> bool {
@@ -259,6 +273,19 @@ impl Mesos {
     pub(super) fn master_api_obstacle(&self, cx: &Cx<'_>) -> Option<ApiObstacle> {
         let mut masters = self.masters(cx).into_iter();
         masters.find_map(|master| self.find_api_obstacle(master.accepts_only_tls, master.requires_login))
+    }
+
+    /// Returns whether rolling updates can ask each master of this cluster for its agents.
+    pub(super) fn can_read_masters(&self, cx: &Cx<'_>) -> bool {
+        let mut masters = self.masters(cx).into_iter();
+        masters.all(|master| {
+            self.find_api_obstacle(master.accepts_only_tls, master.requires_login_to_read)
+                .is_none()
+        })
+    }
+
+    pub(super) fn http_principal(&self) -> Option<String> {
+        self.http_login.as_ref().map(|login| login.principal().to_owned())
     }
 
     fn find_api_obstacle(&self, accepts_only_tls: bool, requires_login: bool) -> Option<ApiObstacle> {

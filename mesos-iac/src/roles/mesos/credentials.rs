@@ -1,4 +1,5 @@
 use super::GrammarError;
+use crate::kinds::mesos_secret::MesosSecret;
 use crate::model::{Content, SecretForm};
 use crate::roles::Version;
 use crate::words::Secret;
@@ -96,6 +97,19 @@ fn uses_json(version: Version) -> bool {
 pub struct Credentials(Vec<Credential>);
 
 impl Credentials {
+    /// Returns a check that these credentials accept the secret of `agent`, if that secret has another source.
+    pub(super) fn secret_check(&self, agent: &Credential) -> Option<MesosSecret> {
+        let own = self
+            .0
+            .iter()
+            .find(|own| own.principal == agent.principal && own.secret != agent.secret)?;
+        Some(MesosSecret {
+            principal: agent.principal.clone(),
+            of_agent: agent.secret_content(),
+            of_master: own.secret_content(),
+        })
+    }
+
     /// Creates an empty list.
     #[must_use]
     pub const fn new() -> Self {

@@ -55,6 +55,8 @@ pub(super) struct DaemonSetup<'a> {
     pub(super) address_program: Option<&'static str>,
     /// mesos-iac resources that must be applied before the daemon's files change.
     pub(super) gate: Vec<Dependency>,
+    /// Files with credentials, which the daemon reads only at its start.
+    pub(super) credential_files: Vec<Dependency>,
 }
 
 impl DaemonSetup<'_> {
@@ -70,6 +72,7 @@ impl DaemonSetup<'_> {
             )));
         }
         let mut changes = RestartTriggers::default();
+        changes.add(self.credential_files.clone());
         layout.source.hold_against(cx, "Mesos", *version);
         changes.add(layout.source.declare(cx, |mut package| {
             for daemon in [Daemon::Master, Daemon::Agent] {
@@ -241,7 +244,7 @@ impl DaemonSetup<'_> {
     }
 
     fn declare_with_etc_default_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
-        let mut content = self.render_variables()?;
+        let mut content = self.declare_variables(cx, &mut changes)?;
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("MESOS_IP=`{program}`\n")));
         }
@@ -262,7 +265,7 @@ impl DaemonSetup<'_> {
     }
 
     fn declare_with_environment_file(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
-        let content = self.render_variables()?;
+        let content = self.declare_variables(cx, &mut changes)?;
         let path = format!("/etc/default/{}", self.config_name());
         changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
         let unit = self.generate_unit(&[], Some(&path));
@@ -291,9 +294,22 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    /// Renders the flags as environment variables, followed by the daemon's other variables, one per line.
-    fn render_variables(&self) -> Result<Content> {
-        Ok(render_flag_variables(&self.flags)?.and(render_environment(&self.environment)))
+    /// Renders the flags as environment variables, followed by the daemon's other variables, one per line. Declares
+    /// a separate file for a ZooKeeper URL with a password, because the daemon shows the value of each flag at `/flags`.
+    fn declare_variables(&self, cx: &mut Cx<'_>, changes: &mut RestartTriggers) -> Result<Content> {
+        let (mut flags, zk) = (self.flags.clone(), self.zk_flag_name());
+        let mut reference = Content::empty();
+        if let Some(FlagText::Secret(url)) = self.flag(zk).map(CheckedFlag::value) {
+            if !self.mesos.layout.package_provides_units() {
+                cx.add(directory("/etc/mesos"));
+            }
+            changes.add(cx.add(file("/etc/mesos/zk").content(url.clone())));
+            flags.retain(|flag| flag.name() != zk);
+            reference = Content::text(format!("MESOS_{}=file:///etc/mesos/zk\n", zk.to_uppercase()));
+        }
+        Ok(render_flag_variables(&flags)?
+            .and(reference)
+            .and(render_environment(&self.environment)))
     }
 
     /// Generates the daemon's systemd unit, for layouts in which no package provides a unit.
@@ -392,10 +408,14 @@ impl DaemonSetup<'_> {
 /// Stops and disables a daemon that this host must not run. This is necessary because the package installs both the
 /// master and the agent.
 pub(super) fn disable_daemon(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
-    let name = mesos.layout.service_name(daemon, mesos.version);
-    if !mesos.layout.package_provides_units() {
-        return;
+    if mesos.layout.package_provides_units() {
+        stop_daemon(cx, mesos, daemon);
     }
+}
+
+/// Stops and disables a daemon.
+pub(super) fn stop_daemon(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
+    let name = mesos.layout.service_name(daemon, mesos.version);
     match mesos.layout.init {
         Init::Systemd | Init::SysV => {
             cx.add(service(name).disabled().stopped());

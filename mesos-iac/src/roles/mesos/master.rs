@@ -1,8 +1,12 @@
+use super::MesosAgentAt;
 use super::cluster::Mesos;
+use super::cluster::ZooKeeperLocation;
 use super::daemon::{self, DaemonSetup};
 use super::membership::{self, quorum};
 use super::{Acls, Credentials, Daemon, MesosAgent, MesosMasterAt};
+use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
 use crate::kinds::file;
+use crate::model::Endpoint;
 use crate::model::{
     Cx, Declares, Dependencies as _, ExposeCx, Gate, MaxDown, MaxUnavailable, Result, RollingUpdate, Rollout,
     RolloutOrder,
@@ -29,8 +33,9 @@ pub struct MesosMaster {
     flags: Flags<Master>,
     port: u16,
     credentials: Option<Credentials>,
-    acls: Option<Acls>,
+    acls: Option<(Acls, Location)>,
     change: Option<membership::MasterCountChange>,
+    retired_at: Option<Location>,
 }
 
 impl MesosMaster {
@@ -42,6 +47,7 @@ impl MesosMaster {
             credentials: None,
             acls: None,
             change: None,
+            retired_at: None,
         }
     }
 
@@ -77,8 +83,9 @@ impl MesosMaster {
     }
 
     /// Sets the access control lists.
+    #[track_caller]
     pub fn acls(mut self, acls: Acls) -> Self {
-        self.acls = Some(acls);
+        self.acls = Some((acls, Location::caller()));
         self
     }
 
@@ -87,7 +94,7 @@ impl MesosMaster {
     ///
     /// Some changes in the number of masters are unsafe in one step, because the masters could form two separate
     /// majorities or no majority at all. The role rejects an unsafe change with an error that describes the necessary
-    /// steps.
+    /// steps. New masters start after the others have restarted with the new quorum.
     #[track_caller]
     pub fn changing_from(mut self, masters: usize) -> Self {
         self.change = Some(membership::MasterCountChange {
@@ -96,10 +103,42 @@ impl MesosMaster {
         });
         self
     }
+
+    /// Removes this master from the cluster. The master no longer counts for the quorum. `apply` stops and disables it
+    /// before the other masters restart. Afterwards, remove the role or the host from the definition.
+    #[track_caller]
+    pub fn retired(mut self) -> Self {
+        self.retired_at = Some(Location::caller());
+        self
+    }
+
+    /// Returns the change that the retired masters imply, except the one from two masters to one, which has no safe way.
+    fn implied_change(&self, cx: &Cx<'_>, masters: usize) -> Option<membership::MasterCountChange> {
+        let (election, mut retired) = (self.mesos.election_key(), cx.endpoints::<RetiredMaster>());
+        retired.retain(|(_, master)| master.election == election);
+        let (from, location) = (masters + retired.len(), retired.first()?.1.location.clone());
+        (from > 2).then_some(membership::MasterCountChange { from, location })
+    }
 }
+
+/// Endpoint of a master with [`MesosMaster::retired`].
+#[derive(Debug, Clone, PartialEq)]
+struct RetiredMaster {
+    election: (ZooKeeperLocation, String),
+    location: Location,
+}
+
+impl Endpoint for RetiredMaster {}
 
 impl Declares for MesosMaster {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        if let Some(location) = &self.retired_at {
+            cx.expose(RetiredMaster {
+                election: self.mesos.election_key(),
+                location: location.clone(),
+            });
+            return Ok(());
+        }
         let master = MesosMasterAt {
             address: cx.addr()?.to_owned(),
             port: self.port,
@@ -113,15 +152,25 @@ impl Declares for MesosMaster {
             .into_iter()
             .any(|flag| self.flags.is_on(flag)),
             accepts_only_tls: self.mesos.accepts_only_tls(),
+            requires_login_to_read: self.flags.is_on("authenticate_http_readonly"),
+            http_principal: self.mesos.http_principal(),
+            credentials: self.credentials.clone(),
         };
         cx.expose(master);
         Ok(())
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if !cx.has_role::<MesosAgent>() && self.retired_at.is_some() {
+            daemon::disable_daemon(cx, &self.mesos, Daemon::Agent);
+        }
+        if self.retired_at.is_some() {
+            daemon::stop_daemon(cx, &self.mesos, Daemon::Master);
+            return Ok(());
+        }
         let peers = self.mesos.masters(cx).len();
-        if let Some(change) = &self.change {
-            membership::reject_unsafe_change(change, peers)?;
+        if let Some(change) = self.change.clone().or_else(|| self.implied_change(cx, peers)) {
+            membership::reject_unsafe_change(&change, peers)?;
         }
         let zk = self.mesos.zk_url(cx)?;
         let address = cx.addr()?.to_owned();
@@ -135,15 +184,15 @@ impl Declares for MesosMaster {
         if let Ok(ip) = address.parse::<std::net::IpAddr>() {
             defaults = defaults.set(master::IP, ip);
         }
-        let mut gate = Vec::new();
+        let mut credentials_file = Vec::new();
         if let Some(credentials) = &self.credentials {
             let path = "/etc/mesos/credentials";
             cx.add(file(path).content(credentials.content(self.mesos.version)))
-                .add_to(&mut gate);
+                .add_to(&mut credentials_file);
             defaults = defaults.set(master::CREDENTIALS, path);
         }
-        if let Some(acls) = &self.acls {
-            defaults = defaults.set(master::ACLS, acls.json(self.mesos.version));
+        if let Some((acls, location)) = &self.acls {
+            defaults = defaults.set_at(master::ACLS, acls.json(self.mesos.version), location.clone());
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), self.mesos.version)?;
         DaemonSetup {
@@ -156,7 +205,8 @@ impl Declares for MesosMaster {
             environment: self.mesos.tls_environment()?,
             unit: Vec::new(),
             address_program: None,
-            gate,
+            gate: credentials_file.clone(),
+            credential_files: credentials_file,
         }
         .declare(cx)?;
         if !cx.has_role::<MesosAgent>() {
@@ -166,29 +216,48 @@ impl Declares for MesosMaster {
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        if self.retired_at.is_some() {
+            return Ok(None);
+        }
         let (mesos, address) = (&self.mesos, cx.addr()?);
         let masters = mesos.masters(cx);
         let peers = masters.iter().filter(|master| master.address != address);
         let peers = peers.map(|peer| mesos.api_at(&peer.address, peer.port)).collect();
-        let checks = match self
-            .flags
-            .value_as_text("quorum")
-            .and_then(|quorum| quorum.parse().ok())
-        {
-            // If the user sets `--quorum`, the cluster may have masters that this definition does not declare. `peers`
-            // could then be incomplete, so do not pass it to the health check.
-            Some(quorum) => DaemonChecks::mesos_master(quorum, None),
-            None => DaemonChecks::mesos_master(u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX), Some(peers)),
+        // If the user sets `--quorum`, the cluster may have masters that this definition does not declare. `peers` could
+        // then be incomplete, so do not pass it to the health check.
+        let own_quorum = self.flags.value_as_text("quorum").and_then(|text| text.parse().ok());
+        let quorum = own_quorum.unwrap_or_else(|| u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX));
+        let api = mesos.local_api(Daemon::Master, address, &self.flags, self.port);
+        let check = |expected| DaemonCheck {
+            name: "mesos-master".to_owned(),
+            api: api.clone(),
+            expected,
         };
-        let api = mesos.local_api(cx, &self.flags, self.port)?;
-        let update = checks
+        let mut update = DaemonChecks::mesos_master(quorum, own_quorum.is_none().then_some(peers))
             .keep_api_checks_if(mesos.local_api_obstacle(&self.flags).is_none())
-            .into_update(&api, MaxUnavailable::OneWithQuorum);
+            .into_update(&api, MaxUnavailable::OneWithQuorum)
+            .install_check(check(PassCondition::OpenPort))
+            .before_turn(check(PassCondition::NoSurplusMasters { quorum }));
+        let election = mesos.election_key();
+        let agents = cx.endpoints::<MesosAgentAt>().into_iter().map(|(_, agent)| agent);
+        let logins = agents
+            .filter(|agent| agent.election == election)
+            .filter_map(|agent| agent.credential);
+        let mut checks = Vec::new();
+        for check in logins.filter_map(|login| self.credentials.as_ref()?.secret_check(&login)) {
+            if !checks.contains(&check) {
+                checks.push(check);
+            }
+        }
+        update = checks.into_iter().fold(update, RollingUpdate::precondition);
+        if self.change.as_ref().is_some_and(|change| change.from < masters.len()) {
+            update = update.new_hosts_last();
+        }
         Ok(Some(update.group(mesos.update_group_name()).after::<ZooKeeper>()))
     }
 
     fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
+        (self.retired_at.is_none()).then_some(Rollout {
             order: RolloutOrder::LeaderLast,
             max_down: MaxDown::OneWithQuorum,
             gate: Gate::MesosMaster { port: self.port },

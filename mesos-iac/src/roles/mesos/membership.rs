@@ -60,6 +60,14 @@ pub(super) fn reject_unsafe_change(change: &MasterCountChange, masters: usize) -
             ),
         );
     }
+    if (from, to) == (2, 1) {
+        return reject(
+            "cannot shrink from 2 to 1 masters without an outage: the current quorum is 2".to_owned(),
+            "give the surplus master `.retired()`, remove `.changing_from(2)` and apply; the cluster has no leader until \
+             the other master has restarted, but Mesos agents keep their tasks"
+                .to_owned(),
+        );
+    }
     if to < from && to < quorum(from) {
         return reject(
             format!(
@@ -91,6 +99,13 @@ mod tests {
     fn is_allowed(from: usize, to: usize) -> bool {
         let location = Location::caller();
         reject_unsafe_change(&MasterCountChange { from, location }, to).is_ok()
+    }
+
+    #[test]
+    fn shrinking_to_one_master_names_working_steps() {
+        let location = Location::caller();
+        let error = reject_unsafe_change(&MasterCountChange { from: 2, location }, 1).unwrap_err();
+        assert!(error.to_string().contains("`.retired()`, remove `.changing_from(2)`"));
     }
 
     #[test]

@@ -31,6 +31,7 @@ pub use master::MesosMaster;
 pub use tls::{HostnameValidation, Tls, TlsVersion};
 pub use urls::{MasterUrl, ZkAuth, ZkUrl};
 
+pub(in crate::roles) use agent::RetiredAgent;
 pub(super) use cluster::invalid_value;
 pub(in crate::roles) use daemon::Daemon;
 pub(in crate::roles) use tls_variables::{TlsVariableSupport, tls_variable_support};

@@ -407,16 +407,14 @@ impl ZooKeeper {
                 "invalid purge interval of 0 hours: expected at least 1, because 0 disables purging".to_owned(),
             );
         }
-        if let Some(name) = self
-            .settings
-            .keys()
-            .find(|name| MANAGED_SETTINGS.contains(&name.as_str()) || name.starts_with("server."))
-        {
-            return reject(format!(
-                "invalid setting `{name}`: the role writes this setting itself; use the role's dedicated method \
-                 instead of \
-                 `.setting(…)`"
-            ));
+        for name in self.settings.keys() {
+            let managed = MANAGED_SETTINGS.iter().find(|(managed, _)| managed == name);
+            let servers = name.starts_with("server.").then_some("give the role to each server");
+            if let Some(advice) = managed.map(|(_, advice)| *advice).or(servers) {
+                return reject(format!(
+                    "invalid setting `{name}`: the role writes this setting itself; {advice}"
+                ));
+            }
         }
         let is_dynamic = |name: &str, value: &str| match name {
             "reconfigEnabled" => value.trim() == "true",
@@ -465,22 +463,22 @@ impl ZooKeeper {
     }
 }
 
-/// Settings in `zoo.cfg` that the role writes itself. [`ZooKeeper::setting`] must not set them.
-const MANAGED_SETTINGS: [&str; 14] = [
-    "DigestAuthenticationProvider.superDigest",
-    "tickTime",
-    "initLimit",
-    "syncLimit",
-    "dataDir",
-    "dataLogDir",
-    "clientPort",
-    "maxClientCnxns",
-    "autopurge.snapRetainCount",
-    "autopurge.purgeInterval",
-    "4lw.commands.whitelist",
-    "admin.enableServer",
-    "admin.serverPort",
-    "peerType",
+/// Settings in `zoo.cfg` that the role writes itself, each with what to do instead of [`ZooKeeper::setting`].
+const MANAGED_SETTINGS: [(&str, &str); 14] = [
+    ("DigestAuthenticationProvider.superDigest", "use `.super_digest(…)`"),
+    ("tickTime", "use `.tick(…)`"),
+    ("initLimit", "use `.limits(…)`"),
+    ("syncLimit", "use `.limits(…)`"),
+    ("dataDir", "use `.data(…)`"),
+    ("dataLogDir", "use `.data_log(…)`"),
+    ("clientPort", "use `.client_port(…)`"),
+    ("maxClientCnxns", "use `.max_client_connections(…)`"),
+    ("autopurge.snapRetainCount", "use `.autopurge(…)`"),
+    ("autopurge.purgeInterval", "use `.autopurge(…)`"),
+    ("4lw.commands.whitelist", "use `.four_letter_words(…)`"),
+    ("admin.enableServer", "use `.admin_server(…)`"),
+    ("admin.serverPort", "use `.admin_server(…)`"),
+    ("peerType", "set the attribute `ZooKeeperHost::OBSERVER`"),
 ];
 
 #[derive(Template)]

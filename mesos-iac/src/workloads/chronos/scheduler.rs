@@ -12,6 +12,7 @@ use crate::workloads::compile::{
     DependencyNode, Requirements, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
 };
 use crate::workloads::marathon::Constraint;
+use crate::workloads::offers::{Containerizer, Demand};
 use std::any::Any;
 
 struct ChronosScheduler;
@@ -103,6 +104,31 @@ fn to_dependency_node(job: &Job) -> DependencyNode<'_> {
         name: &job.name,
         location: &job.location,
         after: &job.parents,
+    }
+}
+
+impl Job {
+    /// Returns the needs of one run of the job.
+    pub(crate) fn demand(&self) -> Demand {
+        Demand {
+            label: format!("job `{}`", self.name),
+            location: self.location.clone(),
+            constraints: self.constraints.iter().map(|each| each.same().clone()).collect(),
+            containerizer: match self.container {
+                Some(_) => Containerizer::Docker,
+                None => Containerizer::Mesos,
+            },
+            accepted_roles: None,
+            role: None,
+            // The fallbacks are the defaults of Chronos.
+            amounts: vec![
+                ("cpus", self.cpus.unwrap_or(0.1)),
+                ("mem", self.mem.unwrap_or(128.0)),
+                ("disk", self.disk.unwrap_or(256.0)),
+            ],
+            fixed_ports: Vec::new(),
+            port_count: 0,
+        }
     }
 }
 

@@ -2,14 +2,13 @@
 
 use super::app::App;
 use super::container::VolumeSource;
-use super::group::AppGroup;
+use super::needs::declared_apps;
 use super::placement::placement;
 use super::scheduler::may_offer_port;
 use crate::model::Cluster;
 use crate::words::Location;
 use crate::workloads::agent::AgentView;
 use crate::workloads::compile::candidate_agents;
-use std::any::Any;
 
 /// An app whose updates can never finish. Its old instances occupy a fixed host port on every eligible Mesos agent, so
 /// no new instance can start.
@@ -26,12 +25,7 @@ pub(crate) struct StuckApp {
 /// Returns the apps whose updates would never finish. Marathon keeps such an app's old instances until the new ones are
 /// healthy, but the new ones cannot start while the old ones occupy the host port.
 pub(crate) fn find_stuck_apps(cluster: &Cluster, agents: &[AgentView]) -> Vec<StuckApp> {
-    let mut apps = Vec::new();
-    for workload in cluster.workloads() {
-        let any: &dyn Any = workload;
-        apps.extend(any.downcast_ref::<App>().cloned());
-        apps.extend(any.downcast_ref::<AppGroup>().into_iter().flat_map(AppGroup::apps));
-    }
+    let apps = declared_apps(cluster);
     apps.iter().filter_map(|app| to_stuck_app(app, agents)).collect()
 }
 

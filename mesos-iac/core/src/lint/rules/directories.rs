@@ -149,7 +149,9 @@ fn check_directories(cx: &LintCx<'_>) {
         }
         let provided = provided_paths(host);
         let may_exist = |entry, parent: &AbsPath| {
-            provided.iter().any(|path| parent.is_within(path)) || depends_on_command_or_package(host, entry)
+            provided.iter().any(|path| parent.is_within(path))
+                || is_in_declared_package(host, parent)
+                || depends_on_command_or_package(host, entry)
         };
         let mut reported = BTreeSet::new();
         for (entry, parent) in missing {
@@ -234,6 +236,23 @@ fn provided_paths(host: &LintHost<'_>) -> Vec<AbsPath> {
         );
     }
     paths
+}
+
+/// Directories that a well-known package contains. Register them with `inventory::submit!`.
+#[derive(Debug)]
+pub struct PackageDirectories {
+    /// Names of the package.
+    pub packages: &'static [&'static str],
+    /// Paths of the directories.
+    pub directories: &'static [&'static str],
+}
+
+inventory::collect!(PackageDirectories);
+
+fn is_in_declared_package(host: &LintHost<'_>, directory: &AbsPath) -> bool {
+    let is_declared = |name: &&str| host.get::<Package>(name).is_some_and(Package::is_present);
+    let mut known = inventory::iter::<PackageDirectories>();
+    known.any(|known| known.directories.contains(&directory.as_str()) && known.packages.iter().any(is_declared))
 }
 
 /// Returns whether the resource depends on a command or a package. Commands and packages may create directories without

@@ -2,7 +2,7 @@
 
 mod attributes;
 mod boot;
-mod directories;
+pub(crate) mod directories;
 mod file_names;
 mod imports;
 mod package_managers;

@@ -61,16 +61,19 @@ fn parse_simulation_line(line: &str) -> Option<PackageChange> {
     })
 }
 
-/// Returns whether apt-get failed with an error that outdated package lists can cause: a missing package or version, or
-/// a failed download.
+/// Returns whether apt-get failed with an error that outdated package lists can cause: a missing package, version or
+/// dependency, or a failed download.
 pub(super) fn lists_may_be_stale(output: &Output) -> bool {
-    const STALE_LIST_MESSAGES: [&str; 6] = [
+    const STALE_LIST_MESSAGES: [&str; 9] = [
         "Unable to locate package",
         "has no installation candidate",
         "was not found",
         "Failed to fetch",
         "Unable to fetch some archives",
         "Hash Sum mismatch",
+        "Unable to correct problems",
+        "Unmet dependencies",
+        "Unable to satisfy dependencies",
     ];
     let stderr = String::from_utf8_lossy(&output.stderr);
     stderr

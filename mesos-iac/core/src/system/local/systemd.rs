@@ -377,8 +377,8 @@ fn connect() -> Result<Connection> {
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
-/// Returns the last journal entries that the unit wrote. If there are none, returns systemd's own entries about the
-/// unit.
+/// Returns the last journal entries that the unit wrote, and the entry that states the cause of a failure. If there are
+/// none, returns systemd's own entries about the unit.
 pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) -> Option<String> {
     let since = since.map(|since| {
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -391,10 +391,26 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
     let journal = |filter: &str| {
         let text = run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", filter])?;
-        let older = text.lines().count().saturating_sub(lines.into());
-        Some(text.lines().skip(older).collect::<Vec<_>>().join("\n"))
+        Some(select_cause_and_last_lines(&text, lines.into()))
     };
     journal(&format!("_SYSTEMD_UNIT={name}")).or_else(|| journal(&format!("--unit={name}")))
+}
+
+/// Returns the last `count` lines of a log, after the line that states why the program ended. Many programs print
+/// advice or a stack trace after that line.
+fn select_cause_and_last_lines(log: &str, count: usize) -> String {
+    const FATAL_WORDS: [&str; 5] = ["exit with status", "check failed", "fatal", "panic", "exception"];
+    let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+    let older = lines.len().saturating_sub(count);
+    let find_last = |word: &str| lines.iter().rposition(|line| line.to_lowercase().contains(word));
+    let cause = FATAL_WORDS.into_iter().chain(["error"]).find_map(find_last);
+    let mut selected = Vec::new();
+    if let Some(cause) = cause.filter(|cause| *cause < older) {
+        selected.push(lines[cause]);
+        selected.extend((cause + 1 < older).then_some("…"));
+    }
+    selected.extend(&lines[older..]);
+    selected.join("\n")
 }
 
 /// Returns the output of `systemctl status`, for hosts without a journal.
@@ -458,6 +474,18 @@ fn escape_name(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn log_excerpt_starts_with_the_cause() {
+        let log = "error in a module\nEXIT with status 1: changed\nTo remedy this:\n\nstep 1\nstep 2\nrestart";
+        let excerpt = |log| select_cause_and_last_lines(log, 2);
+        assert_eq!(excerpt(log), "EXIT with status 1: changed\n…\nstep 2\nrestart");
+        assert_eq!(
+            excerpt("Check failed: x\n@ main\n@ start"),
+            "Check failed: x\n@ main\n@ start"
+        );
+        assert_eq!(excerpt("one\ntwo\nfatal: three"), "two\nfatal: three");
+    }
 
     #[test]
     fn escapes_names_like_systemd() {

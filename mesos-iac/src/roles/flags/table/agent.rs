@@ -107,7 +107,8 @@ flags! {
     /// Time that executors wait for a disconnected agent. If the agent does not return in time, the executors exit.
     RECOVERY_TIMEOUT: MesosDuration = "recovery_timeout" in "0.19..", default("15mins");
     /// Backoff factor for registering with the master. The delay between attempts is random and grows exponentially.
-    REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs");
+    REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs"),
+        max("1mins");
     /// Module that estimates how many resources can be oversubscribed.
     RESOURCE_ESTIMATOR: String = "resource_estimator" in "0.23..";
     /// Time between measurements of the resources that executors use.
@@ -275,7 +276,7 @@ flags! {
     /// Settings for the automatic deletion of unused images.
     IMAGE_GC_CONFIG: Json = "image_gc_config" in "1.5..";
     /// Image types that the Mesos containerizer supports.
-    IMAGE_PROVIDERS: List = "image_providers" in "0.25..", members(&["APPC", "DOCKER"]);
+    IMAGE_PROVIDERS: List = "image_providers" in "0.25..", members(&["APPC", "DOCKER"]), any_case();
     /// Method that combines image layers into a root file system. Since 1.2, the agent selects a method automatically
     /// by default.
     IMAGE_PROVISIONER_BACKEND: ImageBackend = "image_provisioner_backend" in "0.25..",
@@ -292,6 +293,7 @@ flags! {
             "volume/host_path", "volume/image", "volume/sandbox_path", "volume/secret"]),
         special_items(&[("process", "0.19..", ItemMeaning::AliasOf("posix/cpu,posix/mem")),
             ("cgroups", "0.19..", ItemMeaning::AliasOf("cgroups/cpu,cgroups/mem")),
+            ("posix/disk", "0.22..", ItemMeaning::Member),
             ("external", "0.19..0.20", ItemMeaning::Member),
             ("external", "0.20..1.1", ItemMeaning::ReplacedBy("--containerizers=external")),
             ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_CONTAINERIZER_REMOVED))]);

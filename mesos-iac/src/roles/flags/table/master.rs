@@ -163,7 +163,7 @@ flags! {
     /// Storage backend for the registry, in which the master records its agents.
     REGISTRY: Registry = "registry" in "0.19..", default("replicated_log");
     /// Time limit for reading the registry.
-    REGISTRY_FETCH_TIMEOUT: MesosDuration = "registry_fetch_timeout" in "0.19..", default("1mins");
+    REGISTRY_FETCH_TIMEOUT: MesosDuration = "registry_fetch_timeout" in "0.19..", default("1mins"), min("1ms");
     /// Time between removals of old agents from the registry.
     REGISTRY_GC_INTERVAL: MesosDuration = "registry_gc_interval" in "1.1..", default("15mins");
     /// Time that disconnected agents stay in the registry.
@@ -172,7 +172,7 @@ flags! {
     REGISTRY_MAX_AGENT_COUNT: u32 = "registry_max_agent_count" in "1.1..", default("102400");
     /// Time limit for writing the registry.
     REGISTRY_STORE_TIMEOUT: MesosDuration = "registry_store_timeout" in "0.19..",
-        defaults(&[("0.19", Some("5secs")), ("0.28", Some("20secs"))]);
+        defaults(&[("0.19", Some("5secs")), ("0.28", Some("20secs"))]), min("1ms");
     /// Makes the master reject agents that try to reregister but are not in the registry. Mesos 1.0 and later refuse to
     /// start with this flag enabled.
     REGISTRY_STRICT: bool = "registry_strict" in "0.19..", default("false");

@@ -71,6 +71,7 @@ macro_rules! fact {
     (max ($value:literal)) => { concat!("Maximum: `", $value, "`.") };
     (needs_build ($option:literal)) => { concat!("Requires a build with `", $option, "`.") };
     (deprecated ($since:literal)) => { concat!("Deprecated since ", $since, ".") };
+    (any_case ()) => { "The case of the items is ignored." };
     (linux ()) => { "Linux only." };
 }
 

@@ -116,7 +116,7 @@ impl Daemon {
     }
 
     /// Finds a flag by its current or former name.
-    fn find_flag(self, name: &str) -> Option<&'static Facts> {
+    pub(crate) fn find_flag(self, name: &str) -> Option<&'static Facts> {
         let has_name = |facts: &&Facts| has_name(facts, name);
         match self {
             Self::Master => facts::<Master>().find(has_name),
@@ -293,6 +293,20 @@ impl<'c> MesosDaemonConfig<'c> {
             Some(setting) => setting.value.trim().parse().ok(),
             None => Some(if self.daemon == Daemon::Master { 5050 } else { 5051 }),
         }
+    }
+
+    /// Returns the value of a JSON flag, unless it is invalid or known only on the host.
+    pub(crate) fn json(&self, host: &LintHost<'c>, name: &str) -> Option<serde_json::Value> {
+        serde_json::from_str(&self.get(name)?.resolve_file_url(host).value).ok()
+    }
+
+    /// Returns whether a module replaces the built-in login of agents and frameworks. The rules of such a module are
+    /// unknown.
+    pub(crate) fn has_authentication_module(&self) -> bool {
+        let mut settings = ["authenticators", "authenticatee"]
+            .into_iter()
+            .filter_map(|flag| self.get(flag));
+        settings.any(|setting| setting.value.trim() != "crammd5")
     }
 
     pub(crate) fn has_containerizer(&self, name: &str) -> bool {
@@ -506,6 +520,11 @@ impl<'c> Setting<'c> {
             id: Some(id),
             channel: FlagChannel::CommandLine,
         }
+    }
+
+    /// Returns whether the setting turns a switch of Mesos on.
+    pub(crate) fn is_on(&self) -> bool {
+        matches!(self.value.trim(), "true" | "1" | "")
     }
 
     /// Returns whether the value is only known on the host, because it contains a variable, a command or a secret.

@@ -3,6 +3,7 @@
 pub(super) mod chronos;
 pub(super) mod commands;
 pub(super) mod firewall;
+pub(super) mod framework;
 pub(super) mod haproxy;
 pub(super) mod listeners;
 pub(super) mod marathon;

@@ -126,7 +126,7 @@ impl Unit<'_, '_> {
     pub(crate) fn start_commands(&self) -> Vec<Vec<String>> {
         self.service_lines("ExecStart")
             .iter()
-            .flat_map(|line| shell::unwrap_shell(&shell::split_words(&line.value)))
+            .flat_map(|line| shell::unwrap_shell(&shell::split_words(&line.value.replace("%%", "%"))))
             .collect()
     }
 }

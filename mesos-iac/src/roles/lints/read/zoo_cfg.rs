@@ -5,7 +5,7 @@ use crate::lint::{LintHost, RenderedFile};
 pub(crate) struct ZooCfg<'a, 'c> {
     pub(crate) file: &'a RenderedFile<'c>,
     /// Name, value and line number of each setting, in file order.
-    settings: Vec<(&'a str, &'a str, usize)>,
+    pub(crate) settings: Vec<(&'a str, &'a str, usize)>,
     pub(crate) servers: Vec<Server<'a>>,
     /// Line number, text and error message of each invalid `server` line.
     pub(crate) invalid_servers: Vec<(usize, &'a str, String)>,
@@ -51,12 +51,19 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
         };
         for (index, line) in file.text.lines().enumerate() {
             let line = line.trim();
-            if line.starts_with('#') {
+            if line.starts_with(['#', '!']) {
                 continue;
             }
-            let Some((name, value)) = line.split_once('=') else {
+            // As in all Java properties, a colon or a space can replace the equals sign.
+            let Some((name, value)) = line.split_once(['=', ':', ' ', '\t']) else {
                 continue;
             };
+            let value = value.trim_start();
+            let has_separator = line[name.len()..].starts_with(['=', ':']);
+            let value = value
+                .strip_prefix(['=', ':'])
+                .filter(|_| !has_separator)
+                .unwrap_or(value);
             let (name, value, number) = (name.trim(), value.trim(), index + 1);
             if name == "server" || name.starts_with("server.") {
                 match parse_server(name, value, number) {

@@ -1,0 +1,123 @@
+//! Lints for workloads that the flags of the agents or of the scheduler keep from running. The schedulers themselves
+//! check constraints and total amounts when the definition is compiled.
+
+use super::read::framework::{FrameworkConfig, read_frameworks};
+use super::read::mesos::{Daemon, read_mesos};
+use crate::lint::{LintCx, LintHost};
+use crate::lint_rule;
+use crate::roles::mesos::MesosAgentAt;
+use crate::workloads::AgentView;
+use crate::workloads::chronos::Job;
+use crate::workloads::marathon::declared_apps;
+use crate::workloads::offers::{Demand, Offer};
+use std::any::Any;
+use std::collections::BTreeSet;
+
+lints! {
+    UNPLACEABLE_WORKLOAD = Error "unplaceable-workload": "no Mesos agent has the containerizer or the resources of the roles that a workload needs";
+    PORT_NOT_REQUIRED = Warning "port-not-required": "the health check of an app asks a random port instead of the app's port";
+}
+
+lint_rule!(check_workloads => [&UNPLACEABLE_WORKLOAD, &PORT_NOT_REQUIRED]);
+
+fn check_workloads(cx: &LintCx<'_>) {
+    if cx.cluster().workloads().next().is_none() {
+        return;
+    }
+    let frameworks: Vec<_> = cx.hosts().iter().flat_map(read_frameworks).collect();
+    let find = |name| frameworks.iter().find(|framework| framework.name == name);
+    let offers = read_offers(cx).unwrap_or_default();
+    for app in declared_apps(cx.cluster()) {
+        let Some(demand) = app.demand() else { continue };
+        check_demand(cx, &demand, find("Marathon"), &offers);
+        if let Some(port) = app.find_port_that_checks_miss() {
+            let message = format!(
+                "{} has the port {port} on the host's network, but its health check asks a random port",
+                demand.label
+            );
+            let finding = PORT_NOT_REQUIRED.finding(message).at("declared", demand.location);
+            cx.report(finding.hint("add `.require_ports()`, or make the app listen on `$PORT0`"));
+        }
+    }
+    let jobs = cx.cluster().workloads();
+    for job in jobs.filter_map(|workload| (workload as &dyn Any).downcast_ref::<Job>()) {
+        check_demand(cx, &job.demand(), find("Chronos"), &offers);
+    }
+}
+
+/// Returns the offers of all agents. Returns `None` if those of some agent are unknown.
+fn read_offers(cx: &LintCx<'_>) -> Option<Vec<Offer>> {
+    let mut offers = Vec::new();
+    for host in cx.hosts() {
+        match host.endpoints::<MesosAgentAt>().next() {
+            Some(agent) => offers.push(read_offer(host, agent)?),
+            None if host.endpoints::<AgentView>().next().is_some() => return None,
+            None if read_mesos(host, Daemon::Agent).is_some() => return None,
+            None => {}
+        }
+    }
+    Some(offers)
+}
+
+fn read_offer(host: &LintHost<'_>, endpoint: &MesosAgentAt) -> Option<Offer> {
+    let agent = read_mesos(host, Daemon::Agent)?;
+    let text = |flag: &str, default: &str| match agent.get(flag).map(|setting| setting.resolve_file_url(host)) {
+        Some(setting) if setting.is_dynamic() || setting.value.starts_with("file://") => None,
+        setting => Some(setting.map_or_else(|| default.to_owned(), |setting| setting.value.trim().to_owned())),
+    };
+    let containerizers = text("containerizers", "mesos")?;
+    let has = |name| containerizers.split(',').any(|own| own == name || own == "external");
+    Some(Offer {
+        view: AgentView::from_role(host.name().as_str(), endpoint),
+        has_docker: has("docker"),
+        has_mesos: has("mesos"),
+        has_images: agent.get("image_providers").is_some(),
+        detects_gpus: text("isolation", "")?.contains("gpu/nvidia"),
+        resources: text("resources", "")?.parse().ok()?,
+        default_role: text("default_role", "*")?,
+    })
+}
+
+fn check_demand(cx: &LintCx<'_>, demand: &Demand, framework: Option<&FrameworkConfig<'_>>, offers: &[Offer]) {
+    let report = |message: String, hint: String| {
+        let finding = UNPLACEABLE_WORKLOAD.finding(format!("{}: {message}", demand.label));
+        cx.report(finding.at("declared", demand.location.clone()).hint(hint));
+    };
+    // A framework gets unreserved resources, and those of its role and of the parents of that role.
+    let role = demand.role.as_deref().or_else(|| framework?.role());
+    let offered: BTreeSet<&str> = match role {
+        Some(role) => {
+            let parents = role.match_indices('/').filter_map(|(end, _)| role.get(..end));
+            parents.chain(["*", role]).collect()
+        }
+        None => {
+            let resources = offers.iter().flat_map(|offer| offer.resources.iter());
+            let reserved = resources.filter_map(|resource| Some(resource.reserved_for()?.as_str()));
+            let accepted = demand.accepted_roles.iter().flatten().map(String::as_str);
+            let defaults = offers.iter().map(|offer| offer.default_role.as_str());
+            reserved.chain(accepted).chain(defaults).chain(["*"]).collect()
+        }
+    };
+    let default = framework.and_then(|framework| framework.text("default_accepted_resource_roles"));
+    let accepted: BTreeSet<&str> = match (&demand.accepted_roles, default) {
+        (Some(roles), _) => roles.iter().map(String::as_str).collect(),
+        (None, Some(roles)) => roles.split(',').collect(),
+        (None, None) => offered.clone(),
+    };
+    let usable: BTreeSet<&str> = accepted.intersection(&offered).copied().collect();
+    if let (Some(role), true) = (role, usable.is_empty() && !accepted.is_empty()) {
+        let accepted = accepted.into_iter().collect::<Vec<_>>().join("` or `");
+        report(
+            format!("it accepts only resources of the role `{accepted}`, but its framework has the role `{role}`"),
+            "accept the role `*`, or set the flag `mesos_role` of the framework".to_owned(),
+        );
+    } else if let Some((host, shortages)) = demand.find_closest_offer(offers, &usable) {
+        report(
+            format!(
+                "no declared Mesos agent can run it; the closest, {host}, lacks {}",
+                shortages.join(" and ")
+            ),
+            "change the flags or the resources of a Mesos agent, or the needs of the workload".to_owned(),
+        );
+    }
+}
