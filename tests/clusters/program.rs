@@ -15,6 +15,7 @@ mod lab;
 mod life_cycles;
 mod lockout;
 mod machines;
+mod mesos;
 mod mistakes;
 mod ordinary;
 mod os;
@@ -45,6 +46,7 @@ fn selected_cluster() -> Result<Cluster> {
         "life_cycles" => life_cycles::cluster(),
         "lockout" => lockout::cluster(),
         "machines" => machines::cluster(),
+        "mesos" => mesos::cluster(),
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
         "plans" => plans::cluster(),

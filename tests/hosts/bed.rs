@@ -134,6 +134,20 @@ impl Bed {
         self.lab.within(connect).is_ok_and(|connection| connection.is_ok())
     }
 
+    /// Sends a GET request, or a POST request if there is a JSON body. Each of the `headers` ends with a line break.
+    /// Returns the whole response, or an empty string if the request fails.
+    pub(crate) fn http_request(&self, (host, port): (&str, u16), path: &str, headers: &str, body: &str) -> String {
+        let (method, length) = (if body.is_empty() { "GET" } else { "POST" }, body.len());
+        let headers = format!("{headers}Content-Type: application/json\r\nContent-Length: {length}\r\n");
+        let exchange = || {
+            let mut stream = TcpStream::connect((self.address(host), port))?;
+            stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+            stream.write_all(format!("{method} {path} HTTP/1.0\r\n{headers}\r\n{body}").as_bytes())?;
+            io::read_to_string(stream)
+        };
+        self.lab.within(exchange).unwrap().unwrap_or_default()
+    }
+
     /// Runs a shell script on a host, without SSH, and returns its standard output. The script must succeed.
     #[track_caller]
     pub(crate) fn run_on(&self, host: &str, script: &str) -> String {

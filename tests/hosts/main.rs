@@ -22,6 +22,7 @@ mod host;
 mod lab;
 mod life_cycles;
 mod machines;
+mod mesos;
 mod ordinary;
 mod packages;
 mod program;
@@ -39,6 +40,7 @@ use std::process::ExitCode;
 /// The areas, in the order in which their groups start. Areas with long groups come first, so that the run does not end
 /// with one busy processor.
 const AREAS: &[runner::Area] = &[
+    ("mesos", mesos::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),
     ("life_cycles", life_cycles::groups),

@@ -46,7 +46,7 @@ impl Declares for AllRoles {
         cx.include(ZooKeeper::new());
         cx.include(Docker::new(Version::new(24, 0, 7), docker).option("log-driver", "journald"));
         cx.include(mesos.master());
-        cx.include(mesos.agent());
+        cx.include(mesos.agent().without_cgroups());
         cx.include(Marathon::new(Version::new(1, 4, 13), marathon, &mesos));
         cx.include(Chronos::new(Version::new(3, 0, 2), &mesos).layout(chronos));
         cx.include(HaProxy::new());

@@ -3,7 +3,8 @@
 
 use super::fake_marathon::FakeMarathon;
 use super::mesos_updates::{
-    assert_failures_stop_updates, assert_rolling_update_of_cluster, assert_update_order, make_first_host_leader,
+    assert_failures_stop_updates, assert_rolling_update_of_cluster, assert_update_order, make_first_marathon_leader,
+    make_first_master_leader,
 };
 use super::stage::{ELECTION_TIMEOUT, Stage};
 use crate::bed::{Bed, eventually};
@@ -60,7 +61,8 @@ fn expected_agent_arguments(
         "--port=5051".to_owned(),
         "--work_dir=/var/lib/mesos".to_owned(),
     ]);
-    files.sort();
+    // The file of a switch starts with `?`, which sorts before letters.
+    files.sort_by_key(|flag| (flag.contains('='), flag.clone()));
     let variables = [
         format!("--master={}", zookeeper_url(stage, masters, "mesos")),
         "--log_dir=/var/log/mesos".to_owned(),
@@ -118,8 +120,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(bed: &Bed) -> String
     let mut stage = Stage::new(bed, Program::cluster(bed, "storage_profiles_before"), &STORAGE_HOSTS);
     let masters = [STORAGE_HOSTS[0], STORAGE_HOSTS[1], STORAGE_HOSTS[2]];
     let (_, changed) = stage.converge();
-    make_first_host_leader(&stage, &masters, "mesos-master", 5050);
-    make_first_host_leader(&stage, &[masters[1], masters[0], masters[2]], "marathon", 8080);
+    make_first_master_leader(&stage, &masters);
+    make_first_marathon_leader(&stage, &[masters[1], masters[0], masters[2]]);
     // Switch to the definition with the newer release. `apply` must upgrade the packages as planned, and restart their
     // services.
     stage.switch_to("storage_profiles");
@@ -226,6 +228,10 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(bed: &Bed) -> String {
     let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
     for slave in &ANSIBLE_HOSTS[3..] {
         stage.run_on(slave, DISABLE_DOCKER_FORWARDING);
+        stage.run_on(
+            slave,
+            r"rm /etc/os-release && printf 'ID=ubuntu\nVERSION_ID=20.04\n' >/etc/os-release",
+        );
     }
     let (_, changed) = stage.converge();
     stage.wait_for_leader(&masters);
@@ -313,6 +319,7 @@ pub(crate) fn photon_agents_start_without_packages(bed: &Bed) -> String {
             "{DISABLE_DOCKER_FORWARDING} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
              mkdir -p /usr/share/mesos && cp -r /run/x/usr/share/mesos/. /usr/share/mesos && cp /run/x/usr/sbin/mesos-slave /usr/sbin/ && \
              ip link add eno{number} type veth peer name other && ip address add 198.18.240.{number}/32 dev eno{number} && \
+             echo 198.18.240.{number} {host} >>/etc/hosts && \
              ip link set eno{number} up && rm /etc/os-release && echo ID=photon >/etc/os-release"
         );
         stage.run_on(host, &image);
@@ -412,7 +419,11 @@ pub(crate) fn cloud_native_stack_separates_tenants(bed: &Bed) -> String {
                     &stage,
                     host,
                     masters,
-                    &["--reconfiguration_policy=additive"],
+                    &[
+                        "--launcher=posix",
+                        "--no-systemd_enable_support",
+                        "--reconfiguration_policy=additive",
+                    ],
                     Some(&attribute),
                 ),
             );

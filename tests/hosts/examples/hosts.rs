@@ -58,7 +58,7 @@ fn expected_state(bed: &Bed, host: &str, cluster: &str) -> String {
     } else {
         format!(
             "/run/mesos-fixture/mesos-slave.argv\n  --master=zk://{zookeeper}:2181/mesos\n  --log_dir=/var/log/mesos\n  \
-             --ip={address}\n  --work_dir=/var/lib/mesos\n\
+             --ip={address}\n  --launcher=posix\n  --systemd_enable_support=false\n  --work_dir=/var/lib/mesos\n\
              /etc/mesos/zk\n  zk://{zookeeper}:2181/mesos\n/etc/mesos-slave/ip\n  {address}\n\
              mesos-master inactive disabled\nmesos-slave active enabled\n"
         )
@@ -143,6 +143,8 @@ pub(crate) fn first_apply_starts_the_cluster(bed: &Bed) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
+            "file[/etc/mesos-slave/launcher] content",
+            "file[/etc/mesos-slave/systemd_enable_support] content",
             // `mesos-master` is declared after `mesos-slave`, but is applied first. On a slave host, `mesos-master`
             // depends on no file, whereas `mesos-slave` waits for its configuration files.
             "service[mesos-master] enabled",

@@ -6,30 +6,38 @@ use crate::bed::eventually;
 use crate::program::Report;
 
 const AGENT_EVENTS_FILE: &str = "/run/mesos-fixture/state/mesos-slave.events";
-const MAINTENANCE_SCHEDULE_FILE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
+const SCHEDULE_PATH: &str = "/master/maintenance/schedule";
 
 /// Mesos maintenance schedule that an operator has set. Rolling updates must preserve it.
 const OPERATOR_SCHEDULE: &str =
     r#"{"windows":[{"machine_ids":[{"hostname":"other"}],"unavailability":{"start":{"nanoseconds":1}}}]}"#;
 
-/// Sends a GET request to a simulated daemon. Returns the response, or an empty string if the daemon is not listening.
-fn http_get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
-    let address = stage.address(host);
-    let request =
-        format!(r#"exec 3<>/dev/tcp/{address}/{port} && printf "GET {path} HTTP/1.0\r\n\r\n" >&3 && cat <&3"#);
-    stage.run_on(host, &format!("bash -c '{request}' || true"))
-}
-
-/// Makes the first host the leader by restarting the simulated daemon on all other hosts.
-pub(crate) fn make_first_host_leader(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
+/// Makes the first host the leader by restarting the simulated Marathon on all other hosts.
+pub(crate) fn make_first_marathon_leader(stage: &Stage<'_>, hosts: &[&str]) {
     for host in hosts {
         if *host != hosts[0] {
-            stage.run_on(host, &format!("systemctl restart {unit}"));
+            stage.run_on(host, "systemctl restart marathon");
         }
-        eventually(unit, ELECTION_TIMEOUT, || {
-            !http_get(stage, host, port, "/fixture/started").is_empty()
+        eventually("Marathon", ELECTION_TIMEOUT, || {
+            !stage.http_get(host, 8080, "/fixture/started").is_empty()
         });
     }
+}
+
+/// Makes the first host the leading master by restarting each other master that leads.
+pub(crate) fn make_first_master_leader(stage: &Stage<'_>, hosts: &[&str]) {
+    eventually("the election", 3 * ELECTION_TIMEOUT, || {
+        let leads = |host: &&&str| {
+            stage
+                .http_get(host, 5050, "/metrics/snapshot")
+                .contains(r#""master/elected":1"#)
+        };
+        let leader = hosts.iter().find(leads);
+        if let Some(other) = leader.filter(|leader| **leader != hosts[0]) {
+            stage.run_on(other, "systemctl restart mesos-master");
+        }
+        leader == hosts.first()
+    });
 }
 
 /// Asserts that the rolling update covered exactly the expected roles and hosts, in that order and one host at a time.
@@ -65,13 +73,13 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
             .contains("1.8.1")
     });
     add_unmanaged_flag(stage, agents[0], "mesos-slave");
-    make_first_host_leader(stage, &masters, "mesos-master", 5050);
+    make_first_master_leader(stage, &masters);
+    eventually("the schedule", ELECTION_TIMEOUT, || {
+        (stage.http_request(masters[0], 5050, SCHEDULE_PATH, OPERATOR_SCHEDULE)).contains(" 200 ")
+    });
     for host in masters {
         add_unmanaged_flag(stage, host, "mesos-master");
-        stage.run_on(
-            host,
-            &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{MAINTENANCE_SCHEDULE_FILE}"),
-        );
+        stage.run_on(host, "echo '# edited' >>/etc/zookeeper/conf/zoo.cfg");
     }
     for host in agents {
         take_agent_events(stage, host);
@@ -90,13 +98,14 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
     assert_eq!(
         agents.map(|host| take_agent_events(stage, host)),
         [
-            "DRAIN_AGENT, task ended, started 1.11.0-1, REACTIVATE_AGENT",
-            "scheduled, task ended, started 1.11.0-1, unscheduled"
+            "DRAIN_AGENT, started 1.11.0-1, REACTIVATE_AGENT",
+            "scheduled, started 1.11.0-1, unscheduled"
         ]
     );
-    assert_eq!(
-        stage.run_on(masters[1], &format!("cat {MAINTENANCE_SCHEDULE_FILE}")),
-        OPERATOR_SCHEDULE
+    let schedules = masters.map(|host| stage.http_get(host, 5050, SCHEDULE_PATH));
+    assert!(
+        schedules.iter().any(|answer| answer.ends_with(OPERATOR_SCHEDULE)),
+        "{schedules:?}"
     );
 }
 
@@ -123,7 +132,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
     }
     stage.program.run(&["apply"], 4);
     let events = || agents.map(|host| take_agent_events(stage, host));
-    assert_eq!(events(), ["DRAIN_AGENT, task ended", ""]);
+    assert_eq!(events(), ["DRAIN_AGENT", ""]);
 
     stage.run_on(agents[0], "touch /run/repaired");
     assert_update_order(
@@ -134,7 +143,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
         events(),
         [
             "started 1.11.0-1, REACTIVATE_AGENT",
-            "DRAIN_AGENT, task ended, started 1.11.0-1, REACTIVATE_AGENT"
+            "DRAIN_AGENT, started 1.11.0-1, REACTIVATE_AGENT"
         ]
     );
     stage.assert_apply_changes_nothing();

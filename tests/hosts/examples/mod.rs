@@ -9,7 +9,7 @@ mod hosts;
 #[path = "../../it/marathon.rs"]
 mod marathon;
 mod mesos_updates;
-mod stage;
+pub(crate) mod stage;
 mod yum;
 
 use crate::group::{Group, measured_group};

@@ -104,6 +104,16 @@ impl<'s> Stage<'s> {
         self.run_on(host, &format!("systemctl is-active {unit} || true")) == "active\n"
     }
 
+    /// Sends a GET request to a daemon. Returns the response, or an empty string if the daemon is not listening.
+    pub(crate) fn http_get(&self, host: &str, port: u16, path: &str) -> String {
+        self.http_request(host, port, path, "")
+    }
+
+    /// Sends a request like [`Bed::http_request`], without a login.
+    pub(crate) fn http_request(&self, host: &str, port: u16, path: &str, body: &str) -> String {
+        self.bed.http_request((self.test_host(host), port), path, "", body)
+    }
+
     /// Sends a four-letter command, such as `srvr`, to the ZooKeeper server on `host`, and returns the answer. The
     /// command is sent from the example's last host.
     pub(crate) fn query_zookeeper(&self, host: &str, word: &str) -> String {

@@ -90,7 +90,8 @@ fn stacki_master_converges(host: &Host<'_>) {
 fn photon_agent_converges(host: &Host<'_>) {
     build_fixture_rpms(host, "/srv/rpm 0.23.0 1.8.1");
     host.sh(
-        "ip link add eno1 type veth peer name other && ip address add 198.18.240.1/32 dev eno1 && ip link set eno1 up",
+        "ip link add eno1 type veth peer name other && ip address add 198.18.240.1/32 dev eno1 && ip link set eno1 up && \
+         echo 198.18.240.1 photon-1 >>/etc/hosts",
     );
     host.apply("example");
     wait_for_daemon(host, "mesos-slave");

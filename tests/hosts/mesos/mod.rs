@@ -1,0 +1,60 @@
+//! Tests the Mesos roles on a cluster that runs tasks. The same tests run with the fake daemons, and with the package
+//! that `MESOS_IAC_MESOS_PACKAGE` names.
+
+mod agents;
+mod cluster;
+mod drains;
+mod examples;
+mod operations;
+mod packages;
+mod recording;
+#[path = "../../it/roles/settings/generated.rs"]
+mod settings;
+#[path = "../../clusters/mesos/setup.rs"]
+mod setup;
+
+use crate::group::{Group, with_tests};
+
+const HOSTS: [&str; 6] = ["m1:java", "m2:java", "m3:java", "a1", "a2", "a3"];
+
+pub(crate) fn groups() -> Vec<Group> {
+    let group = |name| Group::new(name, &HOSTS[..5]);
+    let mut groups = vec![
+        with_tests!(group("agents"), on agents:
+            fresh_hosts_with_cgroup_v2_run_tasks,
+            refused_agent_stops_the_update,
+            raised_attribute_needs_a_new_id,
+            reservation_limits_smaller_resources,
+            wrong_secret_is_refused_before_any_restart,
+            new_address_or_port_needs_a_new_id,
+            new_layout_hides_password_and_prunes_nothing,
+        ),
+        with_tests!(group("drains"), on drains:
+            tasks_end_only_if_the_plan_says_so,
+            agent_in_maintenance_is_updated,
+            unacknowledged_task_is_named,
+            acls_need_the_rules_that_check_names,
+        ),
+        with_tests!(group("logins"), on operations: logins_are_turned_on_and_rotated),
+        with_tests!(group("masters"), on operations:
+            master_joins_last_and_leaves_first,
+            new_port_reaches_the_leading_master_last,
+            masters_shrink_to_one,
+        ),
+        with_tests!(Group::new("hosts", &HOSTS), on operations:
+            agents_restart_by_role,
+            upgrade_restarts_the_leading_master_last,
+            agent_is_replaced,
+        ),
+        with_tests!(Group::new("examples", &["stage-0:java", "stage-1"]), on examples: stacki_mesos_starts_with_cgroup_v2).needs_agent(),
+        with_tests!(Group::new("examples", &["stage-0:java", "stage-1:java", "stage-2:java", "stage-3"]), on examples:
+            cloud_native_stack_starts_with_cgroup_v2).needs_agent(),
+    ];
+    if packages::supplied_package().is_some() {
+        groups.push(with_tests!(Group::new("settings", &["m1:java"]), on recording: daemons_answer_as_recorded));
+    }
+    let prepare = || {
+        packages::packages();
+    };
+    groups.into_iter().map(|group| group.prepare(prepare)).collect()
+}
