@@ -1,0 +1,350 @@
+use super::ssh_key::{self, fingerprint, is_entry};
+use crate::kinds::support::builder::{DeferredError, missing_account_error, validate_account_name};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathChange,
+    ReadSystem, Resource, Result, Revert, RunContext, Shown, System, find_placeholders,
+};
+use crate::words::{AbsPath, Mode, ResourceId, Text};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Permission bits that let users other than the owner change a file. `sshd` ignores the keys in such a file.
+const WRITABLE_BY_OTHERS: u32 = 0o022;
+
+/// SSH keys of a user; see [`authorized_keys()`] and [`authorized_key()`](crate::kinds::authorized_key()).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.authorized-keys", key = name)]
+pub struct AuthorizedKeys {
+    pub(super) name: String,
+    user: String,
+    path: Option<AbsPath>,
+    lines: Vec<String>,
+    scope: KeyRequirement,
+}
+
+/// The requirement on the key file: it must contain exactly the declared keys, at least those keys, or none of them.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) enum KeyRequirement {
+    Exact,
+    Present,
+    Absent,
+}
+
+/// Builder for all SSH keys of a user; see [`authorized_keys()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct AuthorizedKeysBuilder {
+    keys: AuthorizedKeys,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a user can log in with exactly these SSH keys.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let anna = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+/// cx.add(authorized_keys("deploy", [anna]));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. All other keys are removed
+/// from the key file, so an empty list removes all keys. A blank item is an error, because it may come from a truncated
+/// file. Comment lines are kept, and so are keys that [`authorized_key`](crate::kinds::authorized_key()) declares as literal
+/// text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
+/// `--prune` keeps the keys.
+///
+/// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
+/// `~/.ssh/authorized_keys` is missing, it is created for the user with mode 0600. An existing file keeps its owner,
+/// and all other users lose write permission. A symbolic link in the path is an error, unless root owns the link.
+pub fn authorized_keys<K: AsRef<str>>(
+    user: impl AsRef<str>,
+    keys: impl IntoIterator<Item = K>,
+) -> AuthorizedKeysBuilder {
+    let user = user.as_ref();
+    let mut lines = Vec::new();
+    let mut deferred_error = DeferredError::default();
+    for text in keys {
+        if text.as_ref().trim().is_empty() {
+            deferred_error.catch(Err::<(), _>(Error::message(format!(
+                "invalid SSH key of {user}: an item is empty; expected a public key, or an empty list to remove all keys"
+            ))));
+        }
+        let entries = text.as_ref().lines().filter(|line| is_entry(line));
+        lines.extend(entries.map(|line| line.trim().to_owned()));
+    }
+    AuthorizedKeysBuilder {
+        keys: AuthorizedKeys::new(user, None, lines, KeyRequirement::Exact),
+        deferred_error,
+    }
+}
+
+impl AuthorizedKeysBuilder {
+    /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`. The directory of
+    /// the file must exist. A new file belongs to root and has mode 0644.
+    pub fn path<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        let path = self.deferred_error.catch(AbsPath::new(path));
+        self.keys = AuthorizedKeys::new(&self.keys.user, path, self.keys.lines, KeyRequirement::Exact);
+        self
+    }
+}
+
+impl Declare for AuthorizedKeysBuilder {
+    type Out = AuthorizedKeys;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.keys.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<AuthorizedKeys> {
+        self.deferred_error.check()?;
+        self.keys.validated()
+    }
+}
+
+/// Groups the entries of a file by fingerprint. One key may have several lines with different options.
+fn group_by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<String, Vec<&'l str>> {
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    for line in lines.filter(|line| is_entry(line)) {
+        keys.entry(fingerprint(line)).or_default().push(line.trim());
+    }
+    keys
+}
+
+fn format_for_diff(lines: Option<&Vec<&str>>) -> Shown {
+    match lines {
+        Some(lines) if !lines.iter().all(|line| ssh_key::has_public_key(line)) => "a line without a valid key".into(),
+        lines => lines.map(|lines| lines.join("\n")).into(),
+    }
+}
+
+fn key_file_id(user: &str, path: Option<&AbsPath>) -> String {
+    path.map_or_else(|| user.to_owned(), |path| format!("{user} {path}"))
+}
+
+impl AuthorizedKeys {
+    pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: KeyRequirement) -> Self {
+        Self {
+            name: key_file_id(user, path.as_ref()),
+            user: user.to_owned(),
+            path,
+            lines,
+            scope,
+        }
+    }
+
+    /// Validates the user name and the literal keys. Skips keys that come from observed values, because those keys are
+    /// not known yet.
+    pub(super) fn validated(self) -> Result<Self> {
+        validate_account_name(&self.user)?;
+        let mut literal = self
+            .lines
+            .iter()
+            .filter(|line| find_placeholders(line).next().is_none());
+        literal.try_for_each(|line| ssh_key::validate(&self.user, line))?;
+        Ok(self)
+    }
+
+    fn effect_for_key(&self, fingerprint: &str) -> Effect {
+        let file = key_file_id(&self.user, self.path.as_ref());
+        Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
+    }
+
+    /// Returns whether the text of a key file contains all keys of this resource, with the same options.
+    pub(crate) fn are_all_keys_in(&self, text: &str) -> bool {
+        let entries = || text.lines().filter(|line| is_entry(line));
+        self.lines
+            .iter()
+            .all(|line| entries().any(|entry| ssh_key::grants_same_access(entry, line)))
+    }
+
+    /// Returns the path of the key file with its links resolved. Returns `None` if no path is declared and the user
+    /// does not exist.
+    fn key_file_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        let path = self.unresolved_path(system)?;
+        Ok(path.map(|path| system.resolve(&path)).transpose()?)
+    }
+
+    /// Returns the path of the key file without resolving links. Returns `None` if no path is declared and the user
+    /// does not exist.
+    pub(crate) fn unresolved_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        Ok(match (&self.path, system.user(&self.user)?) {
+            (Some(path), _) => Some(path.clone()),
+            (None, Some(account)) => Some(AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?),
+            (None, None) => None,
+        })
+    }
+
+    fn desired_keys(&self) -> BTreeMap<String, Vec<&str>> {
+        let mut keys = group_by_fingerprint(self.lines.iter().map(String::as_str));
+        for lines in keys.values_mut() {
+            lines.dedup();
+        }
+        keys
+    }
+
+    /// Compares the declared keys with the key file. With `KeyRequirement::Exact`, undeclared keys count as differences
+    /// too, and keys for which `has_own_resource` returns `true` are skipped, because other resources manage them.
+    fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
+        let file = self.key_file_path(system)?;
+        let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
+        let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
+        let desired = self.desired_keys();
+        // Unless the scope is `Exact`, decode only the lines that contain the Base64 text of a declared key. That text
+        // always starts with `AAAA`. If each key has its own resource, decoding every line for every resource would
+        // take quadratic time.
+        let words = self.lines.iter().flat_map(|line| line.split_whitespace());
+        let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
+        let is_exact = self.scope == KeyRequirement::Exact;
+        let is_candidate = |line: &&str| is_exact || encoded.iter().any(|key| line.contains(key));
+        let current = group_by_fingerprint(text.lines().filter(is_candidate));
+        let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect();
+        let mut diff = Diff::new();
+        for key in fingerprints {
+            let lines = desired.get(key).filter(|_| self.scope != KeyRequirement::Absent);
+            if current.get(key) != lines && !(is_exact && has_own_resource(&self.effect_for_key(key))) {
+                diff.push(key, format_for_diff(current.get(key)), format_for_diff(lines));
+            }
+        }
+        let Some(file) = file else { return Ok(diff.into()) };
+        if self.scope != KeyRequirement::Absent {
+            let mode = system.entry(&file)?.and_then(|entry| entry.mode);
+            diff.compare("mode", mode, mode.map(remove_write_access_of_others).transpose()?);
+        }
+        if !diff.is_empty() && content.is_some() {
+            system.require_changeable(&file, PathChange::Write)?;
+        }
+        Ok(diff.into())
+    }
+
+    /// Returns the owner, group and mode with which to write the file. Creates `~/.ssh` if it is missing.
+    fn prepare_key_file(&self, system: &dyn System, file: &AbsPath) -> Result<PathAttributes> {
+        if let Some(entry) = system.entry(file)? {
+            return Ok(PathAttributes {
+                mode: entry.mode.map(remove_write_access_of_others).transpose()?,
+                owner: entry.owner,
+                group: entry.group,
+            });
+        }
+        let Some(account) = system.user(&self.user)?.filter(|_| self.path.is_none()) else {
+            return Ok(PathAttributes::default());
+        };
+        let owned = |mode| PathAttributes {
+            mode: Some(mode),
+            owner: Some(self.user.clone()),
+            group: Some(account.group.clone()),
+        };
+        if let Some(directory) = file.parent()
+            && system.entry(&directory)?.is_none()
+        {
+            let created = system.create_directory(&directory, &owned(Mode::new(0o700)?));
+            if created.is_err() && super::home::is_missing_or_incomplete(system, &account.home)? {
+                return Err(Error::message(format!(
+                    "cannot write {file}: the home directory {} does not exist; add `.create_home()` to `user({:?})`",
+                    account.home, self.user
+                )));
+            }
+            created?;
+        }
+        Ok(owned(Mode::SECRET))
+    }
+}
+
+fn remove_write_access_of_others(mode: Mode) -> Result<Mode> {
+    Ok(Mode::new(mode.bits() & !WRITABLE_BY_OTHERS)?)
+}
+
+impl Converge for AuthorizedKeys {
+    fn validate(&self) -> Result<()> {
+        validate_account_name(&self.user)?;
+        let mut lines = self.lines.iter();
+        lines.try_for_each(|line| ssh_key::validate(&self.user, line.trim()))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        self.compare(system, &|_| false)
+    }
+
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        self.compare(system, &|key| run.is_managed(key))
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let file = self
+            .key_file_path(system)?
+            .ok_or_else(|| missing_account_error(system, &self.user))?;
+        let attributes = self.prepare_key_file(system, &file)?;
+        let mut missing = self.desired_keys();
+        missing.retain(|key, _| diff.has(key) && self.scope != KeyRequirement::Absent);
+        let mut content = Vec::new();
+        let mut append = |line: &[u8]| content.extend(line.iter().chain(b"\n"));
+        // Copy the unchanged lines as bytes, because they may not be valid UTF-8.
+        let current = system.read(&file)?.unwrap_or_default();
+        for line in current.split_inclusive(|byte| *byte == b'\n') {
+            let text = String::from_utf8_lossy(line);
+            match is_entry(&text).then(|| fingerprint(&text)).filter(|key| diff.has(key)) {
+                Some(key) => {
+                    for line in missing.remove(&key).unwrap_or_default() {
+                        append(line.as_bytes());
+                    }
+                }
+                None => append(line.strip_suffix(b"\n").unwrap_or(line)),
+            }
+        }
+        for line in missing.into_values().flatten() {
+            append(line.as_bytes());
+        }
+        let write = FileWrite {
+            attributes: &attributes,
+            ..FileWrite::new(&content)
+        };
+        Ok(system.write_file(&file, &write)?)
+    }
+
+    fn makes(&self, _: &Diff) -> Option<&AbsPath> {
+        self.path.as_ref()
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            scope: KeyRequirement::Absent,
+            ..self.clone()
+        };
+        (self.scope == KeyRequirement::Present).then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none()
+            .read(Effect::User(self.user.clone()))
+            .read_if(self.path.clone().map(Effect::Path))
+            .removing(self.scope == KeyRequirement::Absent);
+        // Depend on the key file's path, so that any managed directories above the file are created first. Dependencies
+        // are computed before the user's home directory can be looked up, so assume `/home/USER`.
+        let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
+        effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
+        let keys = self.lines.iter().map(|line| self.effect_for_key(&fingerprint(line)));
+        if self.scope == KeyRequirement::Exact {
+            effects.provides.extend(keys);
+            return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));
+        }
+        effects.writes.extend(keys);
+        effects
+    }
+}
+
+impl Revert for AuthorizedKeys {
+    fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        let file = self.key_file_path(system)?;
+        let directory = file.as_ref().and_then(AbsPath::parent).filter(|_| self.path.is_none());
+        Ok(directory.into_iter().chain(file).collect())
+    }
+}

@@ -1,0 +1,22 @@
+//! Users, groups, and the means by which users log in and gain rights.
+
+mod authorized_key;
+mod authorized_keys;
+mod group;
+mod group_member;
+mod home;
+mod known_host;
+mod limits;
+mod password;
+mod ssh_key;
+mod sudo_rule;
+mod user;
+
+pub use authorized_key::{AuthorizedKeyBuilder, authorized_key};
+pub use authorized_keys::{AuthorizedKeys, AuthorizedKeysBuilder, authorized_keys};
+pub use group::{Group, GroupBuilder, group};
+pub use group_member::{GroupMember, GroupMemberBuilder, group_member};
+pub use known_host::{KnownHost, KnownHostBuilder, known_host};
+pub use limits::{LimitsBuilder, limits};
+pub use sudo_rule::{SudoRuleBuilder, sudo_rule};
+pub use user::{User, UserBuilder, user};

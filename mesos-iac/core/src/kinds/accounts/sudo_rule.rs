@@ -1,0 +1,172 @@
+use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
+use crate::kinds::support::builder::DeferredError;
+use crate::kinds::{File, file};
+use crate::model::{Declare, Error, HostView, Result};
+use crate::words::{ResourceId, Text};
+
+/// Builder for a `sudo` rule; see [`sudo_rule()`].
+#[derive(Debug, Clone, Default)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct SudoRuleBuilder {
+    name: String,
+    is_absent: bool,
+    users: Vec<String>,
+    run_as: Vec<String>,
+    tags: Vec<&'static str>,
+    commands: Vec<String>,
+    lines: Vec<String>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that users may run commands with `sudo`. Declares the [`File`] `/etc/sudoers.d/NAME`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(sudo_rule("deploy").user("deploy").command("/usr/bin/systemctl restart app").no_password());
+/// cx.add(sudo_rule("ops").group("ops").run_as("ALL").command("ALL"));
+/// cx.add(sudo_rule("defaults").line("Defaults use_pty"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// `visudo` checks the new file before it is put in place, so a syntax error never reaches `sudo`. `name` may contain
+/// only letters, digits, `-` and `_`. `sudo` reads the files in the order of their names, and the last matching rule
+/// applies.
+///
+/// The rule takes effect only if `/etc/sudoers` contains `@includedir /etc/sudoers.d` or `#includedir /etc/sudoers.d`.
+/// The resource neither checks nor adds that line.
+pub fn sudo_rule(name: impl Into<String>) -> SudoRuleBuilder {
+    SudoRuleBuilder {
+        name: name.into(),
+        ..SudoRuleBuilder::default()
+    }
+}
+
+impl SudoRuleBuilder {
+    /// Adds a user to whom the rule applies.
+    pub fn user<D>(mut self, user: impl Text<D>) -> Self {
+        let user = user.as_text();
+        self.users.extend(self.deferred_error.catch(format_account("", user)));
+        self
+    }
+
+    /// Applies the rule to the members of a group.
+    pub fn group<D>(mut self, group: impl Text<D>) -> Self {
+        let group = group.as_text();
+        self.users.extend(self.deferred_error.catch(format_account("%", group)));
+        self
+    }
+
+    /// Allows the commands to run as this user, or as any user with `ALL`. The default is root.
+    pub fn run_as<D>(mut self, user: impl Text<D>) -> Self {
+        let user = user.as_text();
+        self.run_as.extend(self.deferred_error.catch(format_account("", user)));
+        self
+    }
+
+    /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
+    /// arguments are allowed. `*` matches any text.
+    pub fn command<D>(mut self, command: impl Text<D>) -> Self {
+        let command = command.as_text();
+        self.commands.extend(self.deferred_error.catch(escape_command(command)));
+        self
+    }
+
+    /// Allows the commands without a password (`NOPASSWD`).
+    pub fn no_password(mut self) -> Self {
+        self.tags.push("NOPASSWD: ");
+        self
+    }
+
+    /// Lets the user set environment variables for the commands (`SETENV`).
+    pub fn set_env(mut self) -> Self {
+        self.tags.push("SETENV: ");
+        self
+    }
+
+    /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
+    /// rule.
+    pub fn line<D>(mut self, line: impl Text<D>) -> Self {
+        let line = line.as_text();
+        self.lines
+            .extend(self.deferred_error.catch(validate_single_line("sudoers line", line)));
+        self
+    }
+
+    /// Ensures that the file with this rule does not exist.
+    pub const fn absent(mut self) -> Self {
+        self.is_absent = true;
+        self
+    }
+
+    fn path(&self) -> Result<String> {
+        validate_config_file_name("sudo rule", &self.name, "-_")?;
+        Ok(format!("/etc/sudoers.d/{}", self.name))
+    }
+}
+
+/// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, which can occur in names
+/// from a directory service such as LDAP.
+fn format_account(prefix: &str, name: &str) -> Result<String> {
+    crate::kinds::support::builder::validate_account_name(name)?;
+    if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {
+        return Err(Error::message(format!(
+            "invalid name {name:?} in a sudo rule: expected a user or group without a prefix, quotes or backslashes; \
+             use `.group(…)` for a group, and `.line(…)` for other syntax"
+        )));
+    }
+    match name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c)) {
+        true => Ok(format!("{prefix}{name}")),
+        false => Ok(format!("\"{prefix}{name}\"")),
+    }
+}
+
+/// Escapes the characters that end a command in `sudoers`, so that an argument cannot add a second command to the rule.
+fn escape_command(command: &str) -> Result<String> {
+    let command = validate_single_line("sudo command", command)?;
+    if command != "ALL" && !command.starts_with('/') && !command.starts_with("sudoedit /") {
+        return Err(Error::message(format!(
+            "invalid sudo command {command:?}: expected an absolute path, `sudoedit PATH` or `ALL`"
+        )));
+    }
+    let escape = |c| "\\,:=#".contains(c).then_some('\\').into_iter().chain([c]);
+    Ok(command.chars().flat_map(escape).collect())
+}
+
+impl Declare for SudoRuleBuilder {
+    type Out = File;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.file", self.path()?)?)
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<File> {
+        let path = self.path()?;
+        self.deferred_error.check()?;
+        if self.is_absent {
+            return file(path).absent().build(host);
+        }
+        let has_rule = self.users.len() + self.commands.len() + self.run_as.len() + self.tags.len() > 0;
+        if has_rule || self.lines.is_empty() {
+            if self.users.is_empty() || self.commands.is_empty() {
+                return Err(Error::message(format!(
+                    "incomplete sudo rule {}: `.command(…)` and either `.user(…)` or `.group(…)` are required",
+                    self.name
+                )));
+            }
+            if self.run_as.is_empty() {
+                self.run_as.push("root".to_owned());
+            }
+            let [users, run_as, commands] = [self.users, self.run_as, self.commands].map(|list| list.join(", "));
+            let tags = self.tags.concat();
+            self.lines.push(format!("{users} ALL=({run_as}) {tags}{commands}"));
+        }
+        root_owned_file(&path)
+            .mode(0o440)
+            .content(self.lines.join("\n") + "\n")
+            .verify(["visudo", "-c", "-f", "{}"])
+            .build(host)
+    }
+}

@@ -1,0 +1,390 @@
+use super::group_member::{absent_membership_effect, membership_effect};
+use super::home;
+use super::password::{PASSWORD_PROPERTY, Password};
+use crate::kinds::support::builder::{
+    DeferredError, account_id, group_id, named_on_method, require_one_id, validate_account_name,
+    validate_new_account_name,
+};
+use crate::model::{
+    AccountChange, ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, Observed, ReadSystem,
+    Resource, Result, RunContext, Shown, System, by_family,
+};
+use crate::words::{AbsPath, ResourceId, Secret, Text};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A user account; see [`user()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.user", key = name)]
+pub struct User {
+    name: String,
+    present: bool,
+    uid: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    observed_uid: Option<String>,
+    group: Option<String>,
+    groups: Option<Vec<String>>,
+    comment: Option<String>,
+    home: Option<AbsPath>,
+    shell: Option<AbsPath>,
+    system: bool,
+    create_home: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    password: Option<Password>,
+}
+
+/// Builder for a [`User`]; see [`user()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct UserBuilder {
+    user: User,
+    names: ByFamily<String>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a user exists with the given ID, groups, home directory and shell.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(user("deploy").groups(["docker"]).home("/home/deploy").create_home().shell("/bin/bash"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Properties that are not set are left unchanged. A sandbox stores no passwords, so the password is not checked there.
+pub fn user(name: impl Into<String>) -> UserBuilder {
+    UserBuilder {
+        user: User {
+            name: name.into(),
+            present: true,
+            uid: None,
+            observed_uid: None,
+            group: None,
+            groups: None,
+            comment: None,
+            home: None,
+            shell: None,
+            system: false,
+            create_home: false,
+            password: None,
+        },
+        deferred_error: DeferredError::default(),
+        names: by_family(),
+    }
+}
+
+impl UserBuilder {
+    named_on_method!("name");
+
+    /// Sets the numeric ID. Unmanaged by default.
+    pub const fn uid(mut self, uid: u32) -> Self {
+        self.user.uid = Some(uid);
+        self
+    }
+
+    /// Sets the numeric user ID to a value that is observed during the run, such as the ID that the same user has on a
+    /// file server.
+    pub fn observed_uid(mut self, uid: &Observed<u32>) -> Self {
+        self.user.uid = None;
+        self.user.observed_uid = Some(uid.to_string());
+        self
+    }
+
+    /// Sets the primary group. By default, a new user gets a group named after the user.
+    pub fn group<D>(mut self, group: impl Text<D>) -> Self {
+        let group = group.as_text();
+        self.user.group = self.deferred_error.catch(validate_account_name(group));
+        self
+    }
+
+    /// Sets the supplementary groups. The user is removed from all other groups, unless
+    /// [`group_member`](crate::kinds::group_member()) declares the membership. By default, the groups are not managed.
+    pub fn groups<'a>(mut self, groups: impl IntoIterator<Item = &'a str>) -> Self {
+        let names: Result<Vec<String>> = groups.into_iter().map(validate_account_name).collect();
+        self.user.groups = self.deferred_error.catch(names).map(|mut names| {
+            names.sort();
+            names.dedup();
+            names
+        });
+        self
+    }
+
+    /// Sets the account's comment field, which holds the user's full name. Unmanaged by default.
+    pub fn comment(mut self, comment: impl Into<String>) -> Self {
+        self.user.comment = Some(comment.into());
+        self
+    }
+
+    /// Sets the path of the home directory. Use [`create_home`](Self::create_home) to create it.
+    pub fn home<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.user.home = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Creates the home directory if it does not exist, and fills it with the files from `/etc/skel`.
+    pub const fn create_home(mut self) -> Self {
+        self.user.create_home = true;
+        self
+    }
+
+    /// Sets the login shell. Unmanaged by default.
+    pub fn shell<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.user.shell = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the password hash, such as the output of `openssl passwd -6`. The hash never appears in command-line
+    /// arguments, plans or logs. Unmanaged by default.
+    pub fn password_hash(mut self, hash: Secret) -> Self {
+        self.user.password = Some(Password::Hash(hash));
+        self
+    }
+
+    /// Sets the password hash only if the user has no password yet. A password that the user sets later is kept.
+    pub fn initial_password_hash(mut self, hash: Secret) -> Self {
+        self.user.password = Some(Password::InitialHash(hash));
+        self
+    }
+
+    /// Locks the password, instead of setting a hash. SSH keys still work if `sshd` uses PAM.
+    pub fn lock_password(mut self) -> Self {
+        self.user.password = Some(Password::Locked);
+        self
+    }
+
+    /// Creates a system account, with an ID from the range for system accounts. Has no effect on an existing user.
+    pub const fn system(mut self) -> Self {
+        self.user.system = true;
+        self
+    }
+
+    /// Ensures that the user does not exist. The home directory is kept.
+    pub const fn absent(mut self) -> Self {
+        self.user.present = false;
+        self
+    }
+}
+
+impl Declare for UserBuilder {
+    type Out = User;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.user", &*self.user.name)?)
+    }
+
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.user", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<User> {
+        self.user.name = self.names.get(host)?.unwrap_or(self.user.name);
+        self.deferred_error.check()?;
+        validate_new_account_name(&self.user.name)?;
+        self.user.validate()?;
+        Ok(self.user)
+    }
+}
+
+impl User {
+    /// Returns the name of the user.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn uid(&self) -> Option<u32> {
+        account_id(self.uid, self.observed_uid.as_deref())
+    }
+
+    /// Compares the account with the desired state. `has_own_resource` takes a group name, and returns whether a
+    /// separate resource manages the user's membership in that group. The diff never removes the user from such a
+    /// group.
+    fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&str) -> bool) -> Result<Check> {
+        let account = system.user(&self.name)?;
+        let mut diff = Diff::new();
+        let Some(account) = account else {
+            if self.present {
+                diff.push("exists", Shown::Absent, true);
+                if let Some(password) = &self.password {
+                    password.compare(&mut diff, &self.name, false, system)?;
+                }
+            }
+            return Ok(diff.into());
+        };
+        if !self.present {
+            diff.push("exists", true, Shown::Absent);
+            return Ok(diff.into());
+        }
+        let text = |value: Option<&AbsPath>| value.map(ToString::to_string);
+        let number = |value: Option<u32>| value.map(|n| n.to_string());
+        diff.compare("uid", Some(account.uid.to_string()), number(self.uid()));
+        if let Some(group) = &self.group
+            && *group != account.group
+            && group_id(system, group)? != Some(account.gid)
+        {
+            diff.push("group", account.group, group.clone());
+        }
+        let groups = self.groups.clone().map(|mut groups| {
+            groups.extend(account.groups.iter().filter(|group| has_own_resource(group)).cloned());
+            groups.sort();
+            groups.dedup();
+            groups
+        });
+        diff.compare(
+            "groups",
+            Some(account.groups.join(",")),
+            groups.map(|groups| groups.join(",")),
+        );
+        diff.compare("comment", Some(account.comment), self.comment.clone());
+        let home = text(self.home.as_ref()).unwrap_or_else(|| account.home.clone());
+        diff.compare("home", Some(account.home), text(self.home.as_ref()));
+        diff.compare("shell", Some(account.shell), text(self.shell.as_ref()));
+        if self.create_home && home::is_missing_or_incomplete(system, &home)? {
+            diff.push("home directory", Shown::Absent, home);
+        }
+        if let Some(password) = &self.password {
+            password.compare(&mut diff, &self.name, true, system)?;
+        }
+        Ok(diff.into())
+    }
+
+    fn account_change(&self) -> AccountChange {
+        AccountChange {
+            uid: self.uid(),
+            group: self.group.clone(),
+            comment: self.comment.clone(),
+            home: self.home.clone(),
+            shell: self.shell.clone(),
+            groups: self.groups.clone(),
+            system: self.system,
+            create_home: self.create_home,
+        }
+    }
+}
+
+impl Converge for User {
+    crate::kinds::support::builder::merge_method!({
+        name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,
+        group: either, groups: either, comment: either, home: either, shell: either, password: either,
+    }, |user, host| {
+        require_one_id(user.uid, user.observed_uid.as_deref())?;
+        UserBuilder { user, ..self::user("") }.build(host)
+    });
+
+    fn validate(&self) -> Result<()> {
+        if let Some(comment) = &self.comment
+            && comment.chars().any(|c| c.is_control() || c == ':')
+        {
+            return Err(Error::message(format!(
+                "invalid full name {comment:?} of user {}: expected text without `:` or control characters",
+                self.name
+            )));
+        }
+        let mut groups = self.group.iter().chain(self.groups.iter().flatten());
+        groups.try_for_each(|group| validate_account_name(group).map(drop))
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        self.compare(system, &|_| false)
+    }
+
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        let mut groups = self.groups.iter().flatten();
+        if let Some(group) = groups.find(|group| run.is_managed(&absent_membership_effect(group, &self.name))) {
+            return Err(Error::message(format!(
+                "conflicting groups of user {}: `.groups(…)` lists {group}, but `group_member(…).absent()` removes it",
+                self.name
+            )));
+        }
+        self.compare(system, &|group| run.is_managed(&membership_effect(group, &self.name)))
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !self.present {
+            return Ok(system.remove_user(&self.name)?);
+        }
+        if diff.has("exists") {
+            system.create_user(&self.name, &self.account_change())?;
+        } else if diff
+            .changes
+            .iter()
+            .any(|change| !matches!(&*change.property, "home directory" | PASSWORD_PROPERTY))
+        {
+            // Take the groups from the diff, because it includes the memberships declared by other resources, such as
+            // `group_member`. Using `self.groups` would remove those memberships.
+            let groups = diff.change("groups").map(|change| change.to.to_string());
+            let groups = groups.map(|groups| groups.split_terminator(',').map(str::to_owned).collect());
+            system.change_user(
+                &self.name,
+                &AccountChange {
+                    groups,
+                    ..self.account_change()
+                },
+            )?;
+        }
+        if let Some(password) = self.password.as_ref().filter(|_| diff.has(PASSWORD_PROPERTY)) {
+            password.apply(&self.name, system)?;
+        }
+        match self.create_home {
+            true => home::create(system, &self.name),
+            false => Ok(()),
+        }
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        // Count the user as created only if the account itself is new. Otherwise, `--prune` could remove an existing
+        // user just because the run created the user's home directory.
+        Ok(self.present && diff.has("exists"))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            Box::new(Self {
+                present: false,
+                ..user(&*self.name).user
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none()
+            .write(Effect::User(self.name.clone()))
+            .removing(!self.present);
+        if !self.present {
+            // Depend on the group that has the user's name. Removals run in reverse order, so the user is removed
+            // before that group.
+            effects.reads.push(Effect::Group(self.name.clone()));
+            return effects;
+        }
+        // If a package declares that it creates this user, install that package first.
+        effects.reads.push(Effect::User(self.name.clone()));
+        effects.writes.extend(self.uid().map(Effect::Uid));
+        effects.reads.extend(self.group.clone().map(Effect::Group));
+        effects
+            .reads
+            .extend(self.groups.iter().flatten().cloned().map(Effect::Group));
+        effects.reads.extend(self.shell.clone().map(Effect::Path));
+        let groups = self.groups.iter().flatten();
+        effects
+            .provides
+            .extend(groups.map(|group| membership_effect(group, &self.name)));
+        if self.group.is_none() {
+            effects = effects.provide(Effect::Group(self.name.clone()));
+        }
+        match &self.home {
+            // Depend on the parent of the home directory, because this resource does not create missing parents.
+            Some(home) if self.create_home => effects
+                .read_if(home.parent().map(Effect::Path))
+                .provide(Effect::Path(home.clone())),
+            _ => effects,
+        }
+    }
+}

@@ -1,0 +1,252 @@
+use super::engine::{
+    CHANGE_TIMEOUT, Engine, id_without_prefix, json_items, json_text, short_id, validate_image_name, with_default_tag,
+};
+use crate::kinds::support::builder::{DeferredError, engine_methods};
+use crate::kinds::support::tool::ToolEnvironment;
+use crate::model::{
+    Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown,
+    System,
+};
+use crate::words::{AbsPath, HumanDuration, ResourceId, Secret, Text};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// A Docker or Podman image; see [`container_image()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container-image", key = key)]
+pub struct ContainerImage {
+    key: String,
+    name: String,
+    engine: Engine,
+    present: bool,
+    archive: Option<AbsPath>,
+    follows_tag: bool,
+    login: Option<(String, Content)>,
+}
+
+/// Builder for a [`ContainerImage`]; see [`container_image()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ContainerImageBuilder {
+    name: String,
+    engine: Engine,
+    present: bool,
+    archive: Option<AbsPath>,
+    follows_tag: bool,
+    login: Option<(String, Content)>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that Docker or Podman has an image.
+///
+/// A missing image is pulled. Containers that use exactly this image name are applied after the image, and are
+/// recreated if the image changes.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(container_image("registry.example.org/shop:4").login("deploy", Secret::from_env("REGISTRY_TOKEN")));
+/// cx.add(container_image("localhost/tools:1").archive("/srv/tools.tar").podman());
+/// # Ok(())
+/// # }
+/// ```
+pub fn container_image(name: impl Into<String>) -> ContainerImageBuilder {
+    ContainerImageBuilder {
+        name: with_default_tag(name.into()),
+        engine: Engine::default(),
+        present: true,
+        archive: None,
+        follows_tag: false,
+        login: None,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl ContainerImageBuilder {
+    engine_methods!();
+
+    /// Loads the image from a file that `docker save` wrote. The image is loaded again whenever the file contains a
+    /// different image.
+    pub fn archive<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.archive = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Keeps the image up to date with its tag. Every plan and every run queries the registry. If the tag points to a
+    /// different image, a run pulls that image. Requires Docker.
+    pub const fn follow_tag(mut self) -> Self {
+        self.follows_tag = true;
+        self
+    }
+
+    /// Logs in to the registry for this image. The password is never written to a file.
+    pub fn login(mut self, user: impl Into<String>, password: Secret) -> Self {
+        self.login = Some((user.into(), Content::secret(password.source().clone())));
+        self
+    }
+
+    /// Removes this name from the local images. Removing the last name of an image deletes the image, which fails if a
+    /// container uses it.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+impl Declare for ContainerImageBuilder {
+    type Out = ContainerImage;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new(
+            "core.container-image",
+            self.engine.resource_key(&self.name),
+        )?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<ContainerImage> {
+        self.deferred_error.check()?;
+        validate_image_name(&self.name)?;
+        let invalid = |problem: &str| Err(Error::message(format!("invalid image {}: {problem}", self.name)));
+        if self.archive.is_some() && (self.follows_tag || self.login.is_some()) {
+            return invalid("`.archive(…)` contradicts `.follow_tag()` and `.login(…)`");
+        }
+        if self.follows_tag && self.engine.is_podman {
+            return invalid("`.follow_tag()` needs Docker; with Podman, declare a new tag or a digest");
+        }
+        Ok(ContainerImage {
+            key: self.engine.resource_key(&self.name),
+            name: self.name,
+            engine: self.engine,
+            present: self.present,
+            archive: self.archive,
+            follows_tag: self.follows_tag,
+            login: self.login,
+        })
+    }
+}
+
+impl ContainerImage {
+    /// Returns the registry credentials, encoded for the header `X-Registry-Auth`.
+    fn encode_credentials(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        let Some((user, password)) = &self.login else {
+            return Ok(None);
+        };
+        let first = self.name.split_once('/').map(|(first, _)| first);
+        let registry = first.filter(|first| first.contains(['.', ':']) || *first == "localhost");
+        let login = json!({
+            "username": user,
+            "password": String::from_utf8_lossy(&password.reveal(system)?),
+            "serveraddress": registry.unwrap_or("docker.io"),
+        });
+        Ok(Some(URL_SAFE.encode(login.to_string())))
+    }
+
+    fn tool_with_long_timeout() -> ToolEnvironment {
+        ToolEnvironment {
+            timeout: HumanDuration(CHANGE_TIMEOUT),
+            ..ToolEnvironment::default()
+        }
+    }
+
+    /// Returns whether an archive contains the image with this ID. Depending on how the engine stores images, the ID is
+    /// the digest of either the image's configuration or its manifest. The configuration's digest is in
+    /// `manifest.json`. The manifest's digest is in `index.json`, which only newer archives have.
+    fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
+        let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
+        let call = Self::tool_with_long_timeout().prepare_call(system, "tar", &words)?;
+        let output = call.probe(system)?;
+        if output.stdout.is_empty() {
+            call.stdout_or_error(&output, system)?;
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).contains(id))
+    }
+
+    fn load_archive(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
+        // Use the command-line client instead of the API. The archive may not fit in memory, and the client streams it.
+        let program = self.engine.program();
+        let address = format!(
+            "--{}=unix://{}",
+            if self.engine.is_podman { "url" } else { "host" },
+            self.engine.socket()
+        );
+        let words = [program, &address, "load", "--quiet", "--input", archive.as_str()];
+        Self::tool_with_long_timeout()
+            .prepare_call(system, &format!("{program} load"), &words)?
+            .run(system)?;
+        match self.check(system)? {
+            Check::NoChange => Ok(()),
+            Check::Change(_) => Err(Error::message(format!(
+                "{archive} does not contain the image {}: expected the output of `{program} save {}`",
+                self.name, self.name
+            ))),
+        }
+    }
+}
+
+impl Converge for ContainerImage {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let Some(image) = self.engine.get(system, &format!("/images/{}/json", self.name))? else {
+            diff.compare("exists", None, self.present.then_some(true));
+            return Ok(diff.into());
+        };
+        let id = id_without_prefix(&image["Id"]);
+        if !self.present {
+            diff.push("exists", true, Shown::Absent);
+        } else if let Some(archive) = &self.archive {
+            if !Self::is_in_archive(system, archive, id)? {
+                diff.push("image", short_id(id), format!("the image in {archive}"));
+            }
+        } else if self.follows_tag {
+            let target = format!("/distribution/{}/json", self.name);
+            let remote = self
+                .engine
+                .get_with_login(system, &target, self.encode_credentials(system)?.as_deref())?;
+            let remote = remote.ok_or_else(|| Error::message(format!("the registry has no image {}", self.name)))?;
+            let wanted = json_text(&remote["Descriptor"]["digest"]);
+            let local = json_items(&image["RepoDigests"])
+                .iter()
+                .filter_map(|name| json_text(name).rsplit('@').next());
+            if !local.clone().any(|digest| digest == wanted) {
+                diff.push("digest", local.min().unwrap_or("unknown"), wanted);
+            }
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        match &self.archive {
+            _ if !self.present => self.engine.delete(system, &format!("/images/{}", self.name)),
+            Some(archive) => self.load_archive(system, archive),
+            None => self
+                .engine
+                .pull(system, &self.name, self.encode_credentials(system)?.as_deref()),
+        }
+    }
+
+    fn requires(&self, _: &Diff) -> Option<&AbsPath> {
+        self.archive.as_ref().filter(|_| self.present)
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let absent = Self {
+            present: false,
+            login: None,
+            ..self.clone()
+        };
+        self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        self.engine
+            .effects("image", &self.name, self.present)
+            .provide(self.engine.object_effect("image", &self.name))
+            .read_if(self.archive.clone().map(Effect::Path))
+    }
+}

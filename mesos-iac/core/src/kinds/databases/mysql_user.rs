@@ -1,0 +1,252 @@
+use super::sql::{
+    EXISTS_PROPERTY, Mysql, Rows, account_host_method, existence_diff, impl_declare, option_file_method,
+    require_converged,
+};
+use super::sql_password::{Password, redact_hash};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
+use crate::words::Secret;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const NATIVE_PLUGIN: &str = "mysql_native_password";
+const SHA2_PLUGIN: &str = "caching_sha2_password";
+
+/// A MySQL or MariaDB account; see [`mysql_user()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-user", key = key)]
+pub struct MysqlUser {
+    key: String,
+    server: Mysql,
+    name: String,
+    host: String,
+    present: bool,
+    password: Option<Secret>,
+    unix_socket: bool,
+    connection_limit: Option<u32>,
+}
+
+/// Builder for [`MysqlUser`]; see [`mysql_user()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct MysqlUserBuilder(MysqlUser);
+
+/// Ensures that a MySQL or MariaDB account exists.
+///
+/// An account needs either `.password(…)` or `.unix_socket()`. The name `""` selects the anonymous account, which can
+/// only be declared with `.absent()`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(mysql_user("shop").host("10.0.%").password(&Secret::from_env("SHOP_PASSWORD")));
+/// cx.add(mysql_user("").absent());
+/// # Ok(())
+/// # }
+/// ```
+pub fn mysql_user(name: impl Into<String>) -> MysqlUserBuilder {
+    MysqlUserBuilder(MysqlUser {
+        name: name.into(),
+        host: "localhost".to_owned(),
+        present: true,
+        ..MysqlUser::default()
+    })
+}
+
+impl MysqlUserBuilder {
+    account_host_method!();
+
+    /// Sets the password. The server receives only its hash.
+    pub fn password(mut self, password: &Secret) -> Self {
+        self.0.password = Some(password.clone());
+        self
+    }
+
+    /// Lets the system user of the same name log in over the socket, without a password.
+    pub const fn unix_socket(mut self) -> Self {
+        self.0.unix_socket = true;
+        self
+    }
+
+    /// Sets the maximum number of connections, or 0 for the default of the server. Unmanaged by default.
+    pub const fn connection_limit(mut self, limit: u32) -> Self {
+        self.0.connection_limit = Some(limit);
+        self
+    }
+
+    /// Drops the account.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    option_file_method!();
+}
+
+impl_declare!(MysqlUserBuilder, MysqlUser);
+
+impl MysqlUser {
+    fn key(&self) -> String {
+        format!("{}@{}", self.name, self.host)
+    }
+
+    /// Returns the authentication plugin that the account should use. If a password is declared, an existing account
+    /// keeps its current plugin, provided that it is a supported password plugin.
+    fn desired_plugin(&self, rows: &Rows) -> Result<&'static str> {
+        let is_old = rows
+            .find_first(&["version"])
+            .is_some_and(|[version]| version.starts_with("5."));
+        Ok(
+            match rows
+                .find_first(&["user", &self.name, &self.host])
+                .map(|[plugin]| plugin)
+            {
+                _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
+                _ if self.unix_socket => "auth_socket",
+                Some(NATIVE_PLUGIN) => NATIVE_PLUGIN,
+                Some(SHA2_PLUGIN) => SHA2_PLUGIN,
+                None | Some("" | "unix_socket" | "auth_socket") => {
+                    if is_mariadb(rows) || is_old {
+                        NATIVE_PLUGIN
+                    } else {
+                        SHA2_PLUGIN
+                    }
+                }
+                Some(other) => {
+                    return Err(Error::message(format!(
+                        "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE_PLUGIN} or \
+                     {SHA2_PLUGIN}; change the plugin with `ALTER USER`",
+                        self.key
+                    )));
+                }
+            },
+        )
+    }
+}
+
+impl Converge for MysqlUser {
+    crate::kinds::support::builder::merge_method!({
+        key: equal, server: equal, name: equal, host: equal, present: equal, unix_socket: equal, password: either,
+        connection_limit: either,
+    });
+
+    fn validate(&self) -> Result<()> {
+        self.server.validate()?;
+        Mysql::check_name("host", &self.host, 255)?;
+        if self.present || !self.name.is_empty() {
+            Mysql::check_name("user name", &self.name, 128)?;
+        }
+        match self.present && self.password.is_some() == self.unix_socket {
+            true => Err(Error::message(format!(
+                "invalid login method of `{}`: expected either `.password(…)` or `.unix_socket()`",
+                self.key()
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let rows = self.server.account_rows(system)?;
+        let mut diff = existence_diff(rows.has(&["user", &self.name, &self.host]), self.present);
+        let user = rows.find_first(&["user", &self.name, &self.host]);
+        if self.present {
+            diff.compare(
+                "plugin",
+                user.map(|[plugin, _, _]| plugin),
+                Some(self.desired_plugin(&rows)?),
+            );
+            if let Some(secret) = &self.password {
+                let password = Password::reveal(system, secret)?;
+                match user.map(|[_, stored, _]| stored) {
+                    None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
+                    Some(stored) if decode_hex(stored).is_some_and(|stored| password.matches_mysql_hash(&stored)) => {}
+                    Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
+                }
+            }
+            let limit = self.connection_limit.map(|limit| limit.to_string());
+            diff.compare("connection limit", user.map(|[_, _, limit]| limit), limit.as_deref());
+        }
+        if rows.find_first(&["login"]) == Some([&self.key]) && (diff.has(EXISTS_PROPERTY) || diff.has("plugin")) {
+            return Err(Error::message(format!(
+                "cannot drop `{}` or change its login method: mesos-iac logs in with this account; select another \
+                 login with `.option_file(…)`",
+                self.key
+            )));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let client = self.server.client(system)?;
+        let account = Mysql::quote_account(&self.name, &self.host);
+        if !self.present {
+            return client.execute(system, &[format!("DROP USER {account}")]);
+        }
+        let rows = self.server.account_rows(system)?;
+        let plugin = self.desired_plugin(&rows)?;
+        let password = self.password.as_ref().map(|secret| Password::reveal(system, secret));
+        let hash = match password.transpose()? {
+            Some(password) if plugin == SHA2_PLUGIN => Some(password.mysql_sha2_hash()?),
+            password => password.map(|password| password.mysql_native_hash()),
+        };
+        let quoted = hash.as_deref().map(Mysql::quote_string);
+        let mut statements = Vec::new();
+        match quoted {
+            _ if !diff.has("plugin") && !diff.has("password") => {}
+            // Unlike `ALTER USER`, `SET PASSWORD` keeps additional login methods, such as the socket login that `root`
+            // has in MariaDB.
+            Some(hash) if !diff.has("plugin") && plugin == NATIVE_PLUGIN && is_mariadb(&rows) => {
+                statements.push(format!("SET PASSWORD FOR {account} = {hash}"));
+            }
+            hash => {
+                let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
+                let hash = hash.map(|hash| format!(" AS {hash}")).unwrap_or_default();
+                statements.push(format!("{verb} USER {account} IDENTIFIED WITH {plugin}{hash}"));
+            }
+        }
+        if let Some(limit) = self.connection_limit {
+            statements.push(format!("ALTER USER {account} WITH MAX_USER_CONNECTIONS {limit}"));
+        }
+        client
+            .execute(system, &statements)
+            .map_err(|error| redact_hash(error, hash.as_deref()))?;
+        // Check that the change took effect, unless mesos-iac itself logs in with the changed account. The client's
+        // option file may then still hold the old password, so the check could fail to log in.
+        match rows.find_first(&["login"]) == Some([&self.key]) {
+            true => Ok(()),
+            false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),
+        }
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.present && diff.has(EXISTS_PROPERTY))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server.clone(),
+            name: self.name.clone(),
+            host: self.host.clone(),
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        self.server
+            .effects()
+            .write(Mysql::object_effect("user", &self.key))
+            .removing(!self.present)
+    }
+}
+
+fn is_mariadb(rows: &Rows) -> bool {
+    rows.find_first(&["version"])
+        .is_some_and(|[version]| version.contains("MariaDB"))
+}
+
+fn decode_hex(digits: &str) -> Option<Vec<u8>> {
+    let byte = |start: usize| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
+    (0..digits.len()).step_by(2).map(byte).collect()
+}

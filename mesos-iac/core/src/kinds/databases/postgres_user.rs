@@ -1,0 +1,289 @@
+use super::postgres_catalog::ROLE_ATTRIBUTES;
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, port_method, require_converged,
+    unknown_object_error,
+};
+use super::sql_password::{Password, redact_hash};
+use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
+use crate::words::Secret;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A PostgreSQL role; see [`postgres_user()`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-user", key = key)]
+pub struct PostgresUser {
+    key: String,
+    server: Postgres,
+    name: String,
+    present: bool,
+    password: Option<Secret>,
+    /// The managed attributes of the role, by SQL keyword, such as `login`.
+    attributes: BTreeMap<String, bool>,
+    connection_limit: Option<i32>,
+    /// The managed memberships, by role: `true` if the user must be a member, `false` if it must not.
+    memberships: BTreeMap<String, bool>,
+}
+
+/// Builder for [`PostgresUser`]; see [`postgres_user()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct PostgresUserBuilder(PostgresUser);
+
+/// Ensures that a PostgreSQL user or role exists.
+///
+/// Attributes and memberships that are not declared stay unchanged. A new user can log in, unless `.login(false)` is
+/// set. PostgreSQL refuses to drop a user who owns objects or has privileges.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(postgres_user("readers").login(false));
+/// cx.add(postgres_user("shop").password(&Secret::from_env("SHOP_PASSWORD")).member_of(["readers"]));
+/// # Ok(())
+/// # }
+/// ```
+pub fn postgres_user(name: impl Into<String>) -> PostgresUserBuilder {
+    PostgresUserBuilder(PostgresUser {
+        name: name.into(),
+        present: true,
+        ..PostgresUser::default()
+    })
+}
+
+impl PostgresUserBuilder {
+    /// Sets the password. The secret holds either plain text or a SCRAM or MD5 verifier (a password hash). The server
+    /// receives only a verifier.
+    pub fn password(mut self, password: &Secret) -> Self {
+        self.0.password = Some(password.clone());
+        self
+    }
+
+    /// Sets whether the user can log in.
+    pub fn login(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("login".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user bypasses all permission checks.
+    pub fn superuser(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("superuser".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user can create databases.
+    pub fn createdb(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("createdb".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user can create and change roles.
+    pub fn createrole(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("createrole".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user can start replication.
+    pub fn replication(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("replication".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user has the privileges of its roles without `SET ROLE`.
+    pub fn inherit(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("inherit".to_owned(), is_on);
+        self
+    }
+
+    /// Sets whether the user bypasses row-level security.
+    pub fn bypassrls(mut self, is_on: bool) -> Self {
+        self.0.attributes.insert("bypassrls".to_owned(), is_on);
+        self
+    }
+
+    /// Sets the maximum number of connections, or -1 for no limit.
+    pub const fn connection_limit(mut self, limit: i32) -> Self {
+        self.0.connection_limit = Some(limit);
+        self
+    }
+
+    /// Makes the user a member of these roles, and keeps other memberships.
+    pub fn member_of(mut self, roles: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.0
+            .memberships
+            .extend(roles.into_iter().map(|role| (role.into(), true)));
+        self
+    }
+
+    /// Removes the user from these roles.
+    pub fn not_member_of(mut self, roles: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.0
+            .memberships
+            .extend(roles.into_iter().map(|role| (role.into(), false)));
+        self
+    }
+
+    /// Drops the user.
+    pub const fn absent(mut self) -> Self {
+        self.0.present = false;
+        self
+    }
+
+    port_method!();
+}
+
+impl_declare!(PostgresUserBuilder, PostgresUser);
+
+impl PostgresUser {
+    fn key(&self) -> String {
+        self.server.resource_key(&self.name)
+    }
+
+    /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5.
+    fn hash_password(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
+        let sql = "SELECT 'encryption', current_setting('password_encryption');";
+        let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;
+        let [encryption] = rows.find_first(&["encryption"]).unwrap_or_default();
+        Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)
+    }
+}
+
+impl Converge for PostgresUser {
+    crate::kinds::support::builder::merge_method!({
+        key: equal, server: equal, name: equal, present: equal, password: either, connection_limit: either,
+        attributes: entries, memberships: entries,
+    });
+
+    fn validate(&self) -> Result<()> {
+        Postgres::check_name("user name", &self.name)?;
+        self.memberships
+            .keys()
+            .try_for_each(|role| Postgres::check_name("role name", role))?;
+        if self.name.starts_with("pg_") || ["public", "PUBLIC", "none"].contains(&&*self.name) {
+            return Err(invalid_error(
+                "user name",
+                &self.name,
+                "a name that PostgreSQL does not reserve",
+            ));
+        }
+        if self.memberships.contains_key(&self.name) {
+            return Err(invalid_error("membership", &self.name, "a role other than the user"));
+        }
+        let is_off = |attribute: &str| self.attributes.get(attribute) == Some(&false);
+        if self.name == Postgres::ADMIN && (!self.present || is_off("login") || is_off("superuser")) {
+            return Err(Error::message(
+                "cannot drop or restrict the user `postgres`: mesos-iac logs in as this superuser",
+            ));
+        }
+        match self.connection_limit {
+            Some(limit @ ..-1) => Err(invalid_error("connection limit", &limit.to_string(), "-1 or more")),
+            _ => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let rows = self.server.server_rows(system)?;
+        let user = rows.find_first::<{ 2 + ROLE_ATTRIBUTES.len() }>(&["user", &self.name]);
+        let mut diff = existence_diff(user.is_some(), self.present);
+        if !self.present {
+            return Ok(diff.into());
+        }
+        for (index, (keyword, _)) in ROLE_ATTRIBUTES.into_iter().enumerate() {
+            let current = user.map(|user| user[2 + index] == "true");
+            diff.compare(keyword, current, self.attributes.get(keyword).copied());
+        }
+        let limit = self.connection_limit.map(|limit| limit.to_string());
+        diff.compare("connection limit", user.map(|[limit, ..]| limit), limit.as_deref());
+        if let Some(secret) = &self.password {
+            let password = Password::reveal_for_postgres(system, secret)?;
+            match user.map(|[_, stored, ..]| stored) {
+                None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
+                Some(stored) if password.matches_postgres_hash(&self.name, stored)? => {}
+                Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
+            }
+        }
+        for (role, &desired) in &self.memberships {
+            if desired && !rows.has(&["user", role]) {
+                return Err(unknown_object_error("role", role));
+            }
+            let is_member = rows.has(&["member", &self.name, role]);
+            diff.compare(&format!("member of {role}"), Some(is_member), Some(desired));
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let client = self.server.client(Postgres::ADMIN)?;
+        let name = Postgres::quote_identifier(&self.name);
+        if !self.present {
+            return client.execute(system, &[format!("DROP ROLE {name}")]);
+        }
+        let secret = self.password.as_ref().filter(|_| diff.has("password"));
+        let verifier = secret.map(|secret| self.hash_password(system, secret)).transpose()?;
+        let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
+        let mut words = vec![format!("{verb} USER {name}")];
+        for (keyword, _) in ROLE_ATTRIBUTES.into_iter().filter(|(keyword, _)| diff.has(keyword)) {
+            let is_on = self.attributes.get(keyword) == Some(&true);
+            words.push(format!("{}{keyword}", if is_on { "" } else { "no" }));
+        }
+        words.extend(self.connection_limit.map(|limit| format!("CONNECTION LIMIT {limit}")));
+        words.extend(
+            verifier
+                .iter()
+                .map(|verifier| format!("PASSWORD {}", Postgres::quote_string(verifier))),
+        );
+        let mut statements = vec!["BEGIN".to_owned(), words.join(" ")];
+        for (role, is_member) in &self.memberships {
+            if diff.has(&format!("member of {role}")) {
+                let role = Postgres::quote_identifier(role);
+                statements.push(match is_member {
+                    true => format!("GRANT {role} TO {name}"),
+                    false => format!("REVOKE {role} FROM {name}"),
+                });
+            }
+        }
+        statements.push("COMMIT".to_owned());
+        client
+            .execute(system, &statements)
+            .map_err(|error| redact_hash(error, verifier.as_deref()))?;
+        match self.memberships.values().all(|is_member| *is_member) {
+            true => Ok(()),
+            false => require_converged(self, system, "revoke the membership as the user who granted it"),
+        }
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.present && diff.has(EXISTS_PROPERTY))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let inverse = Self {
+            key: self.key.clone(),
+            server: self.server,
+            name: self.name.clone(),
+            ..Self::default()
+        };
+        self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn effects(&self) -> Effects {
+        let server = self.server;
+        let mut effects = server
+            .effects()
+            .write(server.object_effect("user", &self.name))
+            .removing(!self.present);
+        effects
+            .reads
+            .extend(self.memberships.keys().map(|role| server.object_effect("user", role)));
+        effects
+            .provides
+            .extend((!self.present).then(|| server.dropped_users_effect()));
+        effects
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["psql"]
+    }
+}

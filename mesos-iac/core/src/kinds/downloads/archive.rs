@@ -1,0 +1,244 @@
+use crate::kinds::files::exclusive::reject_shared_archive_directory;
+use crate::kinds::files::existing_entry::path_conflict;
+use crate::kinds::files::file::resolve_location;
+use crate::kinds::support::builder::{DeferredError, attribute_methods, compare_attributes, validate_ownership};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathAttributes, PathChange, PathKind, ReadSystem,
+    Result, Sha256Digest, Shown, System, Unpack,
+};
+use crate::words::{AbsPath, ResourceId, Text};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A directory unpacked from an archive; see [`archive()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.archive", key = path)]
+pub struct Archive {
+    path: AbsPath,
+    from: AbsPath,
+    sha256: Sha256Digest,
+    strip: u32,
+    attributes: PathAttributes,
+}
+
+/// Builder for an [`Archive`]; see [`archive()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ArchiveBuilder {
+    path: String,
+    from: Option<AbsPath>,
+    sha256: Option<Sha256Digest>,
+    strip: u32,
+    attributes: PathAttributes,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a directory contains the unpacked files of an archive. Each unpacking replaces the whole directory,
+/// which deletes all other files in it.
+///
+/// The archive is a file on the host. The [`download`](crate::kinds::download()), [`file`](crate::kinds::file()) or package that
+/// provides it is applied first.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// # const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+/// cx.add(
+///     archive("/opt/marathon")
+///         .from("/var/cache/marathon-1.5.12.tgz")
+///         .sha256(DIGEST)
+///         .strip(1),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The host's `tar` unpacks the archive into a new directory next to `path`. Root owns all unpacked files. The new
+/// directory then replaces the one at `path`, atomically if the file system supports that. **All files in the replaced
+/// directory are deleted**, so keep data elsewhere. As a safeguard, the resource fails if the existing directory is not
+/// empty and was not unpacked from an archive. To unpack into a directory that also holds other files, use
+/// [`archive_files`](crate::kinds::archive_files()).
+///
+/// The file `.mesos-iac-archive` in the directory records the digest of the unpacked archive. As long as that record is
+/// up to date, runs do not check the unpacked files, and the archive itself may be deleted. The directory is kept if
+/// the run is reverted or the resource is removed from the definition. Sandboxes do not unpack archives, and report the
+/// result as unknown.
+pub fn archive(path: impl Into<String>) -> ArchiveBuilder {
+    ArchiveBuilder {
+        path: path.into(),
+        from: None,
+        sha256: None,
+        strip: 0,
+        attributes: PathAttributes::default(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl ArchiveBuilder {
+    /// Sets the path of the archive on the host. All formats that `tar` detects are supported.
+    pub fn from<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.from = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the SHA-256 digest of the archive, as printed by `sha256sum`.
+    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
+        let digest = digest.as_text();
+        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
+        self
+    }
+
+    /// Removes this number of leading directories from each path in the archive. Use 1 if all files are in a directory
+    /// such as `marathon-1.5.12/`.
+    pub const fn strip(mut self, directories: u32) -> Self {
+        self.strip = directories;
+        self
+    }
+
+    attribute_methods!();
+}
+
+impl Declare for ArchiveBuilder {
+    type Out = Archive;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.archive", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Archive> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        reject_shared_archive_directory(&path)?;
+        let (Some(from), Some(sha256)) = (self.from, self.sha256) else {
+            return Err(Error::message(format!(
+                "incomplete archive {path}: `.from(…)` and `.sha256(…)` are required"
+            )));
+        };
+        if from.is_within(&path) {
+            return Err(Error::message(format!(
+                "invalid archive {path}: unpacking replaces this directory, but the archive file {from} is inside it"
+            )));
+        }
+        Ok(Archive {
+            path,
+            from,
+            sha256,
+            strip: self.strip,
+            attributes: self.attributes,
+        })
+    }
+}
+
+impl Archive {
+    /// Returns the path of the directory.
+    #[must_use]
+    pub const fn path(&self) -> &AbsPath {
+        &self.path
+    }
+
+    /// Returns the path of the archive file and its digest.
+    #[cfg(feature = "testing")]
+    pub(crate) const fn archive_path_and_digest(&self) -> (&AbsPath, &Sha256Digest) {
+        (&self.from, &self.sha256)
+    }
+
+    fn unpack_parameters(&self) -> Unpack<'_> {
+        Unpack {
+            archive: &self.from,
+            sha256: &self.sha256,
+            strip: self.strip,
+            attributes: &self.attributes,
+        }
+    }
+}
+
+impl Converge for Archive {
+    crate::kinds::support::builder::merge_method!({
+        path: equal, from: equal, sha256: equal, strip: equal, attributes: attributes,
+    });
+
+    fn validate(&self) -> Result<()> {
+        validate_ownership(&self.attributes)
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        let desired = self.unpack_parameters().marker_text();
+        let shown = |text: &str| text.trim_end().replace('\n', ", ");
+        let entry = system.entry(&self.path)?;
+        match &entry {
+            None => diff.push("archive", Shown::Absent, shown(&desired)),
+            Some(entry) if entry.kind != PathKind::Directory => {
+                return Err(path_conflict(&self.path, &entry.kind, "a directory").into());
+            }
+            Some(_) => match system.read(&self.unpack_parameters().marker_in(&self.path)?)? {
+                Some(marker) if marker == desired.as_bytes() => {}
+                Some(marker) => diff.push("archive", shown(&String::from_utf8_lossy(&marker)), shown(&desired)),
+                None if system.list(&self.path)?.is_none_or(|names| names.is_empty()) => {
+                    diff.push("archive", "an empty directory", shown(&desired));
+                }
+                None => {
+                    return Err(Error::message(format!(
+                        "cannot unpack {} to {}: the directory contains other files; move them away, or use another directory",
+                        self.from, self.path
+                    )));
+                }
+            },
+        }
+        compare_attributes(&mut diff, entry.as_ref(), &self.attributes, system)?;
+        if !diff.is_empty() {
+            let change = match diff.has("archive") {
+                true => PathChange::Unpack,
+                false => PathChange::Attributes,
+            };
+            system.require_changeable(&self.path, change)?;
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has("archive") {
+            system.unpack(&self.path, &self.unpack_parameters())?;
+        } else {
+            system.set_attributes(&self.path, &self.attributes)?;
+        }
+        Ok(())
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("archive").then_some(&self.path)
+    }
+
+    fn requires(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("archive").then_some(&self.from)
+    }
+
+    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        let marker = system.read(&self.unpack_parameters().marker_in(&self.path)?)?;
+        Ok(Some(marker.map_or_else(
+            || "absent".to_owned(),
+            |marker| String::from_utf8_lossy(&marker).into_owned(),
+        )))
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        resolve_location(system, &self.path, false)
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Path(self.path.clone()))
+            .provide(Effect::Path(self.path.clone()))
+            .read(Effect::Path(self.from.clone()))
+            .read(Effect::Package("tar".to_owned()))
+            .read_if(self.attributes.owner.clone().map(Effect::User))
+            .read_if(self.attributes.group.clone().map(Effect::Group))
+    }
+}

@@ -1,0 +1,274 @@
+use crate::kinds::files::existing_entry::create_parents;
+use crate::kinds::files::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within};
+use crate::kinds::support::builder::{DeferredError, tree_methods};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathKind, ReadSystem,
+    Resource, Result, Sha256Digest, System, Unpack,
+};
+use crate::words::{AbsPath, ResourceId, Text};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// Directory in which archives are unpacked, each in its own subdirectory.
+const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";
+
+/// The files that an archive adds to a shared directory; see [`archive_files()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.archive-files", key = name)]
+pub struct ArchiveFiles {
+    name: String,
+    from: AbsPath,
+    sha256: Sha256Digest,
+    to: AbsPath,
+    strip: u32,
+    only: Vec<String>,
+    options: TreeOptions,
+}
+
+/// Builder for [`ArchiveFiles`]; see [`archive_files()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ArchiveFilesBuilder {
+    name: String,
+    from: Option<AbsPath>,
+    sha256: Option<Sha256Digest>,
+    to: Option<AbsPath>,
+    strip: u32,
+    only: Vec<String>,
+    options: TreeOptions,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// # const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+/// cx.add(
+///     archive_files("exporter")
+///         .from("/var/cache/exporter-1.8.tgz")
+///         .sha256(DIGEST)
+///         .strip(1)
+///         .only(["exporter"])
+///         .to("/usr/local/bin"),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The resource is identified by `name` rather than by its directory, so several archives can share a directory. Use
+/// [`archive`](crate::kinds::archive()) if the directory holds only one archive's files.
+///
+/// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`. Its files are then copied from there, as
+/// [`copy`](crate::kinds::copy()) would copy them. Every run compares the copies with the unpacked files and repairs any
+/// differences. Existing directories keep their owner, group and mode. Copied files are never removed, even if a newer
+/// archive lacks them or the resource is removed from the definition. Sandboxes report the result as unknown.
+pub fn archive_files(name: impl Into<String>) -> ArchiveFilesBuilder {
+    ArchiveFilesBuilder {
+        name: name.into(),
+        from: None,
+        sha256: None,
+        to: None,
+        strip: 0,
+        only: Vec::new(),
+        options: TreeOptions::default(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl ArchiveFilesBuilder {
+    /// Sets the path of the archive on the host. All formats that `tar` detects are supported.
+    pub fn from<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.from = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Sets the SHA-256 digest of the archive, as printed by `sha256sum`.
+    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
+        let digest = digest.as_text();
+        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
+        self
+    }
+
+    /// Sets the directory that receives the files. Its parent must exist.
+    pub fn to<D>(mut self, directory: impl Text<D>) -> Self {
+        let directory = directory.as_text();
+        self.to = self.deferred_error.catch(AbsPath::new(directory));
+        self
+    }
+
+    /// Removes this number of leading directories from each path in the archive.
+    pub const fn strip(mut self, directories: u32) -> Self {
+        self.strip = directories;
+        self
+    }
+
+    /// Copies only the listed files and directories, such as `bin/app`. Write each path without the leading directories
+    /// that `.strip(…)` removes. Resources that use the listed paths are applied after this resource.
+    pub fn only<W: Into<String>>(mut self, paths: impl IntoIterator<Item = W>) -> Self {
+        self.only.extend(paths.into_iter().map(Into::into));
+        self
+    }
+
+    tree_methods!();
+}
+
+impl Declare for ArchiveFilesBuilder {
+    type Out = ArchiveFiles;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.archive-files", self.name.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<ArchiveFiles> {
+        self.deferred_error.check()?;
+        let name = self.name;
+        let (Some(from), Some(sha256), Some(to)) = (self.from, self.sha256, self.to) else {
+            return Err(Error::message(format!(
+                "incomplete archive {name}: `.from(…)`, `.sha256(…)` and `.to(…)` are required"
+            )));
+        };
+        let files = ArchiveFiles {
+            name,
+            from,
+            sha256,
+            to,
+            strip: self.strip,
+            only: self.only,
+            options: self.options,
+        };
+        files.validate()?;
+        Ok(files)
+    }
+}
+
+impl ArchiveFiles {
+    /// Returns the path of the archive file and its digest.
+    #[cfg(feature = "testing")]
+    pub(crate) const fn archive_path_and_digest(&self) -> (&AbsPath, &Sha256Digest) {
+        (&self.from, &self.sha256)
+    }
+
+    fn cache_directory(&self) -> Result<AbsPath> {
+        Ok(AbsPath::new(CACHE_DIRECTORY)?.join(&self.name)?)
+    }
+
+    const fn unpack_parameters(&self) -> Unpack<'_> {
+        Unpack {
+            archive: &self.from,
+            sha256: &self.sha256,
+            strip: self.strip,
+            attributes: &PathAttributes::UNMANAGED,
+        }
+    }
+
+    fn read_unpacked_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+        let cache = self.cache_directory()?;
+        let marker = self.unpack_parameters().marker_in(&cache)?;
+        let mut items = tree::list_source_items(&cache, &self.options, system)?;
+        let is_selected = |name: &str| {
+            let is_related = |path: &String| is_within(name, path) || is_within(path, name);
+            self.only.is_empty() || self.only.iter().any(is_related)
+        };
+        items.retain(|item| item.name != marker.file_name() && is_selected(&item.name));
+        let is_missing = |path: &&String| items.iter().all(|item| item.name != **path);
+        if let Some(path) = self.only.iter().find(is_missing).filter(|_| !system.is_simulated()) {
+            return Err(Error::message(format!(
+                "cannot unpack {path}: {} has no such path; its content is in {cache}",
+                self.from
+            )));
+        }
+        Ok(Tree {
+            path: &self.to,
+            items,
+            options: &self.options,
+            existing: ExistingEntryPolicy::Share,
+        })
+    }
+}
+
+impl Converge for ArchiveFiles {
+    fn validate(&self) -> Result<()> {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+        if !self.name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !self.name.chars().all(is_plain) {
+            return Err(Error::message(format!(
+                "invalid archive name {:?}: expected letters, digits and `._-`; set the directory with `.to(…)`",
+                self.name
+            )));
+        }
+        for path in &self.only {
+            if path.split('/').any(|part| matches!(part, "" | "." | "..")) || path.contains('*') {
+                return Err(Error::message(format!(
+                    "invalid path {path:?} in an archive: expected a relative path such as `bin/app`"
+                )));
+            }
+            self.to.join(path)?;
+        }
+        self.cache_directory()?;
+        self.options.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let marker = system.read(&self.unpack_parameters().marker_in(&self.cache_directory()?)?)?;
+        let desired = self.unpack_parameters().marker_text();
+        if marker.as_deref() == Some(desired.as_bytes()) {
+            return Ok(self.read_unpacked_tree(system)?.compare(system)?.into());
+        }
+        let existing = system.entry(&system.resolve(&self.to)?)?;
+        if let Some(other) = existing.filter(|entry| entry.kind != PathKind::Directory) {
+            return Err(
+                crate::kinds::files::existing_entry::path_conflict(&self.to, &other.kind, "a directory").into(),
+            );
+        }
+        let shown = |text: &str| text.trim_end().replace('\n', ", ");
+        let mut diff = Diff::new();
+        let current = marker.map(|marker| shown(&String::from_utf8_lossy(&marker)));
+        diff.push("archive", current, shown(&desired));
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !diff.has("archive") {
+            return self.read_unpacked_tree(system)?.apply(diff, system);
+        }
+        let cache = self.cache_directory()?;
+        create_parents(&cache, &AbsPath::new(CACHE_DIRECTORY)?, system)?;
+        system.unpack(&cache, &self.unpack_parameters())?;
+        let tree = self.read_unpacked_tree(system)?;
+        tree.apply(&tree.compare(system)?, system)
+    }
+
+    fn makes(&self, _: &Diff) -> Option<&AbsPath> {
+        Some(&self.to)
+    }
+
+    fn requires(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("archive").then_some(&self.from)
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        let mut completed = self.clone();
+        completed
+            .options
+            .record_paths_of_other_resources(&self.to, ExistingEntryPolicy::Share, paths);
+        Some(Box::new(completed))
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = self.options.effects().read(Effect::Package("tar".to_owned()));
+        effects.writes.extend(self.cache_directory().map(Effect::Path));
+        let selected = self.only.iter().filter_map(|path| self.to.join(path).ok());
+        effects.provides.extend(selected.map(Effect::Path));
+        effects
+            .read(Effect::Path(self.from.clone()))
+            .read(Effect::Path(self.to.clone()))
+    }
+}

@@ -1,0 +1,294 @@
+use super::curl::without_login;
+use crate::kinds::UnverifiedDownloadBuilder;
+use crate::kinds::files::existing_entry::{path_conflict, require_lasting_target};
+use crate::kinds::files::file::resolve_location;
+use crate::kinds::files::rendered::validate_single_line;
+use crate::kinds::support::builder::{DeferredError, attribute_methods, compare_attributes, validate_ownership};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, Fetch, HostView, Kind as _, PathAttributes, PathChange,
+    PathKind, ReadSystem, Resource, Result, Sha256Digest, Shown, System,
+};
+use crate::words::{AbsPath, ResourceId, Text};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// A downloaded file; see [`download()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.download", key = path)]
+pub struct Download {
+    path: AbsPath,
+    url: String,
+    sha256: Sha256Digest,
+    attributes: PathAttributes,
+}
+
+/// Builder for a [`Download`]; see [`download()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct DownloadBuilder {
+    path: String,
+    url: Option<String>,
+    sha256: Option<Sha256Digest>,
+    attributes: PathAttributes,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a file is downloaded from a URL and has the given digest.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// # const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+/// cx.add(package("curl"));
+/// cx.add(
+///     download("/var/cache/marathon-1.5.12.tgz")
+///         .url("https://downloads.example.com/marathon-1.5.12.tgz")
+///         .sha256(DIGEST),
+/// );
+/// cx.add(archive("/opt/marathon").from("/var/cache/marathon-1.5.12.tgz").sha256(DIGEST).strip(1));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The host downloads the file with `curl`, using the host's certificates and the proxy settings in `/etc/environment`
+/// (`http_proxy`, `https_proxy` and `no_proxy`). If you declare the package `curl`, it is installed before the
+/// download. You need not trust the server, because the digest is verified before the file is replaced. Every later run
+/// verifies the digest again. An interrupted download leaves no partial file.
+///
+/// Properties that are not set are left unchanged. A new file is owned by root and has mode 0644. The file is kept if
+/// the run is reverted. A sandbox has no network, so it reports the result as unknown if the file is missing.
+pub fn download(path: impl Into<String>) -> DownloadBuilder {
+    DownloadBuilder {
+        path: path.into(),
+        url: None,
+        sha256: None,
+        attributes: PathAttributes::default(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl DownloadBuilder {
+    /// Sets the URL: `http://…` or `https://…`. A URL with a password is rejected, because all users of the host can
+    /// see the URL in the process list.
+    pub fn url<D>(mut self, url: impl Text<D>) -> Self {
+        let url = url.as_text();
+        self.url = self.deferred_error.catch(validate_download_url(url));
+        self
+    }
+
+    /// Sets the SHA-256 digest of the file, as printed by `sha256sum`.
+    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
+        let digest = digest.as_text();
+        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
+        self
+    }
+
+    /// Trusts the server and downloads the file only once. Add `.update_when_modified()` to download it again whenever
+    /// it changes on the server.
+    ///
+    /// Call this method after `.url(…)`. Any existing file counts as downloaded, even if the URL has changed.
+    pub const fn without_digest(self) -> UnverifiedDownloadBuilder {
+        UnverifiedDownloadBuilder::new(self)
+    }
+
+    attribute_methods!();
+}
+
+pub(super) fn validate_download_url(url: &str) -> Result<String> {
+    let shown = without_login(url);
+    validate_single_line("download URL", &shown)?;
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    let authority = rest.and_then(|rest| rest.split('/').next()).unwrap_or_default();
+    // Reject brackets and braces, because curl would expand them as patterns.
+    if authority.is_empty()
+        || authority.contains('@')
+        || url.contains(|c: char| c.is_whitespace() || c.is_control() || "[]{}\\".contains(c))
+    {
+        return Err(Error::message(format!(
+            "invalid download URL {shown:?}: expected `http://…` or `https://…`, without spaces, brackets or a password"
+        )));
+    }
+    Ok(url.to_owned())
+}
+
+impl DownloadBuilder {
+    pub(super) fn resource_id(&self, kind: &str) -> Result<ResourceId> {
+        Ok(ResourceId::new(kind, AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    /// Validates the options, and returns the path, the URL, the digest and the attributes.
+    pub(super) fn into_validated_parts(
+        self,
+    ) -> Result<(AbsPath, Option<String>, Option<Sha256Digest>, PathAttributes)> {
+        self.deferred_error.check()?;
+        Ok((AbsPath::new(&self.path)?, self.url, self.sha256, self.attributes))
+    }
+}
+
+impl Declare for DownloadBuilder {
+    type Out = Download;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        self.resource_id(Download::KIND)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Download> {
+        match self.into_validated_parts()? {
+            (path, Some(url), Some(sha256), attributes) => Ok(Download {
+                path,
+                url,
+                sha256,
+                attributes,
+            }),
+            (path, ..) => Err(Error::message(format!(
+                "incomplete download {path}: `.url(…)` and `.sha256(…)` are required; to trust the server instead, use \
+                 `.without_digest()`"
+            ))),
+        }
+    }
+}
+
+impl Download {
+    /// Returns the path.
+    #[must_use]
+    pub const fn path(&self) -> &AbsPath {
+        &self.path
+    }
+
+    /// Returns the URL.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Returns the expected SHA-256 digest of the file.
+    #[must_use]
+    pub const fn sha256(&self) -> &Sha256Digest {
+        &self.sha256
+    }
+}
+
+impl Converge for Download {
+    crate::kinds::support::builder::merge_method!({
+        path: equal, url: equal, sha256: equal, attributes: attributes,
+    });
+
+    fn validate(&self) -> Result<()> {
+        validate_download_url(&self.url)?;
+        validate_ownership(&self.attributes)
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        check_file(&self.path, &self.attributes, system, |_| {
+            let mut diff = Diff::new();
+            let current = system.digest(&self.path)?;
+            if current.as_ref() != Some(&self.sha256) {
+                let current = current.map_or(Shown::Absent, |digest| digest.to_string().into());
+                diff.push("sha256", current, self.sha256.to_string());
+            }
+            Ok(diff)
+        })
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !diff.has("sha256") {
+            return Ok(system.set_attributes(&system.resolve(&self.path)?, &self.attributes)?);
+        }
+        let fetch = Fetch {
+            url: &self.url,
+            sha256: &self.sha256,
+            attributes: &self.attributes,
+        };
+        Ok(system.fetch(&self.path, &fetch)?)
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        diff.has("sha256").then_some(&self.path)
+    }
+
+    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        digest_or_absent(&self.path, system)
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        resolve_location(system, &self.path, true)
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        Some(Box::new(crate::kinds::File::absent_at(self.path.clone())))
+    }
+
+    fn effects(&self) -> Effects {
+        download_effects(&self.path, &self.attributes)
+    }
+}
+
+/// Compares a downloaded file with its desired state. Calls `compare_content` to compare the content, and passes `true`
+/// if the file exists.
+pub(super) fn check_file(
+    path: &AbsPath,
+    attributes: &PathAttributes,
+    system: &dyn ReadSystem,
+    compare_content: impl FnOnce(bool) -> Result<Diff>,
+) -> Result<Check> {
+    let target = system.resolve(path)?;
+    if system.entry(path)?.is_some_and(|entry| entry.kind != PathKind::File) {
+        require_lasting_target(path, &target, "")?;
+    }
+    let entry = system.entry(&target)?;
+    if let Some(entry) = entry.as_ref().filter(|entry| entry.kind != PathKind::File) {
+        return Err(path_conflict(path, &entry.kind, "a file").into());
+    }
+    let mut diff = compare_content(entry.is_some())?;
+    let change = match diff.is_empty() {
+        true => PathChange::Attributes,
+        false => PathChange::Write,
+    };
+    compare_attributes(&mut diff, entry.as_ref(), attributes, system)?;
+    if !diff.is_empty() {
+        system.require_changeable(&target, change)?;
+    }
+    Ok(diff.into())
+}
+
+pub(super) fn digest_or_absent(path: &AbsPath, system: &dyn ReadSystem) -> Result<Option<String>> {
+    let digest = system.digest(path)?.map(|digest| digest.to_string());
+    Ok(Some(digest.unwrap_or_else(|| "absent".to_owned())))
+}
+
+pub(super) fn download_effects(path: &AbsPath, attributes: &PathAttributes) -> Effects {
+    Effects::none()
+        .write(Effect::Path(path.clone()))
+        .read(Effect::Package("curl".to_owned()))
+        .read_if(attributes.owner.clone().map(Effect::User))
+        .read_if(attributes.group.clone().map(Effect::Group))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejects_urls_that_curl_would_interpret() {
+        for url in ["http://a/b?c=d&e", "https://a.example.com:8443/b%20c.tgz"] {
+            assert_eq!(validate_download_url(url).unwrap(), url);
+        }
+        for url in [
+            "ftp://a/b",
+            "https://",
+            "https://u:p@a/b",
+            "http://a/{b,c}",
+            "http://a/b c",
+            "-o/etc/passwd",
+            "",
+        ] {
+            assert!(validate_download_url(url).is_err(), "{url}");
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Files from other machines: downloads, archives and Git checkouts.
+
+mod archive;
+mod archive_files;
+pub(super) mod curl;
+mod download;
+mod git_checkout;
+mod git_files;
+mod unverified_download;
+
+pub use archive::{Archive, ArchiveBuilder, archive};
+pub use archive_files::{ArchiveFiles, ArchiveFilesBuilder, archive_files};
+pub use download::{Download, DownloadBuilder, download};
+pub use git_checkout::{GitCheckout, GitCheckoutBuilder, git_checkout};
+pub use unverified_download::{UnverifiedDownload, UnverifiedDownloadBuilder};

@@ -1,0 +1,91 @@
+//! Builders for resources that are a single configuration file with a fixed format and location.
+
+use super::file::{FileBuilder, file};
+use crate::kinds::File;
+use crate::model::{Declare, Error, HostView, Result};
+use crate::words::AbsPath;
+
+/// A builder that generates the entire content of one root-owned file.
+pub(in crate::kinds) trait RenderedFile: Sized {
+    /// Returns the path of the file.
+    ///
+    /// # Errors
+    /// The name given to the builder is not allowed as a file name in the target directory.
+    fn path(&self) -> Result<AbsPath>;
+
+    /// Returns `false` if the file must not exist.
+    fn is_present(&self) -> bool;
+
+    /// Renders the content of the file.
+    ///
+    /// # Errors
+    /// A setting is invalid or missing.
+    fn render_content(self) -> Result<String>;
+}
+
+/// Implements `Declare` for a [`RenderedFile`]. A blanket implementation is not possible, because it would conflict
+/// with the blanket implementation for all resources.
+macro_rules! declare_rendered_file {
+    ($builder:ty) => {
+        impl crate::model::Declare for $builder {
+            type Out = crate::kinds::File;
+            crate::amendable!();
+
+            fn identity(&self) -> crate::model::Result<crate::words::ResourceId> {
+                let path = crate::kinds::files::rendered::RenderedFile::path(self)?;
+                Ok(crate::words::ResourceId::new("core.file", path.as_str())?)
+            }
+
+            fn build(self, host: &crate::model::HostView<'_>) -> crate::model::Result<crate::kinds::File> {
+                crate::kinds::files::rendered::build_file(self, host)
+            }
+        }
+    };
+}
+pub(in crate::kinds) use declare_rendered_file;
+
+pub(in crate::kinds) fn build_file(rendered: impl RenderedFile, host: &HostView<'_>) -> Result<File> {
+    let path = rendered.path()?;
+    if rendered.is_present() {
+        root_owned_file(path.as_str())
+            .content(rendered.render_content()?)
+            .build(host)
+    } else {
+        file(path.as_str()).absent().build(host)
+    }
+}
+
+/// Creates the builder of a root-owned, world-readable file. Daemons reject or distrust a configuration file that other
+/// users can write to.
+pub(in crate::kinds) fn root_owned_file(path: &str) -> FileBuilder {
+    file(path).owner("root").group("root").mode(0o644)
+}
+
+/// Validates and trims a value that has to fit on one line of the file. `label` names the value in the error.
+pub(in crate::kinds) fn validate_single_line(label: &str, value: &str) -> Result<String> {
+    if value.trim().is_empty() || value.chars().any(char::is_control) {
+        return Err(Error::message(format!(
+            "invalid {label} {value:?}: expected a single line without control characters"
+        )));
+    }
+    Ok(value.trim().to_owned())
+}
+
+/// Validates the name of a file in a daemon's configuration directory. The name may contain letters, digits and the
+/// characters in `punctuation`.
+pub(in crate::kinds) fn validate_config_file_name(label: &str, name: &str, punctuation: &str) -> Result<()> {
+    let is_valid = !name.is_empty()
+        && name.len() <= 200
+        && !name.starts_with(['.', '-'])
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c));
+    if is_valid {
+        return Ok(());
+    }
+    let allowed: Vec<String> = punctuation.chars().map(|c| format!("`{c}`")).collect();
+    Err(Error::message(format!(
+        "invalid {label} name {name:?}: expected letters, digits and {}; files with other names are ignored",
+        allowed.join(", ")
+    )))
+}

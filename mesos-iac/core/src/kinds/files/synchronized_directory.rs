@@ -1,0 +1,318 @@
+use super::exclusive::reject_shared_directory;
+use super::file::resolve_location;
+use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions};
+use crate::kinds::support::builder::{DeferredError, tree_methods};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System, Work,
+    join_relative_path,
+};
+use crate::words::{AbsPath, Mode, ResourceId};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// Maximum total size of the source files in MiB. The limit is low because their content is copied into the catalog of
+/// each host.
+const MAX_MEBIBYTES: u64 = 8;
+
+/// Maximum number of files, directories and links in the source directory.
+const MAX_ENTRIES: usize = 5_000;
+
+/// A directory on the host that is copied from a directory on the controller; see [`synchronized_directory()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.synchronized-directory", key = path)]
+pub struct SynchronizedDirectory {
+    path: AbsPath,
+    present: bool,
+    /// The entries of the source, sorted by relative path, so that each directory comes before its content.
+    entries: BTreeMap<String, Entry>,
+    options: TreeOptions,
+    existing: ExistingEntryPolicy,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "snake_case")]
+enum Entry {
+    Directory,
+    Symlink(String),
+    /// A file. Even text content is stored in Base64, because plain text could be mistaken for a placeholder, which the
+    /// host would replace with an observed value.
+    File {
+        base64: String,
+        executable: bool,
+    },
+}
+
+/// Builder for a [`SynchronizedDirectory`]; see [`synchronized_directory()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct SynchronizedDirectoryBuilder {
+    path: String,
+    from: Option<PathBuf>,
+    options: TreeOptions,
+    existing: ExistingEntryPolicy,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a directory contains the files of a directory on the controller.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(
+///     synchronized_directory("/var/www/site")
+///         .from(concat!(env!("CARGO_MANIFEST_DIR"), "/files/site"))
+///         .excluding([".git", "/uploads"])
+///         .exclusive(),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The files are read when your program runs on the controller, and become part of the catalog. The catalog digest
+/// therefore covers their content, and the host needs no `rsync`. The source is limited to 8 MiB and 5,000 entries; use
+/// an [`archive`](crate::kinds::archive()) for larger trees. The files must not contain secrets, because plans show their
+/// content.
+///
+/// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
+/// regardless of the controller's umask. Existing entries keep their attributes, except that a file's execute
+/// permission follows the source file. Links are copied as links. Paths that other resources declare are left to those
+/// resources. The parent directory of `path` must exist.
+pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryBuilder {
+    SynchronizedDirectoryBuilder {
+        path: path.into(),
+        from: None,
+        options: TreeOptions::default(),
+        existing: ExistingEntryPolicy::Overwrite,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl SynchronizedDirectoryBuilder {
+    /// Sets the source directory on the controller. A relative path is resolved against the working directory.
+    pub fn from(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.from = Some(directory.into());
+        self
+    }
+
+    tree_methods!();
+
+    /// Removes all entries on the host that are not in the source directory. Excluded entries and entries that other
+    /// resources declare are kept.
+    pub const fn exclusive(mut self) -> Self {
+        self.existing = ExistingEntryPolicy::Remove;
+        self
+    }
+}
+
+impl Declare for SynchronizedDirectoryBuilder {
+    type Out = SynchronizedDirectory;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        let path = AbsPath::new(&self.path)?;
+        Ok(ResourceId::new("core.synchronized-directory", path.as_str())?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<SynchronizedDirectory> {
+        self.deferred_error.check()?;
+        self.options.validate()?;
+        let path = AbsPath::new(&self.path)?;
+        if self.existing == ExistingEntryPolicy::Remove {
+            reject_shared_directory("exclusive directory", &path)?;
+        }
+        let Some(from) = self.from else {
+            return Err(Error::message(format!(
+                "incomplete synchronized directory {path}: `.from(…)` is required"
+            )));
+        };
+        let entries = list_source_entries(&from, &self.options)?
+            .into_iter()
+            .map(|(name, metadata)| {
+                path.join(&name)?;
+                let entry = read_source_entry(&from.join(&name), &metadata)?;
+                Ok((name, entry))
+            });
+        Ok(SynchronizedDirectory {
+            entries: entries.collect::<Result<_>>()?,
+            path,
+            present: true,
+            options: self.options,
+            existing: self.existing,
+        })
+    }
+}
+
+fn read_error(path: &Path, reason: impl std::fmt::Display) -> Error {
+    Error::message(format!("cannot read {} on the controller: {reason}", path.display()))
+}
+
+/// Lists the entries below `top`, without reading any file content. Fails as soon as the number of entries or their
+/// total size exceeds its limit.
+fn list_source_entries(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>> {
+    let (mut entries, mut bytes) = (Vec::new(), 0);
+    let mut pending = vec![(String::new(), top.to_owned())];
+    while let Some((parent, directory)) = pending.pop() {
+        for child in fs::read_dir(&directory).map_err(|error| read_error(&directory, error))? {
+            let child = child.map_err(|error| read_error(&directory, error))?;
+            let name = join_relative_path(&parent, &child.file_name().to_string_lossy());
+            if options.excludes(&name) {
+                continue;
+            }
+            if child.file_name().to_str().is_none() {
+                return Err(read_error(&child.path(), "its name isn't UTF-8"));
+            }
+            let metadata = child.metadata().map_err(|error| read_error(&child.path(), error))?;
+            if metadata.is_dir() {
+                pending.push((name.clone(), child.path()));
+            } else {
+                bytes += metadata.len();
+            }
+            entries.push((name, metadata));
+            if bytes > MAX_MEBIBYTES << 20 || entries.len() > MAX_ENTRIES {
+                return Err(Error::message(format!(
+                    "invalid source {}: it exceeds the limit of {MAX_MEBIBYTES} MiB or {MAX_ENTRIES} entries; exclude \
+                     files with `.excluding(…)`, or use `download` and `archive`",
+                    top.display()
+                )));
+            }
+        }
+    }
+    Ok(entries)
+}
+
+fn read_source_entry(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
+    if metadata.is_dir() {
+        Ok(Entry::Directory)
+    } else if metadata.is_symlink() {
+        let target = fs::read_link(path).map_err(|error| read_error(path, error))?;
+        let target = target.into_os_string().into_string();
+        Ok(Entry::Symlink(
+            target.map_err(|_| read_error(path, "its target isn't UTF-8"))?,
+        ))
+    } else if metadata.is_file() {
+        Ok(Entry::File {
+            base64: BASE64.encode(fs::read(path).map_err(|error| read_error(path, error))?),
+            executable: metadata.permissions().mode() & 0o100 != 0,
+        })
+    } else {
+        Err(read_error(path, "it is a device, socket or pipe; exclude it"))
+    }
+}
+
+impl SynchronizedDirectory {
+    /// Returns whether the source directory has an entry that is copied to `path` on the host.
+    pub(crate) fn contains(&self, path: &AbsPath) -> bool {
+        tree::relative_name(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
+    }
+
+    /// Returns whether the source directory has a regular file that is copied to `path` on the host.
+    pub(crate) fn has_file(&self, path: &AbsPath) -> bool {
+        let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
+        matches!(entry, Some(Entry::File { .. }))
+    }
+
+    fn to_tree(&self) -> Result<Tree<'_>> {
+        let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
+        let items = [("", &Entry::Directory)]
+            .into_iter()
+            .chain(entries)
+            .map(|(name, entry)| {
+                let (node, mode) = match entry {
+                    Entry::Directory => (Node::Directory, Mode::DIRECTORY),
+                    Entry::Symlink(target) => (Node::Symlink(target.clone()), Mode::FILE),
+                    Entry::File { base64, executable } => {
+                        let invalid = |error| Error::message(format!("cannot decode the content of {name}: {error}"));
+                        let mode = if *executable { Mode::DIRECTORY } else { Mode::FILE };
+                        (Node::Bytes(BASE64.decode(base64).map_err(invalid)?), mode)
+                    }
+                };
+                let name = name.to_owned();
+                Ok(SourceItem { name, node, mode })
+            });
+        Ok(Tree {
+            path: &self.path,
+            items: items.collect::<Result<_>>()?,
+            options: &self.options,
+            existing: self.existing,
+        })
+    }
+}
+
+impl Converge for SynchronizedDirectory {
+    fn validate(&self) -> Result<()> {
+        self.options.validate()
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let diff = match self.present {
+            true => self.to_tree()?.compare(system),
+            false => tree::diff_for_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
+        };
+        Ok(diff?.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        match self.present {
+            true => self.to_tree()?.apply(diff, system),
+            false => tree::remove(&self.path, diff, system),
+        }
+    }
+
+    fn work(&self, _: &Diff) -> Work {
+        Work::Beside
+    }
+
+    fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
+        tree::creates_tree_root(diff).then_some(&self.path)
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(tree::creates_tree_root(diff))
+    }
+
+    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        resolve_location(
+            system,
+            &self.path,
+            self.present && self.existing != ExistingEntryPolicy::Remove,
+        )
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        tree::touched_paths(&self.path, diff)
+    }
+
+    fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
+        let mut completed = self.clone();
+        completed
+            .options
+            .record_paths_of_other_resources(&self.path, self.existing, paths);
+        Some(Box::new(completed))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            // The inverse resource needs only the names of the entries. Use `Entry::Directory` as a placeholder for
+            // every entry, so that no file contents are stored in the ledger.
+            let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
+            Box::new(Self {
+                path: self.path.clone(),
+                present: false,
+                entries: names.collect(),
+                options: TreeOptions::default(),
+                existing: ExistingEntryPolicy::Overwrite,
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        tree::managed_tree_effects(&self.path, &self.options, self.existing).removing(!self.present)
+    }
+}

@@ -1,0 +1,130 @@
+use crate::kinds::support::settings::{
+    changed_files, create_parents, exists, invalid_error, is_real_host, missing_error, path_effect, read_text,
+};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathChange, PathKind, ReadSystem,
+    Resource as _, Result, System,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+const LOCALTIME_LINK: &str = "/etc/localtime";
+const ZONEINFO_DIRECTORY: &str = "/usr/share/zoneinfo/";
+
+/// File that contains the name of the time zone. Java and older Debian tools read this file.
+const ZONE_NAME_FILE: &str = "/etc/timezone";
+
+/// Name of the diff property for the `/etc/localtime` link.
+const ZONE_PROPERTY: &str = "zone";
+
+/// The time zone of a machine; see [`timezone()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.timezone", key = name)]
+pub struct Timezone {
+    name: String,
+}
+
+/// Builder for a [`Timezone`]; see [`timezone()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct TimezoneBuilder(Timezone);
+
+/// Ensures that the machine uses the given time zone.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let zone = cx.add(timezone("Europe/Berlin"));
+/// cx.add(service("cron").restart_on(zone));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Sets the link `/etc/localtime`, and updates `/etc/timezone` if that file exists. The zone must already be installed,
+/// from the package `tzdata`. Many services read the zone only when they start, so they need a restart after a change.
+/// The host keeps the zone if the resource is removed from the definition.
+pub fn timezone(name: impl Into<String>) -> TimezoneBuilder {
+    TimezoneBuilder(Timezone { name: name.into() })
+}
+
+impl Declare for TimezoneBuilder {
+    type Out = Timezone;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<Timezone> {
+        let is_part = |part: &str| {
+            part.starts_with(|c: char| c.is_ascii_alphabetic())
+                && part.chars().all(|c| c.is_ascii_alphanumeric() || "_+-".contains(c))
+        };
+        match self.0.name.split('/').all(is_part) {
+            true => Ok(self.0),
+            false => Err(invalid_error(
+                "time zone",
+                &self.0.name,
+                "a name such as `UTC` or `Europe/Berlin`",
+            )),
+        }
+    }
+}
+
+impl Converge for Timezone {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let zone = system.resolve(&AbsPath::new(format!("{ZONEINFO_DIRECTORY}{}", self.name))?)?;
+        if is_real_host(system)? && system.entry(&zone)?.is_none_or(|entry| entry.kind != PathKind::File) {
+            return Err(missing_error("time zone", &self.name));
+        }
+        let link = AbsPath::new(LOCALTIME_LINK)?;
+        let current = system.entry(&link)?.map(|entry| match entry.kind {
+            // `timedatectl` writes a relative link, such as `../usr/share/zoneinfo/UTC`. Strip the `..` as well as the
+            // directory to get the name of the zone.
+            PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONEINFO_DIRECTORY, "", 1),
+            other => other.to_string(),
+        });
+        let mut diff = Diff::new();
+        diff.compare(ZONE_PROPERTY, current.as_deref(), Some(&self.name));
+        if diff.has(ZONE_PROPERTY) {
+            system.require_changeable(&link, PathChange::Write)?;
+        }
+        if exists(system, ZONE_NAME_FILE)? {
+            diff.compare(
+                ZONE_NAME_FILE,
+                Some(read_text(system, ZONE_NAME_FILE)?.trim()),
+                Some(&self.name),
+            );
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if diff.has(ZONE_PROPERTY) {
+            let link = AbsPath::new(LOCALTIME_LINK)?;
+            create_parents(system, &link)?;
+            system.replace_with_symlink(&link, &format!("{ZONEINFO_DIRECTORY}{}", self.name))?;
+        }
+        if diff.has(ZONE_NAME_FILE) {
+            let content = format!("{}\n", self.name);
+            system.write_file(&AbsPath::new(ZONE_NAME_FILE)?, &FileWrite::new(content.as_bytes()))?;
+        }
+        Ok(())
+    }
+
+    fn creates(&self, _: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
+        Ok(false)
+    }
+
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        changed_files(diff)
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none().read(Effect::Package("tzdata".to_owned()));
+        effects.writes.extend(path_effect(LOCALTIME_LINK));
+        effects
+    }
+}

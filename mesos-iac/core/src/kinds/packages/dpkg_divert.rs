@@ -1,0 +1,246 @@
+use crate::kinds::support::builder::DeferredError;
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, ReadSystem, Resource, Result, Shown,
+    System, invoke,
+};
+use crate::words::{AbsPath, ResourceId, Text, check_package_name};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
+
+const DIVERSIONS_PATH: &str = "/var/lib/dpkg/diversions";
+
+/// The value that dpkg's database stores in place of a package name for a local diversion.
+const LOCAL_DIVERSION_MARKER: &str = ":";
+
+/// A diversion of a packaged file; see [`dpkg_divert()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.dpkg-divert", key = path)]
+pub struct DpkgDivert {
+    path: AbsPath,
+    to: AbsPath,
+    package: Option<String>,
+    renames: bool,
+    present: bool,
+}
+
+/// Builder for a [`DpkgDivert`]; see [`dpkg_divert()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct DpkgDivertBuilder {
+    path: String,
+    to: Option<AbsPath>,
+    package: Option<String>,
+    renames: bool,
+    present: bool,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that dpkg installs a package's file under another name, so that upgrades do not overwrite `path`.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(dpkg_divert("/etc/issue.net"));
+/// cx.add(file("/etc/issue.net").content("Authorized use only\n"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// An existing file is moved to `PATH.distrib`, and is moved back when the diversion is removed. No file is ever
+/// overwritten. A resource that manages `path`, such as `file` above, is applied after the diversion.
+pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
+    DpkgDivertBuilder {
+        path: path.into(),
+        to: None,
+        package: None,
+        renames: true,
+        present: true,
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl DpkgDivertBuilder {
+    /// Sets the path to which the packaged file is diverted. Defaults to `PATH.distrib`.
+    pub fn to<D>(mut self, path: impl Text<D>) -> Self {
+        let path = path.as_text();
+        self.to = self.deferred_error.catch(AbsPath::new(path));
+        self
+    }
+
+    /// Exempts one package from the diversion, so that this package still installs its file at the original path. By
+    /// default, the diversion applies to all packages.
+    pub fn package(mut self, name: impl Into<String>) -> Self {
+        self.package = Some(name.into());
+        self
+    }
+
+    /// Leaves an existing file in place when the diversion is added or removed.
+    pub const fn no_rename(mut self) -> Self {
+        self.renames = false;
+        self
+    }
+
+    /// Ensures that the path is not diverted.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+}
+
+/// Fails if the host's declared operating system does not use dpkg. `resource` names the resource in the error.
+pub(super) fn require_dpkg(host: &HostView<'_>, resource: &str) -> Result<()> {
+    match host.family().is_some_and(Family::uses_rpm) {
+        false => Ok(()),
+        true => Err(Error::message(format!(
+            "invalid {resource}: this host has no dpkg; declare it only for `Family::Debian`"
+        ))),
+    }
+}
+
+impl Declare for DpkgDivertBuilder {
+    type Out = DpkgDivert;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.dpkg-divert", AbsPath::new(&self.path)?.as_str())?)
+    }
+
+    fn build(self, host: &HostView<'_>) -> Result<DpkgDivert> {
+        self.deferred_error.check()?;
+        let path = AbsPath::new(&self.path)?;
+        require_dpkg(host, &format!("diversion of {path}"))?;
+        self.package.as_deref().map_or(Ok(()), check_package_name)?;
+        let to = self.to.map_or_else(|| AbsPath::new(format!("{path}.distrib")), Ok)?;
+        if to == path {
+            return Err(Error::message(format!(
+                "invalid diversion of {path}: the target is the same path; expected another one"
+            )));
+        }
+        Ok(DpkgDivert {
+            path,
+            to,
+            package: self.package,
+            renames: self.renames,
+            present: self.present,
+        })
+    }
+}
+
+/// A map from each diverted path to its new path and the package that owns the diversion.
+struct Diversions(HashMap<String, (String, String)>);
+
+impl Diversions {
+    /// Parses dpkg's database of diversions. Each diversion has three lines: original path, new path and package.
+    fn parse(database: &str) -> Self {
+        let (mut lines, mut diversions) = (database.split('\n').map(str::to_owned), HashMap::new());
+        while let (Some(from), Some(to), Some(package)) = (lines.next(), lines.next(), lines.next()) {
+            diversions.insert(from, (to, package));
+        }
+        Self(diversions)
+    }
+
+    fn find(&self, path: &str) -> Option<(&str, &str)> {
+        self.0.get(path).map(|(to, package)| (to.as_str(), package.as_str()))
+    }
+}
+
+impl DpkgDivert {
+    /// Fails if both the original path and `to` exist, because the rename would overwrite one of the two files.
+    fn reject_overwrite(&self, system: &dyn ReadSystem, to: &AbsPath) -> Result<()> {
+        if self.renames && system.entry(&self.path)?.is_some() && system.entry(to)?.is_some() {
+            return Err(Error::message(format!(
+                "cannot change the diversion of {}: both this path and {to} exist; remove one, or add `.no_rename()`",
+                self.path
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl Converge for DpkgDivert {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let diversions = system.read_once(DIVERSIONS_PATH, || {
+            let database = system.read(&AbsPath::new(DIVERSIONS_PATH)?)?.unwrap_or_default();
+            Ok(Diversions::parse(&String::from_utf8_lossy(&database)))
+        })?;
+        let mut diff = Diff::new();
+        match diversions.find(self.path.as_str()) {
+            None if self.present => {
+                self.reject_overwrite(system, &self.to)?;
+                diff.push("diverted to", Shown::Absent, self.to.as_str());
+            }
+            Some((to, package))
+                if package != self.package.as_deref().unwrap_or(LOCAL_DIVERSION_MARKER)
+                    || self.present && to != self.to.as_str() =>
+            {
+                let owner = match package {
+                    LOCAL_DIVERSION_MARKER => "locally".to_owned(),
+                    package => format!("by the package {package}"),
+                };
+                return Err(Error::message(format!(
+                    "cannot change the diversion of {}: it is diverted to {to} {owner}; declare this diversion, or remove it first",
+                    self.path
+                )));
+            }
+            // Removing the diversion moves the diverted file back, so the original path must be free. Do not test the
+            // path before `apply`, because an earlier resource in the run may still delete the file that occupies it.
+            Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
+            _ => {}
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let mut words = vec!["dpkg-divert", if self.renames { "--rename" } else { "--no-rename" }];
+        match &self.package {
+            Some(package) => words.extend(["--package", package]),
+            None => words.push("--local"),
+        }
+        if let Some(Shown::Value(to)) = diff.changes.first().map(|change| &change.from) {
+            self.reject_overwrite(system, &AbsPath::new(to)?)?;
+            words.extend(["--remove", self.path.as_str()]);
+        } else {
+            words.extend(["--divert", self.to.as_str(), "--add", self.path.as_str()]);
+        }
+        system.run_checked(&invoke(words)?)?;
+        Ok(())
+    }
+
+    fn lasts(&self) -> bool {
+        true
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        self.present.then(|| {
+            Box::new(Self {
+                present: false,
+                ..self.clone()
+            }) as _
+        })
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::none()
+            .write(Effect::Path(self.to.clone()))
+            .provide(Effect::Path(self.path.clone()))
+            // Depend on the parent directory, so that the order is: package, diversion, resources that use the file.
+            // Those resources do not depend on the package directly, but only on the file's closest provider: this
+            // diversion.
+            .read_if(self.path.parent().map(Effect::Path))
+            .removing(!self.present)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_diversions_only_by_their_source() {
+        let database = Diversions::parse("/a\n/b\n:\n/c\n/d\ndash\n/cut\n");
+        assert_eq!(database.find("/c"), Some(("/d", "dash")));
+        assert_eq!((database.find("/b"), database.find("/cut")), (None, None));
+    }
+}

@@ -1,0 +1,248 @@
+use super::cron_schedule::normalize_schedule;
+use crate::kinds::files::rendered::{
+    RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line,
+};
+use crate::kinds::support::builder::{DeferredError, validate_account_name};
+use crate::model::{Error, Result};
+use crate::words::{AbsPath, Text};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+/// Maximum length of a crontab command, in bytes. If a command is longer, cron ignores the whole file.
+const MAX_COMMAND_BYTES: usize = 998;
+
+/// Builder for a cron job; see [`cron_job()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct CronJobBuilder {
+    name: String,
+    present: bool,
+    schedule: Option<String>,
+    user: Option<String>,
+    command: Option<String>,
+    environment: BTreeMap<String, String>,
+    deferred_error: DeferredError,
+}
+
+/// Ensures that a cron job exists. Declares the [`File`](crate::kinds::File) `/etc/cron.d/NAME`.
+///
+/// The name consists of letters, digits, `-` and `_`, because cron ignores files with other names. The file is owned by
+/// root and has mode 0644, because cron ignores it otherwise. cron reloads changed files by itself.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// let cron = cx.add(package("cron"));
+/// cx.add(
+///     cron_job("haproxy-bridge")
+///         .schedule("*/1 * * * *")
+///         .user("root")
+///         .env("MAILTO", "")
+///         .command("/usr/local/bin/haproxy-marathon-bridge refresh_system_haproxy")
+///         .after(cron),
+/// );
+/// # Ok(())
+/// # }
+/// ```
+///
+/// This resource does not install cron or start its daemon. On rpm hosts, the cron package is named `cronie`.
+pub fn cron_job(name: impl Into<String>) -> CronJobBuilder {
+    CronJobBuilder {
+        name: name.into(),
+        present: true,
+        schedule: None,
+        user: Some("root".to_owned()),
+        command: None,
+        environment: BTreeMap::new(),
+        deferred_error: DeferredError::default(),
+    }
+}
+
+impl CronJobBuilder {
+    /// Sets the schedule, either as five cron fields (minute, hour, day of month, month, day of week) or as a shortcut
+    /// such as `@reboot` or `@daily`.
+    pub fn schedule<D>(mut self, schedule: impl Text<D>) -> Self {
+        let schedule = schedule.as_text();
+        self.schedule = self.deferred_error.catch(normalize_schedule(schedule));
+        self
+    }
+
+    /// Sets the user that runs the command. Defaults to root.
+    pub fn user<D>(mut self, user: impl Text<D>) -> Self {
+        let user = user.as_text();
+        self.user = self.deferred_error.catch(validate_user(user));
+        self
+    }
+
+    /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
+    /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
+    pub fn command<D>(mut self, line: impl Text<D>) -> Self {
+        let line = line.as_text();
+        self.command = self.deferred_error.catch(escape_command(line));
+        self
+    }
+
+    /// Sets an environment variable. cron does not expand variables in `value`. `PATH` defaults to `/usr/bin:/bin`.
+    pub fn env<D, E>(mut self, name: impl Text<D>, value: impl Text<E>) -> Self {
+        let name = name.as_text();
+        let value = value.as_text();
+        if let Some((name, value)) = self.deferred_error.catch(quote_variable(name, value)) {
+            self.environment.insert(name, value);
+        }
+        self
+    }
+
+    /// Ensures that the job does not exist.
+    pub const fn absent(mut self) -> Self {
+        self.present = false;
+        self
+    }
+
+    fn render(&self, schedule: &str, command: &str) -> String {
+        let mut text = String::new();
+        for (name, value) in &self.environment {
+            let _infallible = writeln!(text, "{name}={value}");
+        }
+        let user = self.user.as_deref().unwrap_or("root");
+        // The newline is required: cron ignores an unterminated last line.
+        let _infallible = writeln!(text, "{schedule} {user} {command}");
+        text
+    }
+}
+
+/// Validates the user of a job. Rejects white space, which separates the fields of a crontab line.
+fn validate_user(user: &str) -> Result<String> {
+    if user.contains(char::is_whitespace) {
+        return Err(Error::message(format!(
+            "invalid cron user {user:?}: expected a name without white space"
+        )));
+    }
+    validate_account_name(user)
+}
+
+/// Validates a command and escapes it for the crontab. cron treats an unescaped `%` as the end of the command. It reads
+/// `\%` as `%` and `\\` as `\`, and keeps all other backslashes.
+fn escape_command(line: &str) -> Result<String> {
+    let line = validate_single_line("cron command", line)?;
+    let mut escaped = String::with_capacity(line.len());
+    let mut rest = line.as_str();
+    while let Some(c) = rest.chars().next() {
+        let backslashes = rest.len() - rest.trim_start_matches('\\').len();
+        if backslashes > 0 {
+            rest = &rest[backslashes..];
+            let is_kept = backslashes == 1 && !rest.starts_with('%');
+            escaped.push_str(&"\\".repeat(if is_kept { 1 } else { 2 * backslashes }));
+            continue;
+        }
+        if c == '%' {
+            escaped.push('\\');
+        }
+        escaped.push(c);
+        rest = &rest[c.len_utf8()..];
+    }
+    if escaped.len() > MAX_COMMAND_BYTES {
+        return Err(Error::message(format!(
+            "invalid cron command of {} bytes: cron accepts at most {MAX_COMMAND_BYTES}; write a script and run that",
+            escaped.len()
+        )));
+    }
+    Ok(escaped)
+}
+
+/// Validates an environment variable and quotes its value for the crontab.
+fn quote_variable(name: &str, value: &str) -> Result<(String, String)> {
+    let quote = match (value.contains('"'), value.contains('\'')) {
+        (false, _) => '"',
+        (true, false) => '\'',
+        (true, true) => {
+            return Err(Error::message(format!(
+                "invalid cron variable {name}: the value contains both single and double quotes"
+            )));
+        }
+    };
+    let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    if !is_name {
+        return Err(Error::message(format!(
+            "invalid cron variable name {name:?}: expected letters, digits and `_`, not starting with a digit"
+        )));
+    }
+    if value.chars().any(char::is_control) {
+        return Err(Error::message(format!(
+            "invalid cron variable {name}: the value {value:?} contains control characters"
+        )));
+    }
+    Ok((name.to_owned(), format!("{quote}{value}{quote}")))
+}
+
+declare_rendered_file!(CronJobBuilder);
+
+impl RenderedFile for CronJobBuilder {
+    fn path(&self) -> Result<AbsPath> {
+        validate_config_file_name("cron job", &self.name, "-_")?;
+        Ok(AbsPath::new(format!("/etc/cron.d/{}", self.name))?)
+    }
+
+    fn is_present(&self) -> bool {
+        self.present
+    }
+
+    fn render_content(self) -> Result<String> {
+        self.deferred_error.clone().check()?;
+        let (Some(schedule), Some(command)) = (&self.schedule, &self.command) else {
+            return Err(Error::message(format!(
+                "incomplete cron job {:?}: `.schedule(…)` and `.command(…)` are required",
+                self.name
+            )));
+        };
+        Ok(self.render(schedule, command))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renders_variables_above_the_job() {
+        let job = cron_job("bridge")
+            .env("MAILTO", "")
+            .env("OPTIONS", "say \"hi\"")
+            .user("haproxy");
+        let text = job.render("@daily", &escape_command("date +%F > /tmp/x").unwrap());
+        assert_eq!(
+            text,
+            "MAILTO=\"\"\nOPTIONS='say \"hi\"'\n@daily haproxy date +\\%F > /tmp/x\n"
+        );
+        assert_eq!(job.path().unwrap().as_str(), "/etc/cron.d/bridge");
+    }
+
+    #[test]
+    fn escapes_commands_so_that_they_run_as_written() {
+        for (command, escaped) in [
+            (r"date +%F", r"date +\%F"),
+            (r"date +\%F", r"date +\\\%F"),
+            (r"grep '\.log$' x", r"grep '\.log$' x"),
+            (r"echo a\\b \", r"echo a\\\\b \"),
+        ] {
+            assert_eq!(escape_command(command).unwrap(), escaped);
+        }
+        assert!(escape_command(&"a".repeat(998)).is_ok());
+        assert!(escape_command(&"%".repeat(500)).is_err());
+    }
+
+    #[test]
+    fn rejects_names_that_cron_ignores() {
+        for name in ["bridge.sh", "bridge~", "", "a b", "a/b", ".bridge"] {
+            let error = cron_job(name).path().unwrap_err().to_string();
+            assert!(error.contains("files with other names are ignored"), "{error}");
+        }
+    }
+
+    #[test]
+    fn rejects_invalid_variables() {
+        for (name, value) in [("1A", "x"), ("A B", "x"), ("A", "x\ny"), ("A", "'\"")] {
+            assert!(quote_variable(name, value).is_err(), "{name}");
+        }
+    }
+}

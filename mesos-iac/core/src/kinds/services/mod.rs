@@ -1,0 +1,19 @@
+//! Services and scheduled jobs, with their unit files, logs and temporary files.
+
+mod calendar;
+mod cron;
+mod cron_schedule;
+mod installed_agent;
+mod logrotate;
+mod service;
+mod timer;
+mod tmpfiles;
+mod unit_file;
+
+pub use cron::{CronJobBuilder, cron_job};
+pub use installed_agent::{InstalledAgent, InstalledAgentBuilder, installed_agent};
+pub use logrotate::{LogrotateBuilder, logrotate};
+pub use service::{Service, ServiceBuilder, service};
+pub use timer::{TimerBuilder, timer};
+pub use tmpfiles::{Tmpfiles, TmpfilesBuilder, tmpfiles};
+pub use unit_file::{UnitFileBuilder, unit_file};

@@ -1,0 +1,772 @@
+use crate::kinds::support::builder::named_on_method;
+use crate::model::{
+    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, RefreshAction, Refreshed,
+    Reload, Resource, Restart, Result, RunContext, System, SystemError, UnitAction, UnitDetails, UnitState, by_family,
+    full_unit_name, unit_template,
+};
+use crate::words::{AbsPath, ResourceId, check_unit_name};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Longest duration that [`ServiceBuilder::watch_for`] accepts.
+const MAX_WATCH_TIME: Duration = Duration::from_secs(600);
+
+/// The state of a systemd unit; see [`service()`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.service", key = name)]
+pub struct Service {
+    name: String,
+    enabled: Option<bool>,
+    running: Option<bool>,
+    masked: Option<bool>,
+    #[serde(default)]
+    ports: Vec<u16>,
+    // Time to watch the service after a start or restart. Earlier releases lack this field. Omit it when it is unset,
+    // so that the serialized catalog and its digest stay the same across releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watch: Option<Duration>,
+}
+
+/// Builder for a [`Service`]; see [`service()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct ServiceBuilder {
+    service: Service,
+    names: ByFamily<String>,
+}
+
+/// Ensures that a systemd unit has the given state: enabled or disabled, running or stopped, masked or unmasked.
+///
+/// A name without a suffix gets the suffix `.service`. Timers, sockets and other units are supported too.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("zookeeperd"));
+/// let config = cx.add(file("/etc/zookeeper/conf/zoo.cfg").content("tickTime=2000\n"));
+/// cx.add(service("zookeeper").enabled().running().restart_on(config));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Properties that are not set are left unchanged. Starting or enabling a unit that does not exist is an error.
+///
+/// A service is started after its unit file, drop-ins and package are in place. Before the start, systemd reloads
+/// changed unit files. If the service fails right after starting, the error contains the last lines of its log.
+///
+/// If the service is socket-activated and its configured port has changed, a restart also moves the socket to the new
+/// port.
+pub fn service(name: impl Into<String>) -> ServiceBuilder {
+    ServiceBuilder {
+        service: Service {
+            name: name.into(),
+            enabled: None,
+            running: None,
+            masked: None,
+            ports: Vec::new(),
+            watch: None,
+        },
+        names: by_family(),
+    }
+}
+
+impl ServiceBuilder {
+    named_on_method!("name");
+
+    /// Ensures that the unit starts at boot.
+    ///
+    /// The resource fails if nothing can start the unit at boot: its unit file has no `[Install]` section, and no other
+    /// unit needs it.
+    pub const fn enabled(mut self) -> Self {
+        self.service.enabled = Some(true);
+        self
+    }
+
+    /// Ensures that the unit does not start at boot.
+    pub const fn disabled(mut self) -> Self {
+        self.service.enabled = Some(false);
+        self
+    }
+
+    /// Ensures that the unit is running.
+    ///
+    /// The resource fails if the unit is a one-shot service that exits after each start.
+    pub const fn running(mut self) -> Self {
+        self.service.running = Some(true);
+        self
+    }
+
+    /// Ensures that the unit is not running.
+    ///
+    /// Socket and path units could start this unit again, so they are stopped too, unless they have their own `service`
+    /// resource. If [`disabled`](Self::disabled) is also set, the same applies to timers, and all three types of unit
+    /// are disabled too.
+    pub const fn stopped(mut self) -> Self {
+        self.service.running = Some(false);
+        self
+    }
+
+    /// Ensures that the unit is masked, so that nothing can start it.
+    ///
+    /// A unit whose file is in `/etc/systemd/system` cannot be masked: use `.disabled().stopped()`.
+    pub const fn masked(mut self) -> Self {
+        self.service.masked = Some(true);
+        self
+    }
+
+    /// Declares that the service listens on this TCP port. If two services on a host declare the same port, `check`
+    /// reports an error.
+    ///
+    /// The declaration does not configure the service to use the port. Ports of stopped services never conflict.
+    pub fn listens_on(mut self, port: u16) -> Self {
+        if let Err(index) = self.service.ports.binary_search(&port) {
+            self.service.ports.insert(index, port);
+        }
+        self
+    }
+
+    /// Sets how long `apply` watches the service after a start or restart. If the service fails in that time, the
+    /// resource fails. `time` can be at most ten minutes.
+    ///
+    /// By default, `apply` watches for half a second, and stops sooner if the service is idle. Idle means that its only
+    /// process sleeps, listens on a TCP port and has no other socket. For a service that tells systemd when it is
+    /// ready, the default is not to watch. For any service that was in a failed state before the start, the default is
+    /// three seconds. Set a longer time for a program that takes longer to fail.
+    pub const fn watch_for(mut self, time: Duration) -> Self {
+        self.service.watch = Some(time);
+        self
+    }
+
+    /// Ensures that the unit is not masked.
+    pub const fn unmasked(mut self) -> Self {
+        self.service.masked = Some(false);
+        self
+    }
+}
+
+impl Declare for ServiceBuilder {
+    type Out = Service;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(ResourceId::new("core.service", &*self.service.name)?)
+    }
+
+    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
+        match self.names.get(host)? {
+            Some(name) => Ok(ResourceId::new("core.service", name)?),
+            None => self.identity(),
+        }
+    }
+
+    fn build(mut self, host: &HostView<'_>) -> Result<Service> {
+        self.service.name = self.names.get(host)?.unwrap_or(self.service.name);
+        let service = self.service;
+        check_unit_name(&service.name)?;
+        if service.masked == Some(true) && (service.enabled == Some(true) || service.running == Some(true)) {
+            return Err(Error::message(format!(
+                "invalid service {}: a masked unit cannot be enabled or running",
+                service.name
+            )));
+        }
+        if service.watch.is_some_and(|time| time > MAX_WATCH_TIME) {
+            return Err(Error::message(format!(
+                "invalid service {}: `.watch_for(…)` is too long, expected at most ten minutes",
+                service.name
+            )));
+        }
+        Ok(service)
+    }
+}
+
+impl Restart for Service {}
+impl Reload for Service {}
+
+impl Service {
+    /// Returns the full name of the unit, such as `zookeeper.service`.
+    #[must_use]
+    pub fn unit(&self) -> String {
+        full_unit_name(&self.name)
+    }
+
+    /// Returns whether the unit should start at boot, or `None` if this is unmanaged.
+    #[must_use]
+    pub const fn is_enabled(&self) -> Option<bool> {
+        self.enabled
+    }
+
+    /// Returns whether the unit should be running, or `None` if this is unmanaged.
+    #[must_use]
+    pub const fn is_running(&self) -> Option<bool> {
+        self.running
+    }
+
+    fn requires_unit_to_exist(&self) -> bool {
+        self.enabled == Some(true) || self.running == Some(true)
+    }
+
+    /// Returns the unit's real name, resolving any alias. `systemctl disable` removes aliases, so a command that runs
+    /// after it would not find the unit by its alias.
+    fn real_name(&self, system: &dyn ReadSystem) -> Result<String> {
+        let details = system.unit_details(&self.unit())?;
+        Ok(details.map_or_else(|| self.unit(), |details| details.name))
+    }
+
+    /// Starts the unit, and verifies that it is still active afterwards.
+    fn start(&self, system: &dyn System, unit: &str) -> Result<()> {
+        restart_changed_sockets(system, unit)?;
+        self.control_unit(system, unit, UnitAction::Start)?;
+        verify_running(system, unit, UnitAction::Start)
+    }
+
+    fn control_unit(&self, system: &dyn System, unit: &str, action: UnitAction) -> Result<(), SystemError> {
+        match self.watch {
+            Some(time) => system.control_and_watch_unit(unit, action, time),
+            None => system.control_unit(unit, action),
+        }
+    }
+
+    fn compare_with_host(&self, system: &dyn ReadSystem, run: Option<&RunContext<'_>>) -> Result<Check> {
+        let state = system.unit(&self.unit())?;
+        if !state.exists {
+            if self.requires_unit_to_exist() {
+                return Err(SystemError::Missing {
+                    what: "unit".into(),
+                    name: self.unit(),
+                }
+                .into());
+            }
+            if self.masked != Some(true) {
+                return Ok(Check::NoChange);
+            }
+        }
+        let details = system.unit_details(&self.unit())?;
+        let unit = details
+            .as_ref()
+            .map_or_else(|| self.unit(), |details| details.name.clone());
+        let current = CurrentUnit {
+            unit,
+            state,
+            details,
+            system,
+            run,
+        };
+        let mut diff = Diff::new();
+        self.compare_mask(&current, &mut diff)?;
+        match self.enabled {
+            Some(true) => current.compare_enabled(&mut diff)?,
+            Some(false) => current.compare_disabled(&mut diff)?,
+            None => {}
+        }
+        match self.running {
+            Some(true) => current.compare_running(&mut diff)?,
+            Some(false) => current.compare_stopped(self.enabled == Some(false), &mut diff)?,
+            None => {}
+        }
+        if !diff.has("running") {
+            current.check_refresh_is_supported()?;
+        }
+        Ok(diff.into())
+    }
+
+    fn compare_mask(&self, current: &CurrentUnit<'_>, diff: &mut Diff) -> Result<()> {
+        let unit = &current.unit;
+        match self.masked {
+            // The state `masked-runtime` is not enough, because that mask is stored in `/run` and disappears at the
+            // next boot.
+            Some(true) if current.state.file_state != "masked" => {
+                let path = local_unit_path(unit)?;
+                if current.system.entry(&path)?.is_some() {
+                    let reason =
+                        format!("{path} exists, and the mask would have the same path; use `.disabled().stopped()`");
+                    return Err(unit_error("mask", unit, reason));
+                }
+                diff.push("masked", false, true);
+            }
+            Some(false) if current.is_masked() => {
+                if current.details.is_some() && !current.has_removable_mask()? {
+                    let reason = "its package masks it; declare an own `unit_file`, which takes precedence";
+                    return Err(unit_error("unmask", unit, reason));
+                }
+                diff.push("masked", true, false);
+            }
+            None if current.is_masked() && self.requires_unit_to_exist() => {
+                return Err(unit_error("start or enable", unit, "it is masked; add `.unmasked()`"));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// The current state of a unit on a host.
+struct CurrentUnit<'s> {
+    /// Real name of the unit, with any alias resolved.
+    unit: String,
+    state: UnitState,
+    /// Further properties of the unit from systemd. `None` on simulated hosts.
+    details: Option<UnitDetails>,
+    system: &'s dyn ReadSystem,
+    /// Context of the run. `None` if the caller passes no context, as during pruning.
+    run: Option<&'s RunContext<'s>>,
+}
+
+impl CurrentUnit<'_> {
+    fn is_masked(&self) -> bool {
+        self.state.file_state.starts_with("masked")
+    }
+
+    /// Returns whether `systemctl unmask` can remove the mask. A mask is a link, and `systemctl` removes such links
+    /// only from `/etc` and `/run`.
+    fn has_removable_mask(&self) -> Result<bool> {
+        for path in [
+            local_unit_path(&self.unit)?,
+            AbsPath::new(format!("/run/systemd/system/{}", self.unit))?,
+        ] {
+            if self.system.entry(&path)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn is_managed(&self, part: &Effect) -> bool {
+        self.run.is_some_and(|run| run.is_managed(part))
+    }
+
+    fn compare_enabled(&self, diff: &mut Diff) -> Result<()> {
+        let file_state = self.state.file_state.as_str();
+        let Some(details) = self.details.as_ref().filter(|_| !self.is_masked()) else {
+            if !matches!(file_state, "enabled" | "alias" | "static" | "indirect" | "generated") {
+                diff.push("enabled", false, true);
+            }
+            return Ok(());
+        };
+        if file_state == "enabled" {
+            for target in &details.missing_links {
+                diff.push(&format!("{WANTED_BY_PREFIX}{target}"), false, true);
+            }
+            let is_managed = |link: &&AbsPath| self.is_managed(&Effect::Path((*link).clone()));
+            for link in details.outdated_links.iter().filter(|link| !is_managed(link)) {
+                diff.push(&format!("{LINK_PREFIX}{link}"), true, false);
+            }
+            return Ok(());
+        }
+        // `systemctl enable` may have no effect on an `indirect` unit, or on a unit without an `[Install]` section
+        // (`!can_enable`). Accept such a unit if another unit starts it. However, a unit in the state `disabled` can
+        // always be enabled, even if it is an init script without an `[Install]` section.
+        if file_state == "indirect" || file_state != "disabled" && !details.can_enable {
+            if !details.dependents.is_empty() || self.is_started_on_demand(details)? {
+                return Ok(());
+            }
+            if !details.can_enable {
+                return Err(self.cannot_enable_error(details));
+            }
+        }
+        diff.push("enabled", false, true);
+        Ok(())
+    }
+
+    /// Returns whether the unit is activated on demand by a socket or path unit that starts at boot.
+    fn is_started_on_demand(&self, details: &UnitDetails) -> Result<bool> {
+        for trigger in details.triggers.iter().filter(|trigger| unit_type(trigger) != "timer") {
+            let state = self.system.unit(trigger)?;
+            if matches!(state.file_state.as_str(), "enabled" | "static" | "generated") {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn cannot_enable_error(&self, details: &UnitDetails) -> Error {
+        let solution = match details.triggers.first() {
+            Some(trigger) => format!("enable {trigger} instead, which starts it"),
+            None => "add `.wanted_by(\"multi-user.target\")` to its `unit_file`, or remove `.enabled()`".to_owned(),
+        };
+        let reason = format!("its file has no [Install] section, and nothing else starts it at boot; {solution}");
+        unit_error("enable", &self.unit, reason)
+    }
+
+    fn compare_disabled(&self, diff: &mut Diff) -> Result<()> {
+        // A unit in the state `enabled-runtime` counts as disabled, because the links that enable it are in `/run` and
+        // disappear at the next boot.
+        if self.state.file_state == "enabled" {
+            diff.push("enabled", true, false);
+        }
+        let details = self.details.as_ref().filter(|_| self.run.is_some());
+        if self.state.file_state != "static" {
+            return Ok(());
+        }
+        for target in details.iter().flat_map(|details| &details.dependents) {
+            if unit_type(target) == "target" && self.system.unit(target)?.active == "active" {
+                let reason = format!("{target} always starts it; use `.masked()`");
+                return Err(unit_error("disable", &self.unit, reason));
+            }
+        }
+        Ok(())
+    }
+
+    fn compare_running(&self, diff: &mut Diff) -> Result<()> {
+        if counts_as_running(&self.state) {
+            return Ok(());
+        }
+        let unit = &self.unit;
+        if let Some(details) = self.details.as_ref().filter(|_| !self.is_masked()) {
+            if let Some(reason) = &details.load_error {
+                return Err(unit_error("start", unit, reason));
+            }
+            if details.is_one_shot {
+                let reason = "it is a one-shot service, which ends after each start; set `RemainAfterExit=yes` in its \
+                              unit file, start it with a timer, or replace `.running()` by `.enabled()`";
+                return Err(unit_error("apply `.running()` to", unit, reason));
+            }
+            if !details.can_start {
+                return Err(unit_error("start", unit, "its unit file sets `RefuseManualStart=yes`"));
+            }
+        }
+        diff.push("running", false, true);
+        Ok(())
+    }
+
+    /// Computes the diff for a unit that must be stopped. Socket and path units could start the unit again, so the diff
+    /// stops them too, unless another resource manages them. If `is_disabled` is set, the same applies to timers.
+    fn compare_stopped(&self, is_disabled: bool, diff: &mut Diff) -> Result<()> {
+        let details = self.details.as_ref();
+        if counts_as_running(&self.state) {
+            if details.is_some_and(|details| !details.can_stop) {
+                let reason = "its unit file sets `RefuseManualStop=yes`";
+                return Err(unit_error("stop", &self.unit, reason));
+            }
+            diff.push("running", true, false);
+        }
+        let Some(details) = details.filter(|_| self.run.is_some()) else {
+            return Ok(());
+        };
+        for trigger in &details.triggers {
+            let is_ignored = unit_type(trigger) == "timer" && !is_disabled;
+            if is_ignored || self.is_managed(&Effect::Unit(trigger.clone())) {
+                continue;
+            }
+            let state = self.system.unit(trigger)?;
+            if is_disabled && state.file_state == "enabled" {
+                diff.push(&format!("{trigger}{ENABLED_SUFFIX}"), true, false);
+            }
+            if counts_as_running(&state) {
+                diff.push(&format!("{trigger}{RUNNING_SUFFIX}"), true, false);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if this run will reload or restart the unit but the unit does not support that action.
+    fn check_refresh_is_supported(&self) -> Result<()> {
+        let action = self.run.and_then(RunContext::refresh);
+        let (Some(action), Some(details)) = (action, &self.details) else {
+            return Ok(());
+        };
+        if !counts_as_running(&self.state) {
+            return Ok(());
+        }
+        let unit = &self.unit;
+        match action {
+            RefreshAction::Reload if !details.can_reload => {
+                let reason = "its unit file has no `ExecReload=`; use `.restart_on(…)` instead of `.reload_on(…)`";
+                Err(unit_error("reload", unit, reason))
+            }
+            RefreshAction::Restart if !details.can_start || !details.can_stop => {
+                let reason = "its unit file sets `RefuseManualStart=yes` or `RefuseManualStop=yes`";
+                Err(unit_error("restart", unit, reason))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Prefixes and suffixes of property names in a diff.
+const WANTED_BY_PREFIX: &str = "wanted by ";
+const LINK_PREFIX: &str = "link ";
+const ENABLED_SUFFIX: &str = " enabled";
+const RUNNING_SUFFIX: &str = " running";
+
+/// Returns an error if the unit is not active after an action that systemd reported as successful.
+fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
+    if counts_as_running(&system.unit(unit)?) {
+        return Ok(());
+    }
+    let details = system.unit_details(unit)?;
+    let reason = match details.is_some_and(|details| details.fails_condition) {
+        true => "a `Condition…=` of its unit file is not met",
+        false if action == UnitAction::Reload => "it ended during the reload, without an error",
+        false => "it ended right after its start, without an error",
+    };
+    Err(unit_error(action.verb(), unit, reason))
+}
+
+fn unit_error(action: &str, unit: &str, reason: impl Into<String>) -> Error {
+    let error = SystemError::Unit {
+        action: action.to_owned(),
+        unit: unit.to_owned(),
+        why: reason.into(),
+    };
+    error.into()
+}
+
+fn local_unit_path(unit: &str) -> Result<AbsPath> {
+    Ok(AbsPath::new(format!("/etc/systemd/system/{unit}"))?)
+}
+
+/// Restarts those socket units of the service `unit` whose configured port has changed. Stops the service before
+/// restarting a socket. Returns whether any socket was restarted.
+///
+/// For example, on Ubuntu a systemd generator takes the port of `ssh.socket` from `sshd_config`, so editing that file
+/// can change the port.
+fn restart_changed_sockets(system: &dyn System, unit: &str) -> Result<bool> {
+    let triggers = system
+        .unit_details(unit)?
+        .map(|details| details.triggers)
+        .unwrap_or_default();
+    let mut sockets = Vec::new();
+    for socket in triggers.into_iter().filter(|trigger| unit_type(trigger) == "socket") {
+        let has_ports = system
+            .unit_details(&socket)?
+            .is_some_and(|details| !details.ports.is_empty());
+        if has_ports && counts_as_running(&system.unit(&socket)?) {
+            sockets.push(socket);
+        }
+    }
+    if sockets.is_empty() {
+        return Ok(false);
+    }
+    system.reload_units()?;
+    let mut has_moved = false;
+    for socket in sockets {
+        let details = system.unit_details(&socket)?;
+        if details.is_some_and(|details| !details.closed_ports.is_empty()) {
+            restart_socket(system, &socket, unit)?;
+            has_moved = true;
+        }
+    }
+    Ok(has_moved)
+}
+
+/// Returns the running service that the socket `unit` activates. Returns `None` if `unit` is not a socket or its
+/// service is not running.
+fn running_service_of_socket(system: &dyn System, unit: &str) -> Result<Option<String>> {
+    let Some(service) = default_service_of(unit).filter(|_| unit_type(unit) == "socket") else {
+        return Ok(None);
+    };
+    let details = system.unit_details(&service)?;
+    let is_triggered = details.is_some_and(|details| details.triggers.iter().any(|trigger| trigger == unit));
+    Ok((is_triggered && counts_as_running(&system.unit(&service)?)).then_some(service))
+}
+
+/// Stops a service and restarts its socket. systemd refuses to start a socket while its service is running.
+fn restart_socket(system: &dyn System, socket: &str, service: &str) -> Result<()> {
+    let restart = || {
+        system.control_unit(service, UnitAction::Stop)?;
+        system.control_unit(socket, UnitAction::Restart)
+    };
+    // The socket still listens after the service stops. An incoming connection can start the service again, which makes
+    // the restart of the socket fail. So try twice.
+    restart().or_else(|_| restart()).or_else(|error| {
+        // Both attempts failed, and the service may now be stopped. Start it before returning the error, because a
+        // service such as sshd may be the only way to reach the host.
+        system.control_unit(service, UnitAction::Start)?;
+        Err(error.into())
+    })
+}
+
+/// Returns the suffix of a unit name, such as `service`.
+fn unit_type(unit: &str) -> &str {
+    unit.rsplit_once('.').map_or("", |(_, suffix)| suffix)
+}
+
+fn counts_as_running(state: &UnitState) -> bool {
+    matches!(
+        state.active.as_str(),
+        "active" | "reloading" | "activating" | "refreshing"
+    )
+}
+
+impl Converge for Service {
+    crate::kinds::support::builder::merge_method!({
+        name: equal, enabled: either, running: either, masked: either, watch: either, ports: union,
+    }, |service, host| ServiceBuilder { service, names: by_family() }.build(host));
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        self.compare_with_host(system, None)
+    }
+
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        self.compare_with_host(system, Some(run))
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let unit = self.real_name(system)?;
+        let change = |property: &str, desired: Option<bool>| diff.has(property).then_some(desired).flatten();
+        if change("masked", self.masked) == Some(false) {
+            system.control_unit(&unit, UnitAction::Unmask)?;
+            // The mask hid the unit file from the check. Now that the file is visible, repeat the check, but only to
+            // detect errors, such as a unit that cannot be enabled.
+            let _difference = self.compare_with_host(system, None)?;
+        }
+        match change("enabled", self.enabled) {
+            Some(true) => system.control_unit(&unit, UnitAction::Enable)?,
+            Some(false) => system.control_unit(&unit, UnitAction::Disable)?,
+            None => {}
+        }
+        let properties = || diff.changes.iter().map(|change| change.property.as_str());
+        if properties().any(|property| property.starts_with(WANTED_BY_PREFIX) || property.starts_with(LINK_PREFIX)) {
+            system.control_unit(&unit, UnitAction::Reenable)?;
+        }
+        for property in properties() {
+            if let Some(trigger) = property.strip_suffix(ENABLED_SUFFIX) {
+                system.control_unit(trigger, UnitAction::Disable)?;
+            } else if let Some(trigger) = property.strip_suffix(RUNNING_SUFFIX) {
+                system.control_unit(trigger, UnitAction::Stop)?;
+            }
+        }
+        match change("running", self.running) {
+            Some(true) => self.start(system, &unit)?,
+            Some(false) => system.control_unit(&unit, UnitAction::Stop)?,
+            None => {}
+        }
+        if change("masked", self.masked) == Some(true) {
+            system.control_unit(&unit, UnitAction::Mask)?;
+        }
+        Ok(())
+    }
+
+    fn refresh(&self, system: &dyn System, action: RefreshAction) -> Result<Refreshed> {
+        if action == RefreshAction::Rerun {
+            return Err(Error::message(
+                "cannot rerun a service: use `.restart_on(…)` or `.reload_on(…)`",
+            ));
+        }
+        system.reload_changed_units()?;
+        let unit = self.real_name(system)?;
+        let is_running = counts_as_running(&system.unit(&unit)?);
+        let has_moved = restart_changed_sockets(system, &unit)?;
+        // A stopped unit will read its new files at its next start anyway, so start it now only if it is declared as
+        // running.
+        if !is_running && self.running != Some(true) {
+            return Ok(if has_moved {
+                Refreshed::Done
+            } else {
+                Refreshed::Needless
+            });
+        }
+        let action = match action {
+            // Restart a socket-activated sshd instead of reloading it. On a reload, sshd closes the socket that systemd
+            // passed to it, fails to bind the port, and exits. A restart does not drop open connections.
+            RefreshAction::Reload if unit == "ssh.service" && counts_as_running(&system.unit("ssh.socket")?) => {
+                UnitAction::Restart
+            }
+            RefreshAction::Reload if is_running && !has_moved => UnitAction::Reload,
+            RefreshAction::Reload => UnitAction::Start,
+            _ => UnitAction::Restart,
+        };
+        if action == UnitAction::Restart
+            && let Some(service) = running_service_of_socket(system, &unit)?
+        {
+            restart_socket(system, &unit, &service)?;
+            system.control_unit(&service, UnitAction::Start)?;
+        } else {
+            self.control_unit(system, &unit, action)?;
+        }
+        if self.running == Some(true) {
+            verify_running(system, &unit, action)?;
+        }
+        Ok(Refreshed::Done)
+    }
+
+    fn has_refresh(&self, system: &dyn ReadSystem, own: Option<&Diff>, _: RefreshAction) -> Option<bool> {
+        if self.running == Some(true) {
+            return Some(true);
+        }
+        // No refresh is needed if this run starts or stops the unit anyway.
+        if own.is_some_and(|diff| diff.has("running")) {
+            return Some(false);
+        }
+        let state = system.unit(&self.unit()).ok().filter(|state| state.exists)?;
+        if counts_as_running(&state) {
+            return Some(true);
+        }
+        // The service is stopped, but a socket unit may listen on its behalf. A refresh restarts that socket if its
+        // port has changed, so the answer is unknown (`None`) for a service with a socket.
+        let triggers = system.unit_details(&self.unit()).ok()?.map(|details| details.triggers);
+        let has_socket = triggers.is_some_and(|triggers| triggers.iter().any(|trigger| unit_type(trigger) == "socket"));
+        (!has_socket).then_some(false)
+    }
+
+    /// Returns whether applying `diff` counts as creating the unit, so that pruning may undo it. That is the case if
+    /// `diff` starts or enables a unit that is neither running nor enabled. A stopped but enabled unit counts too if a
+    /// run created its package or unit file (`is_provider_created`), because many packages enable their own units.
+    fn creates(&self, system: &dyn ReadSystem, diff: &Diff, is_provider_created: bool) -> Result<bool> {
+        let activates =
+            self.enabled == Some(true) && diff.has("enabled") || self.running == Some(true) && diff.has("running");
+        if !activates {
+            return Ok(false);
+        }
+        let state = system.unit(&self.unit())?;
+        let was_enabled = matches!(state.file_state.as_str(), "enabled" | "enabled-runtime");
+        Ok(!counts_as_running(&state) && (is_provider_created || !was_enabled))
+    }
+
+    fn inverse(&self) -> Option<Box<dyn Resource>> {
+        let off = |desired: Option<bool>| (desired == Some(true)).then_some(false);
+        self.requires_unit_to_exist().then(|| {
+            let inverse = Self {
+                enabled: off(self.enabled),
+                running: off(self.running),
+                masked: None,
+                ..self.clone()
+            };
+            Box::new(inverse) as Box<dyn Resource>
+        })
+    }
+
+    fn satisfies(&self, diff: &Diff, action: RefreshAction) -> bool {
+        diff.has("running") && self.running == Some(true) && action != RefreshAction::Rerun
+    }
+
+    fn is_refreshed_by_boot(&self, action: RefreshAction) -> bool {
+        action != RefreshAction::Rerun
+    }
+
+    fn effects(&self) -> Effects {
+        let unit = self.unit();
+        let mut effects = Effects::none()
+            .write(Effect::Unit(unit.clone()))
+            .read(Effect::Unit(unit.clone()));
+        if self.running != Some(false) {
+            effects.writes.extend(self.ports.iter().copied().map(Effect::Port));
+        }
+        if self.masked == Some(true) {
+            effects.writes.extend(local_unit_path(&unit).ok().map(Effect::Path));
+        }
+        let others = unit_template(&unit).into_iter().chain(default_service_of(&unit));
+        for unit in std::iter::once(unit.clone()).chain(others) {
+            for directory in ["/etc", "/run", "/usr/lib", "/lib"] {
+                let file = format!("{directory}/systemd/system/{unit}");
+                effects = effects
+                    .read_if(AbsPath::new(&file).ok().map(Effect::Path))
+                    .read_if(AbsPath::new(format!("{file}.d")).ok().map(Effect::Tree));
+            }
+        }
+        let stem = unit.strip_suffix(".service").unwrap_or(&unit);
+        for directory in ["/etc/init.d", "/etc/default"] {
+            let path = AbsPath::new(format!("{directory}/{stem}"));
+            effects = effects.read_if(path.ok().map(Effect::Path));
+        }
+        effects
+    }
+}
+
+/// Returns the service that a timer, path or socket starts by default.
+fn default_service_of(unit: &str) -> Option<String> {
+    let (stem, suffix) = unit.rsplit_once('.')?;
+    matches!(suffix, "timer" | "path" | "socket").then(|| format!("{stem}.service"))
+}

@@ -1,0 +1,15 @@
+//! Resources that perform a step instead of describing a state: commands, requests, waits and reboots.
+
+mod assertion;
+mod command;
+mod guard;
+mod http_request;
+mod reboot;
+mod wait_for;
+
+pub use assertion::{Assertion, AssertionBuilder, assertion};
+pub use command::{Command, CommandBuilder, Complete, Incomplete, command};
+pub use guard::{Guard, IntoGuard};
+pub use http_request::{HttpRequest, HttpRequestBuilder, http_request};
+pub use reboot::{Reboot, RebootBuilder, reboot};
+pub use wait_for::{WaitFor, WaitForBuilder, wait_for};

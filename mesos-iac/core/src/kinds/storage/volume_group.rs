@@ -1,0 +1,229 @@
+use crate::kinds::support::settings::{
+    Signature, apply_simulated, check_word, compare_simulated, format_size, invalid_error, is_real_host, parse_size,
+    path_effect, query, real_path, run,
+};
+use crate::model::{
+    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource as _, Result, Shown, System,
+    with_sample_values,
+};
+use crate::words::{AbsPath, ResourceId};
+use mesos_iac_macros::Resource;
+use serde::{Deserialize, Serialize};
+
+/// An LVM volume group; see [`volume_group()`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.volume-group", key = name)]
+pub struct VolumeGroup {
+    name: String,
+    devices: Vec<String>,
+    extent_size: Option<String>,
+}
+
+/// Builder for a [`VolumeGroup`]; see [`volume_group()`].
+#[derive(Debug, Clone)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+pub struct VolumeGroupBuilder(VolumeGroup);
+
+/// Ensures that an LVM volume group exists and contains the given devices.
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// cx.add(package("lvm2"));
+/// cx.add(volume_group("data").device("/dev/vdb").device("/dev/vdc"));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The group never shrinks. New devices are added, and undeclared devices stay in the group. If a device has been
+/// enlarged, its physical volume is resized. The resource fails if a declared device holds other data or belongs to
+/// another group. Pruning never removes a group.
+pub fn volume_group(name: impl Into<String>) -> VolumeGroupBuilder {
+    VolumeGroupBuilder(VolumeGroup {
+        name: name.into(),
+        devices: Vec::new(),
+        extent_size: None,
+    })
+}
+
+impl VolumeGroupBuilder {
+    /// Adds a disk or partition as a physical volume.
+    pub fn device(mut self, device: impl Into<String>) -> Self {
+        self.0.devices.push(device.into());
+        self
+    }
+
+    /// Sets the size of the extents of a new group, such as `16M`. LVM's default is `4M`.
+    pub fn extent_size(mut self, size: impl Into<String>) -> Self {
+        self.0.extent_size = Some(size.into());
+        self
+    }
+}
+
+impl Declare for VolumeGroupBuilder {
+    type Out = VolumeGroup;
+    crate::amendable!();
+
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.0.id()?)
+    }
+
+    fn build(self, _: &HostView<'_>) -> Result<VolumeGroup> {
+        self.0.validate()?;
+        Ok(self.0)
+    }
+}
+
+/// Validates the name of a volume group or logical volume.
+pub(super) fn check_lvm_name(label: &str, name: &str) -> Result<()> {
+    check_word(label, name, "+_.-")
+}
+
+/// A row of `pvs`, `vgs` or `lvs` output: the object's name or UUID, its volume group, and `N` numbers.
+pub(super) struct ReportRow<const N: usize> {
+    pub(super) name: String,
+    pub(in crate::kinds) group: String,
+    pub(super) numbers: [u64; N],
+}
+
+/// Runs `pvs`, `vgs` or `lvs` and returns the parsed rows. Sizes are in bytes.
+pub(super) fn query_lvm_report<const N: usize>(
+    system: &dyn ReadSystem,
+    command: &str,
+    columns: &str,
+) -> Result<Vec<ReportRow<N>>> {
+    let words = [
+        "lvm",
+        command,
+        "--noheadings",
+        "--nosuffix",
+        "--units=b",
+        "--separator=|",
+        "-o",
+        columns,
+    ];
+    let parse = |line: &str| {
+        let mut fields = line.trim().split('|');
+        let (name, group) = (fields.next()?.to_owned(), fields.next()?.to_owned());
+        let numbers: Vec<u64> = fields.map(|field| field.parse().ok()).collect::<Option<_>>()?;
+        let numbers = numbers.try_into().ok()?;
+        Some(ReportRow { name, group, numbers })
+    };
+    let text = query(system, &words)?;
+    let rows = text.lines().filter(|line| line.contains('|'));
+    rows.map(|line| parse(line).ok_or_else(|| invalid_error(&format!("output of `{command}`"), line, columns)))
+        .collect()
+}
+
+impl Converge for VolumeGroup {
+    fn validate(&self) -> Result<()> {
+        check_lvm_name("volume group", &self.name)?;
+        if self.devices.is_empty() {
+            return Err(Error::message(format!(
+                "incomplete volume group {}: `.device(…)` is required",
+                self.name
+            )));
+        }
+        for device in &self.devices {
+            if !device.starts_with('«') {
+                AbsPath::new(with_sample_values(device))?;
+            }
+        }
+        match &self.extent_size {
+            Some(size) if !parse_size(size).is_some_and(u64::is_power_of_two) => Err(invalid_error(
+                "extent size",
+                size,
+                "a power of two with a unit, such as `16M`",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if !is_real_host(system)? {
+            compare_simulated(self, Some(self.devices.join(", ")), &mut diff, system)?;
+            return Ok(diff.into());
+        }
+        let volumes = query_lvm_report(
+            system,
+            "pvs",
+            "pv_name,vg_name,pv_size,dev_size,pe_start,vg_extent_size",
+        )?;
+        if !volumes.iter().any(|volume| volume.group == self.name) {
+            diff.push("exists", Shown::Absent, true);
+        }
+        for device in &self.devices {
+            let real = real_path(system, device);
+            let volume = volumes.iter().find(|volume| real_path(system, &volume.name) == real);
+            let problem = match volume {
+                Some(volume) if volume.group == self.name => {
+                    let [size, device_size, start, extent] = volume.numbers;
+                    // Treat the device as enlarged only if at least one more extent fits. The LVM metadata takes
+                    // `start` bytes at the beginning of the device. Count those bytes twice, because the end of the
+                    // device may hold a second copy.
+                    if device_size >= size + 2 * start + extent {
+                        diff.push(device, format_size(size), "the whole device");
+                    }
+                    continue;
+                }
+                Some(volume) if volume.group.is_empty() => None,
+                Some(volume) => Some(format!("it belongs to the group {}", volume.group)),
+                None => Signature::read(system, device)?
+                    .describe_content()
+                    .map(|content| format!("it contains {content}; if the data is not needed, erase it with `wipefs`")),
+            };
+            if let Some(problem) = problem {
+                let name = &self.name;
+                return Err(Error::message(format!(
+                    "cannot add {device} to the volume group {name}: {problem}"
+                )));
+            }
+            diff.push(device, Shown::Absent, "a physical volume");
+        }
+        Ok(diff.into())
+    }
+
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if apply_simulated(self, diff, system)? {
+            return Ok(());
+        }
+        let mut added = Vec::new();
+        for device in &self.devices {
+            match diff.change(device) {
+                Some(change) if change.from == Shown::Absent => added.push(device.as_str()),
+                Some(_) => run(system, &["lvm", "pvresize", device])?,
+                None => {}
+            }
+        }
+        if added.is_empty() {
+            return Ok(());
+        }
+        let extent = self.extent_size.as_deref().and_then(parse_size);
+        let extent = extent.map(|bytes| format!("--physicalextentsize={bytes}b"));
+        let mut words = vec!["lvm"];
+        match diff.has("exists") {
+            true => words.extend(["vgcreate"].into_iter().chain(extent.as_deref())),
+            false => words.push("vgextend"),
+        }
+        words.push(&self.name);
+        words.extend(added);
+        run(system, &words)
+    }
+
+    fn programs(&self) -> Vec<&str> {
+        vec!["lvm"]
+    }
+
+    fn effects(&self) -> Effects {
+        let mut effects = Effects::none().read(Effect::Package("lvm2".to_owned()));
+        for device in &self.devices {
+            effects = effects
+                .write(Effect::Setting(format!("content of {device}")))
+                .read_if(path_effect(device));
+        }
+        effects.provides.extend(path_effect(&format!("/dev/{}", self.name)));
+        effects
+    }
+}
