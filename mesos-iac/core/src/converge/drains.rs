@@ -5,7 +5,7 @@ use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::{Run, check, error_outcome};
 use super::packages::apply_single_change;
-use crate::model::updates::{DrainRule, DrainTarget, strongest_triggered_refresh};
+use crate::model::run::updates::{DrainRule, DrainTarget, strongest_triggered_refresh};
 use crate::model::{
     Check, Entry, Error, ReadSystem, RefreshAction, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
 };

@@ -2,8 +2,8 @@
 //! this module also decides for which roles the host requests the next turn.
 
 use super::schedule::Schedule;
-use crate::model::turns::{RoleProgress, RoleStatus};
-use crate::model::updates::RoleUpdate;
+use crate::model::run::turns::{RoleProgress, RoleStatus};
+use crate::model::run::updates::RoleUpdate;
 use crate::model::{Catalog, Entry, RemoteValue};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};

@@ -2,8 +2,8 @@
 //! the host.
 
 use super::event::Event;
-use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
-use crate::model::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
+use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::run::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
 use crate::model::{
     CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name, short_role_name,
 };

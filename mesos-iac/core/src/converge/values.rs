@@ -4,7 +4,7 @@ use super::coordination::{MissingValue, Wait, WaitReason};
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished_event;
-use crate::model::exchange::{Exchange, WaitError};
+use crate::model::run::exchange::{Exchange, WaitError};
 use crate::model::{
     Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Resource, Timing, Unavailable, ValueReader,
 };

@@ -1,8 +1,8 @@
 //! Selects the next batch of a rolling update from the states of its hosts.
 
 use super::turns::RollingUpdateOptions;
-use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
-use crate::model::updates::{DrainTarget, HostUpdates, RoleUpdate};
+use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::run::updates::{DrainTarget, HostUpdates, RoleUpdate};
 use crate::model::{MaxUnavailable, short_role_name};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};

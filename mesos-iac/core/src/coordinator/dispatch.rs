@@ -3,7 +3,7 @@
 use super::turns::TurnScheduler;
 use super::values::ValueRelay;
 use crate::converge::Event;
-use crate::model::exchange::{CoordinatorMessage, HostMessage};
+use crate::model::run::exchange::{CoordinatorMessage, HostMessage};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
@@ -302,7 +302,7 @@ impl Coordinator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::exchange::{Phase, Reading, ValueId};
+    use crate::model::run::exchange::{Phase, Reading, ValueId};
     use crate::words::SecretText;
 
     const WAITING: HostMessage = HostMessage::Waiting { received: 0 };

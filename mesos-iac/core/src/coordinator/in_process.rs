@@ -3,7 +3,7 @@
 
 use super::{Action, HostFailure, Participant, Roster};
 use crate::converge::{Control, Event};
-use crate::model::exchange::{Exchange, HostMessage, Uplink};
+use crate::model::run::exchange::{Exchange, HostMessage, Uplink};
 use crate::words::HostName;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{Sender, channel};

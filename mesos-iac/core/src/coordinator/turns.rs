@@ -9,9 +9,9 @@ use super::batches::{Member, UpdateHost, UpdateState};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
-use crate::model::exchange::CoordinatorMessage;
-use crate::model::turns::{DenialReason, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
-use crate::model::updates::{DrainTarget, HostUpdates};
+use crate::model::run::exchange::CoordinatorMessage;
+use crate::model::run::turns::{DenialReason, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
+use crate::model::run::updates::{DrainTarget, HostUpdates};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 

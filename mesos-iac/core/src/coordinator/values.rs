@@ -1,7 +1,7 @@
 //! Relays each observed value to the hosts that use it, and to no others.
 
 use super::Outbox;
-use crate::model::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
+use crate::model::run::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
 use crate::words::HostName;
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@ use super::error::HostError;
 use super::event::HostResult;
 use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header, exchange};
 use crate::converge::Event;
-use crate::model::exchange::HostMessage;
+use crate::model::run::exchange::HostMessage;
 use crate::model::{Arch, Facts};
 use crate::transport::Channel;
 use crate::words::HumanDuration;

@@ -15,7 +15,7 @@ use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Request, encode_requests};
 use crate::converge::{Event, Wait, WaitReason};
 use crate::coordinator::Coordinator;
-use crate::model::exchange::{CoordinatorMessage, HostMessage, Resumption, Suspension};
+use crate::model::run::exchange::{CoordinatorMessage, HostMessage, Resumption, Suspension};
 use crate::model::{Arch, Facts};
 use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
 use crate::words::HostName;

@@ -5,7 +5,7 @@ use super::bootstrap::quote;
 use super::conversation::last_lines;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
-use crate::model::exchange::Suspension;
+use crate::model::run::exchange::Suspension;
 use crate::transport::{Captured, TransportError};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};

@@ -5,7 +5,7 @@ use super::error::HostError;
 use super::event::FleetEvent;
 use crate::agent::Refusal;
 use crate::coordinator::{Action, Coordinator, HostFailure};
-use crate::model::exchange::CoordinatorMessage;
+use crate::model::run::exchange::CoordinatorMessage;
 use crate::state::StateError;
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@ use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, resolve_only_option, run_in_process, validate_only_option,
 };
-use crate::model::updates::HostUpdates;
+use crate::model::run::updates::HostUpdates;
 use crate::model::{Cluster, HostSelection, Problems, Redactor};
 use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;

@@ -4,7 +4,7 @@ use crate::cli::selection::{matching_hosts, select_compiled_hosts};
 use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
 use crate::compile::CompiledHost;
-use crate::model::updates::RoleUpdate;
+use crate::model::run::updates::RoleUpdate;
 use crate::model::{Cluster, Host, MaxUnavailable, short_role_name};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};

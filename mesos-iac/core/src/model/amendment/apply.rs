@@ -3,7 +3,7 @@
 use super::Adjustment;
 use super::methods::{Action, Amendable, Amendment, AnyBuilder};
 use crate::kinds::Edit;
-use crate::model::declare::Links;
+use crate::model::define::declare::Links;
 use crate::model::{
     Add, Anchor, Code, Cx, Draft, Error, HostView, Parts, Problem, Problems, Resource, Result, RoleInstance,
     catch_panic, short_role_name, short_type_name,

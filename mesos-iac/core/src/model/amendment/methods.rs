@@ -1,7 +1,7 @@
 //! The methods `amend`, `edit`, `replace` and `without`, and the types of their arguments.
 
 use crate::kinds::Edit;
-use crate::model::declare::Links;
+use crate::model::define::declare::Links;
 use crate::model::{
     Appliance, AttributeGroup, ClusterBuilder, Declare, Declared, Error, Host, HostView, Hosts, IncludeCx, Resource,
     Result,

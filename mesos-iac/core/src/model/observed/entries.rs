@@ -2,7 +2,7 @@
 //! observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
-use crate::model::exchange::ValueId;
+use crate::model::run::exchange::ValueId;
 use crate::model::{
     Catalog, Check, Converge, Diff, Entry, Kind, ReadSystem, Resource, Result, System, observed_value_references,
 };

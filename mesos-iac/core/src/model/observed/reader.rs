@@ -2,7 +2,7 @@
 
 use super::queries::Query;
 use super::types::ValueType;
-use crate::model::exchange::MAX_VALUE_BYTES;
+use crate::model::run::exchange::MAX_VALUE_BYTES;
 use crate::model::{
     Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Layer, Probe, ReadSystem, Resource, Result,
     System, SystemError, Work,

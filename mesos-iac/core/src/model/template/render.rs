@@ -4,7 +4,7 @@ use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
 use super::secret_guard::{PrintableSecret, RenderGuard};
 use super::stand_ins::{numeric_stand_ins, string_stand_ins};
 use super::{TemplateError, TemplateSource};
-use crate::model::secret_form::FORMS_FIELD;
+use crate::model::secrets::secret_form::FORMS_FIELD;
 use crate::model::{Content, FormedSecret, observed_value_references};
 use crate::words::secret::OBSERVED_VALUE_PREFIX;
 use crate::words::{SECRET_FIELD, Secret};

@@ -1,0 +1,692 @@
+use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
+use crate::model::{
+    Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, IntoValue, Key, Lint,
+    Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest, registry,
+};
+use crate::words::{HostName, HostPattern, Location};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A cluster definition: attributes, appliances, hosts and roles. It is plain data, and creating it does no I/O.
+#[derive(Clone)]
+pub struct Cluster {
+    name: String,
+    precedence: Precedence,
+    roles: Vec<RoleInstance>,
+    settings: AttributeSettings,
+    appliances: BTreeMap<String, Appliance>,
+    environments: BTreeMap<String, AttributeGroup>,
+    separates_environments: bool,
+    systems: BTreeMap<String, AttributeGroup>,
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) keys: BTreeMap<String, AttributeSpec>,
+    pub(in crate::model) inputs: crate::model::Assignments,
+    pub(crate) import_warnings: Problems,
+    allowed: Vec<Allowance>,
+    workloads: Vec<Box<dyn Workload>>,
+    #[cfg(feature = "controller")]
+    extensions: Vec<Extension>,
+}
+
+/// A type-erased part of the definition, such as a machine provider. The concrete type is hidden because `model` must
+/// not import the module that defines it.
+#[cfg(feature = "controller")]
+type Extension = std::sync::Arc<dyn std::any::Any + Send + Sync>;
+
+/// A builder of a [`Cluster`]. Its methods record invalid input instead of failing, and [`ClusterBuilder::build`]
+/// returns all these problems together.
+#[derive(Clone)]
+#[must_use = "call `.build()` to get the cluster"]
+pub struct ClusterBuilder {
+    name: String,
+    at: Location,
+    precedence: Precedence,
+    roles: Vec<RoleInstance>,
+    pub(in crate::model) settings: AttributeSettings,
+    appliances: Vec<Appliance>,
+    environments: Vec<AttributeGroup>,
+    separates_environments: bool,
+    systems: Vec<AttributeGroup>,
+    hosts: Vec<Host>,
+    allowed: Vec<Allowance>,
+    workloads: Vec<Box<dyn Workload>>,
+    #[cfg(feature = "controller")]
+    extensions: Vec<Extension>,
+    problems: Problems,
+}
+
+/// The part of a cluster that an imported attribute value belongs to.
+#[cfg(feature = "controller")]
+#[derive(Clone, Copy)]
+pub(crate) enum ImportTarget<'a> {
+    Cluster,
+    Appliance(&'a str),
+    Environment(&'a str),
+    Host(usize),
+}
+
+impl Cluster {
+    /// Starts the definition of a cluster.
+    #[expect(
+        clippy::new_ret_no_self,
+        reason = "a definition reads best as `Cluster::new(…)…build()`"
+    )]
+    #[track_caller]
+    pub fn new(name: impl Into<String>) -> ClusterBuilder {
+        ClusterBuilder {
+            name: name.into(),
+            at: Location::caller(),
+            precedence: Precedence::default(),
+            roles: Vec::new(),
+            settings: AttributeSettings::default(),
+            appliances: Vec::new(),
+            environments: Vec::new(),
+            separates_environments: false,
+            systems: Vec::new(),
+            hosts: Vec::new(),
+            allowed: Vec::new(),
+            workloads: Vec::new(),
+            #[cfg(feature = "controller")]
+            extensions: Vec::new(),
+            problems: Problems::new(),
+        }
+    }
+
+    /// Returns the name of the cluster.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the order in which attribute scopes, such as appliance and host, override each other.
+    #[must_use]
+    pub const fn precedence(&self) -> Precedence {
+        self.precedence
+    }
+
+    /// Returns the hosts in order of declaration.
+    pub fn hosts(&self) -> &[Host] {
+        &self.hosts
+    }
+
+    #[cfg(feature = "controller")]
+    pub(crate) fn hosts_mut(&mut self) -> &mut [Host] {
+        &mut self.hosts
+    }
+
+    /// Returns the names of the appliances (the named types of hosts), sorted.
+    pub fn appliances(&self) -> impl Iterator<Item = &str> {
+        self.appliances.keys().map(String::as_str)
+    }
+
+    /// Returns the names of the environments that have attributes.
+    pub(super) fn environments(&self) -> impl Iterator<Item = &str> {
+        self.environments.keys().map(String::as_str)
+    }
+
+    /// Returns the values that any scope sets, in no particular order.
+    #[cfg(feature = "lint")]
+    pub(crate) fn all_assignments(&self) -> impl Iterator<Item = &Assignment> {
+        let groups = self.environments.values().chain(self.systems.values());
+        let settings = std::iter::once(&self.settings)
+            .chain(self.appliances.values().map(|appliance| &appliance.settings))
+            .chain(groups.map(|group| &group.settings))
+            .chain(self.hosts.iter().map(|host| &host.settings));
+        let inputs = self.hosts.iter().map(|host| &host.inputs).chain([&self.inputs]);
+        settings
+            .map(|settings| &settings.assignments)
+            .chain(inputs)
+            .flat_map(crate::model::Assignments::iter)
+    }
+
+    /// Returns all known attributes by name. These are the attributes that any crate in the program declares, plus
+    /// those that the definition sets.
+    #[must_use]
+    pub const fn attributes(&self) -> &BTreeMap<String, AttributeSpec> {
+        &self.keys
+    }
+
+    /// Returns whether an attribute is set in any scope.
+    #[must_use]
+    pub fn sets(&self, key: &str) -> bool {
+        self.settings.assignments.of(key).next().is_some()
+            || (0..self.hosts.len()).any(|host| !self.assignments(host, key).is_empty())
+    }
+
+    /// Returns whether the host at index `other` is visible to roles on the host at index `from`.
+    pub(super) fn is_visible(&self, from: usize, other: usize) -> bool {
+        let [from, other] = [from, other].map(|index| self.hosts[index].environment_name());
+        !self.separates_environments || from.is_none() || other.is_none() || from == other
+    }
+
+    /// Returns the environment of a host if `.separate_environments()` is set, and `None` otherwise.
+    pub(crate) fn environment_if_separated(&self, host: usize) -> Option<&str> {
+        self.hosts[host]
+            .environment_name()
+            .filter(|_| self.separates_environments)
+    }
+
+    /// Returns the lints that `.allow(…)` disables on all hosts.
+    #[must_use]
+    pub fn allowed(&self) -> &[Allowance] {
+        &self.allowed
+    }
+
+    /// Returns the apps and jobs of the cluster in order of declaration.
+    pub fn workloads(&self) -> impl Iterator<Item = &dyn Workload> {
+        self.workloads.iter().map(|workload| &**workload)
+    }
+
+    /// Returns the extensions of type `T`, such as providers of machines, in order of declaration.
+    #[cfg(feature = "controller")]
+    pub(crate) fn extensions<T: 'static>(&self) -> impl Iterator<Item = &T> {
+        self.extensions.iter().filter_map(|extension| extension.downcast_ref())
+    }
+
+    /// Returns all roles of a host, whether they are assigned to the whole cluster, to the host's appliance or to the
+    /// host.
+    pub(crate) fn assigned_roles(&self, host: usize) -> impl Iterator<Item = &RoleInstance> {
+        let host = &self.hosts[host];
+        let appliance = host.appliance_name().and_then(|name| self.appliances.get(name));
+        let appliance_roles = appliance.map_or(&[][..], |appliance| &appliance.roles);
+        self.roles.iter().chain(appliance_roles).chain(&host.roles)
+    }
+
+    /// Returns the amendments that cover a host, in the order of precedence, each with the name of its scope.
+    pub(in crate::model) fn amendments(&self, host: usize) -> Vec<(String, &crate::model::Amendment)> {
+        fn of_group<'g>(label: &str, group: &'g AttributeGroup) -> (String, &'g AttributeSettings) {
+            (format!("{label} {}", group.name), &group.settings)
+        }
+        let host = &self.hosts[host];
+        let settings = |scope| match scope {
+            Scope::Global => Some(("the cluster".to_owned(), &self.settings)),
+            Scope::Appliance => {
+                let appliance = self.appliances.get(host.appliance_name()?)?;
+                Some((format!("appliance {}", appliance.name), &appliance.settings))
+            }
+            Scope::Os => Some(of_group("os", self.systems.get(&host.declared_os()?.id)?)),
+            Scope::Environment => Some(of_group(
+                "environment",
+                self.environments.get(host.environment_name()?)?,
+            )),
+            Scope::Host => Some(("the host".to_owned(), &host.settings)),
+            Scope::Default | Scope::Input | Scope::HostInput => None,
+        };
+        let scopes = self.precedence.scopes().into_iter().filter_map(settings);
+        scopes
+            .flat_map(|(name, settings)| settings.amendments.iter().map(move |one| (name.clone(), one)))
+            .collect()
+    }
+
+    /// Returns all values that are set for an attribute of a host. The last one takes effect. If `set_entry` set
+    /// it, it has only one entry, which is added to the earlier values.
+    #[must_use]
+    pub fn assignments(&self, host: usize, key: &str) -> Vec<(Scope, &Assignment)> {
+        let Some(host) = self.hosts.get(host) else {
+            return Vec::new();
+        };
+        let mut values = Vec::new();
+        for scope in self.precedence.scopes() {
+            let assignments = match scope {
+                Scope::Default => None,
+                Scope::Global => Some(&self.settings.assignments),
+                Scope::Appliance => host
+                    .appliance_name()
+                    .and_then(|name| self.appliances.get(name))
+                    .map(|appliance| &appliance.settings.assignments),
+                Scope::Os => host
+                    .declared_os()
+                    .and_then(|os| self.systems.get(&os.id))
+                    .map(|group| &group.settings.assignments),
+                Scope::Environment => host
+                    .environment_name()
+                    .and_then(|name| self.environments.get(name))
+                    .map(|group| &group.settings.assignments),
+                Scope::Host => Some(&host.settings.assignments),
+                Scope::Input => Some(&self.inputs),
+                Scope::HostInput => Some(&host.inputs),
+            };
+            if let Some(assignments) = assignments {
+                values.extend(
+                    assignments
+                        .iter()
+                        .filter(|assignment| assignment.key == key)
+                        .map(|assignment| (scope, assignment)),
+                );
+            }
+        }
+        values
+    }
+
+    /// Returns the warnings about imported files. The lint `suspicious-import` reports these warnings.
+    #[must_use]
+    pub const fn import_warnings(&self) -> &Problems {
+        &self.import_warnings
+    }
+
+    /// Adds imported attribute values to `owner`. If `owner` is an environment that does not exist yet, creates it with
+    /// `at` as its source location.
+    #[cfg(feature = "controller")]
+    pub(crate) fn import_assignments(&mut self, owner: ImportTarget<'_>, assignments: Vec<Assignment>, at: &Location) {
+        let settings = match owner {
+            ImportTarget::Cluster => Some(&mut self.settings),
+            ImportTarget::Appliance(name) => self.appliances.get_mut(name).map(|appliance| &mut appliance.settings),
+            ImportTarget::Environment(name) => {
+                let empty = AttributeGroup {
+                    at: at.clone(),
+                    ..crate::model::attributes_of(name)
+                };
+                Some(&mut self.environments.entry(name.to_owned()).or_insert(empty).settings)
+            }
+            ImportTarget::Host(index) => self.hosts.get_mut(index).map(|host| &mut host.settings),
+        };
+        if let Some(settings) = settings {
+            settings.assignments.insert_imported(assignments);
+        }
+    }
+
+    /// Returns the index of a host in [`Cluster::hosts`].
+    #[must_use]
+    pub fn host_index(&self, name: &str) -> Option<usize> {
+        self.hosts.iter().position(|host| host.name().as_str() == name)
+    }
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<_> = self.hosts.iter().map(Host::name).collect();
+        f.debug_struct("Cluster")
+            .field("name", &self.name)
+            .field("hosts", &names)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Returns the error for a pattern that matches none of `hosts`. The message starts with `origin`, which tells where
+/// the pattern was read, such as `lab.toml:3: `. `origin` is empty for a pattern in Rust code.
+pub(super) fn no_matching_host_problem<'a>(
+    pattern: &HostPattern,
+    origin: &str,
+    hosts: impl Iterator<Item = &'a HostName>,
+) -> Problem {
+    let hosts: Vec<&HostName> = hosts.collect();
+    let names: Vec<&str> = hosts.iter().map(|host| host.as_str()).collect();
+    let known = match names.as_slice() {
+        [] => "declare hosts with `.hosts(…)` first".to_owned(),
+        names if names.len() <= 8 => format!("declared hosts: {}", names.join(", ")),
+        names => format!(
+            "declared hosts: {} … {} ({} in total)",
+            names[0],
+            names[names.len() - 1],
+            names.len()
+        ),
+    };
+    let problem = Problem::new(Code::NoHostMatches, format!("{origin}`{pattern}` matches no host")).hint(known);
+    match pattern.meant_as_classes(hosts) {
+        Some(suggestion) => problem.hint(suggestion),
+        None => problem,
+    }
+}
+
+impl ClusterBuilder {
+    /// Sets an attribute for the whole cluster.
+    #[track_caller]
+    pub fn set<T: AttributeValue>(mut self, key: Key<T>, value: impl IntoValue<T>) -> Self {
+        self.settings.set(key, value, Location::caller());
+        self
+    }
+
+    /// Registers a handwritten attribute key so that `--set` accepts it. Does not set a value. Keys from
+    /// `#[derive(Attributes)]` are registered automatically.
+    #[track_caller]
+    pub fn attribute<T: AttributeValue>(mut self, key: Key<T>) -> Self {
+        self.settings
+            .keys
+            .push(AttributeSpec::from_key(key, Location::caller()));
+        self
+    }
+
+    /// Sets the order in which attribute scopes, such as appliance and host, override each other.
+    pub const fn precedence(mut self, precedence: Precedence) -> Self {
+        self.precedence = precedence;
+        self
+    }
+
+    /// Assigns a role to all hosts.
+    #[track_caller]
+    pub fn role(mut self, role: impl Role) -> Self {
+        self.roles.push(RoleInstance::assigned_at(role, Location::caller()));
+        self
+    }
+
+    /// Disables a lint on all hosts, and records the reason. If the lint would have found nothing, the `check` command
+    /// reports this call as unnecessary.
+    ///
+    /// ```
+    /// # use mesos_iac::prelude::*;
+    /// # use mesos_iac::lint;
+    /// # fn cluster() -> Result<Cluster> {
+    /// Cluster::new("lab")
+    ///     .allow(&lint::CRLF_LINES, "the vendor's parser requires them")
+    /// #   .hosts(host("a")).build()
+    /// # }
+    /// ```
+    #[track_caller]
+    pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
+        let (reason, at) = (reason.into(), Location::caller());
+        self.allowed.push(Allowance { lint, reason, at });
+        self
+    }
+
+    /// Adds a workload: an app, a group or a job. The `deploy` command creates the workload on the cluster.
+    pub fn workload(mut self, workload: impl Workload) -> Self {
+        self.workloads.push(Box::new(workload));
+        self
+    }
+
+    /// Adds several workloads: apps, groups of apps, or jobs.
+    pub fn workloads<W: Workload>(mut self, workloads: impl IntoIterator<Item = W>) -> Self {
+        let boxed = workloads
+            .into_iter()
+            .map(|workload| Box::new(workload) as Box<dyn Workload>);
+        self.workloads.extend(boxed);
+        self
+    }
+
+    /// Adds an extension, such as a provider of machines, and registers the attributes that the extension reads.
+    #[cfg(feature = "controller")]
+    pub(crate) fn with_extension(mut self, extension: Extension, attributes: Vec<AttributeSpec>) -> Self {
+        self.extensions.push(extension);
+        // `.set(…)` may already have registered the same attribute, but without a description. Only the first
+        // registration of an attribute is used, so insert the extension's attributes at the front.
+        self.settings.keys.splice(..0, attributes);
+        self
+    }
+
+    /// Adds an appliance.
+    pub fn appliance(mut self, appliance: Appliance) -> Self {
+        self.appliances.push(appliance);
+        self
+    }
+
+    /// Adds the attributes of an environment.
+    pub fn environment(mut self, group: AttributeGroup) -> Self {
+        self.environments.push(group);
+        self
+    }
+
+    /// Prevents roles from seeing hosts in other environments. For example, a load balancer in `staging` then never
+    /// finds the app servers of `production`.
+    ///
+    /// With this setting, [`Cx::hosts_with`](crate::model::Cx::hosts_with), [`Cx::hosts_where`](crate::model::Cx::hosts_where) and
+    /// [`Cx::endpoints`](crate::model::Cx::endpoints) return only hosts that are in the caller's environment or have no
+    /// environment. If the caller's host has no environment, all hosts remain visible.
+    ///
+    /// ```
+    /// # use mesos_iac::prelude::*;
+    /// # #[derive(Role, Clone)]
+    /// # #[role(name = "app")]
+    /// # #[resource(package("app"))]
+    /// # struct App;
+    /// # #[derive(Role, Clone)]
+    /// # #[role(name = "balancer")]
+    /// # struct Balancer;
+    /// impl Declares for Balancer {
+    ///     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+    ///         let apps: Vec<&str> = cx.hosts_with::<App>().iter().map(|host| host.name().as_str()).collect();
+    ///         cx.add(file("/etc/apps").content(apps.join(" ")));
+    ///         Ok(())
+    ///     }
+    /// }
+    ///
+    /// let compiled = Cluster::new("shop")
+    ///     .separate_environments()
+    ///     .hosts(host("staging-app").environment("staging").role(App))
+    ///     .hosts(host("staging-lb").environment("staging").role(Balancer))
+    ///     .hosts(host("app").environment("production").role(App))
+    ///     .build()?
+    ///     .compile()?;
+    /// let balancer = &compiled.host("staging-lb").unwrap().catalog;
+    /// assert_eq!(balancer.get::<File>("/etc/apps").unwrap().text().unwrap(), "staging-app");
+    /// # Ok::<(), mesos_iac::Error>(())
+    /// ```
+    pub fn separate_environments(mut self) -> Self {
+        self.separates_environments = true;
+        self
+    }
+
+    /// Adds the attributes of an operating system, identified by its `ID` in `/etc/os-release`.
+    pub fn os(mut self, group: AttributeGroup) -> Self {
+        self.systems.push(group);
+        self
+    }
+
+    /// Adds hosts declared with [`host`](crate::model::host()), [`hosts`](crate::model::hosts()) or an enum with `#[derive(Hosts)]`.
+    pub fn hosts(mut self, hosts: impl Into<Hosts>) -> Self {
+        let hosts = hosts.into();
+        self.hosts.extend(hosts.hosts);
+        self.problems.extend(hosts.problems);
+        self
+    }
+
+    /// Applies the closure `change` to each previously declared host that matches the pattern. It is an error if no
+    /// host matches.
+    ///
+    /// Text can also select hosts as `--limit` does, such as `"role=web and not environment=staging"`. It sees only the
+    /// part of the definition that comes before this call.
+    #[track_caller]
+    pub fn hosts_matching(mut self, pattern: impl IntoHostPattern, mut change: impl FnMut(Host) -> Host) -> Self {
+        let selected = pattern.into_host_selection();
+        let selected = selected
+            .map_err(|message| Box::new(Problem::new(Code::InvalidValue, message)))
+            .and_then(|selection| {
+                let selected = match selection.uses_only_names() {
+                    true => selection.select_names(&self.hosts.iter().map(Host::name).collect::<Vec<_>>()),
+                    false => selection.select(&self.clone().assemble().0),
+                };
+                selected.map_err(|error| Box::new(error.into_problem("", &self.hosts)))
+            });
+        match selected {
+            Ok(selected) => selected
+                .into_iter()
+                .for_each(|index| self.hosts[index] = change(self.hosts[index].clone())),
+            Err(problem) => self.problems.push(problem.at("used", Location::caller())),
+        }
+        self
+    }
+
+    /// Applies the closure `change` to each previously declared host that is named in `group`, such as a group from an
+    /// inventory. It is an error if `group` has hosts but none of them is declared.
+    #[track_caller]
+    pub fn hosts_in(mut self, group: impl Into<Hosts>, mut change: impl FnMut(Host) -> Host) -> Self {
+        let group = group.into();
+        let members: BTreeMap<&HostName, &Host> = group.hosts.iter().map(|host| (host.name(), host)).collect();
+        if !members.is_empty() && !self.hosts.iter().any(|host| members.contains_key(host.name())) {
+            let problem = Problem::new(Code::NoHostMatches, "no host of the group is declared");
+            self.problems.push(
+                problem
+                    .at("used", Location::caller())
+                    .hint("declare hosts with `.hosts(…)` first"),
+            );
+        }
+        for host in &mut self.hosts {
+            if let Some(member) = members.get(host.name()) {
+                host.groups.extend(member.groups.iter().cloned());
+                *host = change(host.clone());
+            }
+        }
+        self.problems.extend(group.problems);
+        self
+    }
+
+    /// Builds the cluster.
+    ///
+    /// # Errors
+    /// The cluster has no hosts, a host is declared twice, a pattern matches no host, an appliance is unknown, a value
+    /// has the wrong type, or an attribute has two types. The error lists all problems that can be found without
+    /// compiling.
+    pub fn build(self) -> Result<Cluster> {
+        let (cluster, problems) = self.assemble();
+        Ok(problems.into_result(cluster)?)
+    }
+
+    fn assemble(self) -> (Cluster, Problems) {
+        let mut problems = self.problems;
+        // The cluster name becomes part of paths on the hosts, so validate it like a host name.
+        if HostName::new(&self.name).is_err() {
+            let message = format!(
+                "invalid cluster name {:?}: expected letters, digits, `-`, `_` and `.`",
+                self.name
+            );
+            problems.push(Problem::new(Code::InvalidValue, message).at("defined", self.at.clone()));
+        }
+        problems.extend(registry::check().err().into_iter().flatten());
+        if self.hosts.is_empty() && problems.is_empty() {
+            problems.push(
+                Problem::new(Code::EmptyCluster, format!("cluster `{}` has no hosts", self.name))
+                    .at("defined", self.at)
+                    .hint("add hosts: `.hosts(hosts(\"backend-0-[0-4]\"))`"),
+            );
+        }
+        let mut keys = registry::attributes().unwrap_or_else(|conflicts| {
+            problems.extend(conflicts);
+            BTreeMap::new()
+        });
+        let groups = self
+            .environments
+            .iter()
+            .chain(&self.systems)
+            .map(|group| &group.settings);
+        let appliances = self.appliances.iter().map(|appliance| &appliance.settings);
+        let hosts = self.hosts.iter().map(|host| &host.settings);
+        for settings in std::iter::once(&self.settings)
+            .chain(appliances)
+            .chain(groups)
+            .chain(hosts)
+        {
+            problems.extend(settings.problems.clone());
+            for spec in &settings.keys {
+                let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+                if spec.name.is_empty() || !spec.name.chars().all(is_allowed) {
+                    let message = format!(
+                        "invalid attribute name {:?}: expected letters, digits, `-`, `_` and `.`",
+                        spec.name
+                    );
+                    problems.push(Problem::new(Code::InvalidValue, message).at("used", spec.at.clone()));
+                }
+                match keys.get(&spec.name) {
+                    Some(known) if !known.has_same_type(spec) => {
+                        problems.push(registry::conflicting_types_problem(known, spec));
+                    }
+                    Some(_) => {}
+                    None => {
+                        keys.insert(spec.name.clone(), spec.clone());
+                    }
+                }
+            }
+        }
+        let appliances = index_by_name("appliance", self.appliances, |a| (&a.name, &a.at), &mut problems);
+        let environments = index_by_name("environment", self.environments, |g| (&g.name, &g.at), &mut problems);
+        let systems = index_by_name("operating system", self.systems, |g| (&g.name, &g.at), &mut problems);
+        check_hosts(&self.hosts, &appliances, &environments, &mut problems);
+        let cluster = Cluster {
+            name: self.name,
+            precedence: self.precedence,
+            roles: self.roles,
+            settings: self.settings,
+            appliances,
+            environments,
+            separates_environments: self.separates_environments,
+            systems,
+            hosts: self.hosts,
+            keys,
+            inputs: crate::model::Assignments::new(),
+            import_warnings: Problems::new(),
+            allowed: self.allowed,
+            workloads: self.workloads,
+            #[cfg(feature = "controller")]
+            extensions: self.extensions,
+        };
+        (cluster, problems)
+    }
+}
+
+fn index_by_name<T>(
+    label: &str,
+    items: Vec<T>,
+    name_of: impl Fn(&T) -> (&String, &Location),
+    problems: &mut Problems,
+) -> BTreeMap<String, T> {
+    let mut map = BTreeMap::<String, T>::new();
+    for item in items {
+        let (name, at) = name_of(&item);
+        if let Some(first) = map.get(name) {
+            let message = format!("duplicate {label} `{name}`");
+            problems.push(
+                Problem::new(Code::DuplicateName, message)
+                    .at("declared", name_of(first).1.clone())
+                    .at("declared again", at.clone()),
+            );
+        } else {
+            map.insert(name.clone(), item);
+        }
+    }
+    map
+}
+
+fn check_hosts(
+    hosts: &[Host],
+    appliances: &BTreeMap<String, Appliance>,
+    environments: &BTreeMap<String, AttributeGroup>,
+    problems: &mut Problems,
+) {
+    let mut seen = BTreeMap::<&HostName, &Location>::new();
+    let mut reported = BTreeSet::new();
+    for host in hosts {
+        if let Some(first) = seen.insert(host.name(), host.declared_at()) {
+            problems.push(
+                Problem::new(Code::DuplicateName, "duplicate host")
+                    .on(host.name())
+                    .at("declared", first.clone())
+                    .at("declared again", host.declared_at().clone())
+                    .hint(match first == host.declared_at() {
+                        true => "declare each host once; for overlapping groups of an inventory, use `.hosts_in(…)`",
+                        false => "to change a host that is already declared, use `.hosts_matching(…)`",
+                    }),
+            );
+        }
+        let mut unknown = |label: &str, assigned: Option<&(String, Location)>, known: Vec<&str>| {
+            if let Some((name, at)) = assigned
+                && !known.contains(&name.as_str())
+                && reported.insert((label.to_owned(), name.clone(), at.clone()))
+            {
+                let problem = Problem::new(Code::UnknownName, format!("unknown {label} `{name}`"));
+                problems.push(problem.on(host.name()).at("assigned", at.clone()).hint(nearest(
+                    name,
+                    known.into_iter(),
+                    &match label {
+                        "environment" => format!(
+                            "a cluster that declares one environment must declare all: add \
+                             `.environment(attributes_of({name:?}))` to the cluster"
+                        ),
+                        _ => format!("declare it with `.{label}(…)`"),
+                    },
+                )));
+            }
+        };
+        unknown(
+            "appliance",
+            host.assigned_appliance(),
+            appliances.keys().map(String::as_str).collect(),
+        );
+        // If the cluster declares any environments, an unknown environment name is probably a typo. If it declares
+        // none, hosts may use any name.
+        if !environments.is_empty() {
+            unknown(
+                "environment",
+                host.assigned_environment(),
+                environments.keys().map(String::as_str).collect(),
+            );
+        }
+    }
+}

@@ -1,0 +1,213 @@
+use crate::model::attributes::computed;
+use crate::model::{
+    Arch, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
+};
+use crate::words::{HostName, Location};
+use std::fmt;
+
+/// A host as seen by roles: its declaration and its attributes.
+#[derive(Clone, Copy)]
+pub struct HostView<'w> {
+    cluster: &'w Cluster,
+    index: usize,
+}
+
+impl<'w> HostView<'w> {
+    pub(crate) const fn new(cluster: &'w Cluster, index: usize) -> Self {
+        Self { cluster, index }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn index(&self) -> usize {
+        self.index
+    }
+
+    pub(in crate::model) const fn cluster(&self) -> &'w Cluster {
+        self.cluster
+    }
+
+    pub(crate) fn host(&self) -> &'w Host {
+        &self.cluster.hosts()[self.index]
+    }
+
+    /// Returns the name of the host.
+    #[must_use]
+    pub fn name(&self) -> &'w HostName {
+        self.host().name()
+    }
+
+    /// Returns the location of the host's declaration.
+    #[must_use]
+    pub fn declared_at(&self) -> &'w Location {
+        self.host().declared_at()
+    }
+
+    /// Returns the name of the host's environment, if one is assigned.
+    #[must_use]
+    pub fn environment(&self) -> Option<&'w str> {
+        self.host().environment_name()
+    }
+
+    /// Returns the name of the cluster.
+    #[must_use]
+    pub fn cluster_name(&self) -> &'w str {
+        self.cluster.name()
+    }
+
+    /// Returns the declared address of the host.
+    ///
+    /// # Errors
+    /// No address is declared.
+    #[track_caller]
+    pub fn addr(&self) -> Result<&'w str> {
+        // Get the caller's location outside the closure. Inside the closure, `Location::caller` would not return the
+        // caller of this method.
+        let at = Location::caller();
+        self.host().address().ok_or_else(|| {
+            AttributeError::NoAddress {
+                host: self.name().clone(),
+                at,
+            }
+            .into()
+        })
+    }
+
+    /// Returns the login user, if declared.
+    #[must_use]
+    pub fn login(&self) -> Option<&'w str> {
+        self.host().login()
+    }
+
+    /// Returns the port of the SSH server, if declared.
+    #[must_use]
+    pub fn ssh_port(&self) -> Option<u16> {
+        self.host().ssh_port()
+    }
+
+    /// Returns the operating system, if declared.
+    #[must_use]
+    pub fn os(&self) -> Option<&'w Os> {
+        self.host().declared_os()
+    }
+
+    /// Returns the architecture, if declared.
+    #[must_use]
+    pub fn arch(&self) -> Option<&'w Arch> {
+        self.host().declared_arch()
+    }
+
+    /// Returns the name of the appliance, if one is assigned.
+    #[must_use]
+    pub fn appliance(&self) -> Option<&'w str> {
+        self.host().appliance_name()
+    }
+
+    /// Returns the names of the host's groups, sorted.
+    pub fn groups(&self) -> impl Iterator<Item = &'w str> {
+        self.host().groups()
+    }
+
+    /// Returns the value of an attribute for this host, taken from the scope with the highest precedence. Falls back to
+    /// the attribute's default.
+    ///
+    /// # Errors
+    /// The attribute is not set and has no default, or was set with another type.
+    #[track_caller]
+    pub fn get<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
+        let at = Location::caller();
+        computed::record_read(key.name());
+        let assignments = self.cluster.assignments(self.index, key.name());
+        let entries = assignments
+            .iter()
+            .rev()
+            .take_while(|(_, one)| one.value.is_entry())
+            .count();
+        let (whole, entries) = assignments.split_at(assignments.len() - entries);
+        let wrong_type = |assignment| AttributeError::wrong_type::<T>(assignment, at.clone());
+        let mut value = match whole.last() {
+            Some((_, assignment)) => Some(
+                assignment
+                    .value
+                    .get::<T>()
+                    .ok_or_else(|| wrong_type(assignment))?
+                    .clone(),
+            ),
+            None => match key.computed_default() {
+                Some(compute) => Some(computed::compute_default(self, key.name(), || compute(self)).0?),
+                None => key.default_value(),
+            },
+        };
+        for (_, entry) in entries {
+            value = Some(entry.value.insert_into(value).ok_or_else(|| wrong_type(entry))?);
+        }
+        value.ok_or_else(|| {
+            AttributeError::Unset {
+                key: key.name().to_owned(),
+                host: self.name().clone(),
+                searched: format_searched_scopes(self.cluster.precedence()),
+                declared: self.cluster.attributes().get(key.name()).map(|spec| spec.at.clone()),
+                at,
+            }
+            .into()
+        })
+    }
+
+    /// Returns whether any scope sets the attribute `key` for this host.
+    #[cfg(feature = "controller")]
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        !self.cluster.assignments(self.index, key).is_empty()
+    }
+
+    /// Reads the host's values for all fields of `A`, a struct with `#[derive(Attributes)]`.
+    ///
+    /// # Errors
+    /// An attribute is not set and has no default.
+    #[track_caller]
+    pub fn attributes<A: Attributes>(&self) -> Result<A> {
+        A::read(self)
+    }
+
+    /// Returns the value of the variable `host` in templates.
+    pub(crate) fn template_value(&self) -> serde_json::Value {
+        let mut map = serde_json::Map::new();
+        let mut insert = |name: &str, value: Option<String>| {
+            if let Some(value) = value {
+                map.insert(name.to_owned(), value.into());
+            }
+        };
+        insert("name", Some(self.name().to_string()));
+        insert("address", self.host().address().map(ToOwned::to_owned));
+        insert("appliance", self.appliance().map(ToOwned::to_owned));
+        insert("os", self.os().map(|os| os.id.clone()));
+        insert("os_version", self.os().and_then(|os| os.version.clone()));
+        insert("family", self.family().map(|family| family.to_string()));
+        insert("arch", self.arch().map(ToString::to_string));
+        map.into()
+    }
+}
+
+impl fmt::Debug for HostView<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "HostView({})", self.name())
+    }
+}
+
+impl PartialEq for HostView<'_> {
+    /// Returns whether both views show the same host.
+    fn eq(&self, other: &Self) -> bool {
+        self.name() == other.name()
+    }
+}
+
+impl Eq for HostView<'_> {}
+
+fn format_searched_scopes(precedence: Precedence) -> String {
+    let scopes: Vec<String> = precedence
+        .scopes()
+        .iter()
+        .filter(|scope| **scope != Scope::Default)
+        .map(ToString::to_string)
+        .collect();
+    scopes.join(", ")
+}

@@ -1,0 +1,47 @@
+//! The parts of a definition: clusters, hosts, roles, declarations, rolling updates and workloads.
+
+mod cluster;
+pub(super) mod connection_settings;
+mod context;
+pub(super) mod declare;
+mod groups;
+pub(super) mod host;
+mod host_roles;
+mod host_view;
+mod peers;
+mod provenance;
+mod role;
+pub(crate) mod rolling_update;
+mod rollout;
+mod selection;
+mod workload;
+
+#[cfg(feature = "controller")]
+pub(crate) use cluster::ImportTarget;
+pub use cluster::{Cluster, ClusterBuilder};
+#[cfg(feature = "controller")]
+pub(crate) use connection_settings::check_address;
+pub use context::{Block, Cx, ExposeCx, IncludeCx, RoleInstance};
+pub(crate) use declare::RenamedIds;
+pub use declare::{
+    Add, Declare, Declared, Dependencies, Dependency, Draft, Drafts, Handle, Parts, Reference, Trigger, resource,
+};
+pub use groups::{RoleReference, Stage, StageDraft, Wait, role};
+#[cfg(feature = "lint")]
+pub(crate) use host::UnappliedImport;
+pub use host::{Host, Hosts, IntoHostPattern, fnmatch, host, hosts};
+pub(crate) use host_roles::HostRoles;
+pub use host_view::HostView;
+pub use peers::World;
+pub use provenance::{Declaration, DroppedEdge, LeftOut, Provenance, RoleOrigin};
+pub use role::{Declares, Endpoint, EndpointInstance, Role, short_role_name};
+pub(crate) use role::{instance_of, is_role_named, with_instance};
+pub use rolling_update::{GateRegistration, HostCheck, MaxUnavailable, RollingUpdate};
+pub use rollout::{Gate, MaxDown, Rollout, RolloutOrder};
+#[doc(hidden)]
+pub use selection::HostSelection;
+#[cfg(feature = "controller")]
+pub(crate) use selection::SelectionError;
+pub use workload::{
+    DeployedWorkload, Deployment, DeploymentCatalog, Scheduled, ScheduledHost, Scheduler, Workload, WorkloadCx,
+};

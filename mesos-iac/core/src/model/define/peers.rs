@@ -1,0 +1,221 @@
+//! Lookups of other hosts and roles of the cluster.
+
+use crate::model::{
+    Cluster, Code, Condition, Consequence, Cx, Endpoint, EndpointInstance, Error, HostView, Problem, Result, Role,
+    RoleInstance, instance_of, short_role_name, short_type_name,
+};
+use crate::words::Location;
+use std::any::Any;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The state of a cluster's compilation: the roles and endpoints found so far for all hosts.
+pub struct World<'w> {
+    pub(crate) cluster: &'w Cluster,
+    pub(crate) roles: Vec<Vec<RoleInstance>>,
+    pub(crate) endpoints: Vec<EndpointInstance>,
+    /// The roles whose endpoints are missing because their `expose` method failed.
+    pub(crate) failed_exposes: Vec<RoleInstance>,
+    /// The hosts that may lack roles because of an error.
+    pub(crate) hosts_missing_roles: BTreeSet<usize>,
+    /// The hosts that may lack endpoints because of an error.
+    pub(crate) hosts_missing_endpoints: BTreeSet<usize>,
+    /// One flag per host, set if a role on the host looked up other hosts and the result may be incomplete. That
+    /// happens if an earlier error left those hosts without some roles or endpoints.
+    incomplete_lookups: Vec<AtomicBool>,
+}
+
+impl<'w> World<'w> {
+    pub(crate) fn new(cluster: &'w Cluster) -> Self {
+        Self {
+            cluster,
+            roles: Vec::new(),
+            endpoints: Vec::new(),
+            failed_exposes: Vec::new(),
+            hosts_missing_roles: BTreeSet::new(),
+            hosts_missing_endpoints: BTreeSet::new(),
+            incomplete_lookups: cluster.hosts().iter().map(|_| AtomicBool::new(false)).collect(),
+        }
+    }
+
+    /// Returns whether a role on `host` looked up other hosts and the result may be incomplete. That happens if an
+    /// earlier error left those hosts without some roles or endpoints.
+    pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
+        self.incomplete_lookups[host].load(Ordering::Relaxed)
+    }
+
+    fn flag_lookup_if_incomplete(&self, from: usize, incomplete_hosts: &BTreeSet<usize>) {
+        if incomplete_hosts
+            .iter()
+            .any(|other| self.cluster.is_visible(from, *other))
+        {
+            self.incomplete_lookups[from].store(true, Ordering::Relaxed);
+        }
+    }
+
+    fn host_view(&self, index: usize) -> HostView<'w> {
+        HostView::new(self.cluster, index)
+    }
+
+    /// Returns all endpoints of type `E` with their hosts, in host order.
+    pub(crate) fn endpoints_of<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
+        let of_type = |instance: &EndpointInstance| Some((self.host_view(instance.host), instance.get::<E>()?.clone()));
+        self.endpoints.iter().filter_map(of_type).collect()
+    }
+
+    /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
+    pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
+        self.flag_lookup_if_incomplete(from.index(), &self.hosts_missing_roles);
+        (0..self.roles.len())
+            .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
+            .map(|index| self.host_view(index))
+            .collect()
+    }
+
+    pub(super) fn has_role<R: Role>(&self, host: usize) -> bool {
+        let roles = self.roles.get(host).map_or(&[][..], Vec::as_slice);
+        roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
+    }
+
+    /// Returns whether `expose` failed for any instance of the role `R` that matches the predicate `is_match`.
+    pub(super) fn has_failed_expose<R: Role>(&self, is_match: impl Fn(&R) -> bool) -> bool {
+        let mut failed_exposes = self.failed_exposes.iter();
+        failed_exposes.any(|instance| {
+            let role: &dyn Any = &*instance.role;
+            role.downcast_ref().is_some_and(&is_match)
+        })
+    }
+
+    fn hosts_where(&self, from: HostView<'w>, condition: &Condition) -> Result<Vec<HostView<'w>>> {
+        let mut hosts = Vec::new();
+        for index in (0..self.cluster.hosts().len()).filter(|index| self.cluster.is_visible(from.index(), *index)) {
+            let host = self.host_view(index);
+            if condition.holds(&host)? {
+                hosts.push(host);
+            }
+        }
+        Ok(hosts)
+    }
+}
+
+impl<'w> Cx<'w> {
+    /// Returns the hosts that have the role `R`, in order of declaration. `--limit` has no effect on the result.
+    #[must_use]
+    pub fn hosts_with<R: Role>(&self) -> Vec<HostView<'w>> {
+        self.world.hosts_with::<R>(self.host)
+    }
+
+    /// Returns whether this host has the role `R`.
+    #[must_use]
+    pub fn has_role<R: Role>(&self) -> bool {
+        self.world.has_role::<R>(self.host.index())
+    }
+
+    /// Returns the hosts for which a condition holds, in order of declaration.
+    ///
+    /// # Errors
+    /// The condition can't be evaluated for a host.
+    pub fn hosts_where(&self, condition: impl Into<Condition>) -> Result<Vec<HostView<'w>>> {
+        self.world.hosts_where(self.host, &condition.into())
+    }
+
+    /// Returns all endpoints of type `E` with their hosts, in host order.
+    #[must_use]
+    pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
+        self.world
+            .flag_lookup_if_incomplete(self.host.index(), &self.world.hosts_missing_endpoints);
+        let mut endpoints = self.world.endpoints_of();
+        endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
+        endpoints
+    }
+
+    /// Returns the error to report when no endpoint of the role `R` is found.
+    ///
+    /// `is_match` selects the instances of `R` that could have exposed the endpoint. If the `expose` method of such an
+    /// instance failed, that failure is already reported, so `error` is hidden.
+    ///
+    /// ```
+    /// # use mesos_iac::prelude::*;
+    /// # #[derive(Debug, Clone)]
+    /// # struct BrokerAt { address: String }
+    /// # impl Endpoint for BrokerAt {}
+    /// # #[derive(Role, Clone)]
+    /// # #[role(name = "broker")]
+    /// # #[resource(package("broker"))]
+    /// # struct Broker { name: String }
+    /// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+    /// let Some((_, broker)) = cx.endpoints::<BrokerAt>().into_iter().next() else {
+    ///     let error = Error::message("missing broker `orders`: no host exposes it");
+    ///     return Err(cx.no_endpoint_of(|broker: &Broker| broker.name == "orders", error));
+    /// };
+    /// # let _ = broker.address;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use = "return this error; otherwise, the role continues without the endpoint"]
+    pub fn no_endpoint_of<R: Role>(&self, is_match: impl Fn(&R) -> bool, error: impl Into<Error>) -> Error {
+        match self.world.has_failed_expose(is_match) {
+            true => Error::Follows(Consequence(Box::new(error.into()))),
+            false => error.into(),
+        }
+    }
+
+    /// Returns the endpoint of type `E` on this host. If several roles expose one, returns the endpoint of the first
+    /// role. But that is an error if one of these roles is an instance; see [`Cx::endpoints_here`].
+    ///
+    /// Use this method for optional features. For example, configure monitoring for a daemon only if the daemon runs on
+    /// this host:
+    ///
+    /// ```
+    /// # use mesos_iac::prelude::*;
+    /// # #[derive(Debug, Clone)]
+    /// # struct Broker { port: u16 }
+    /// # impl Endpoint for Broker {}
+    /// # fn declare(cx: &mut Cx<'_>) {
+    /// if let Some(broker) = cx.endpoint_here::<Broker>() {
+    ///     cx.add(file("/etc/exporter.conf").content(format!("target=127.0.0.1:{}\n", broker.port)));
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    #[track_caller]
+    pub fn endpoint_here<E: Endpoint>(&self) -> Option<E> {
+        let mut found = self.local_endpoints().iter().filter(|one| one.get::<E>().is_some());
+        let first = found.next()?;
+        let is_instance = |one: &EndpointInstance| instance_of(one.role).is_some();
+        if let Some(second) = found.find(|other| other.role != first.role && (is_instance(first) || is_instance(other)))
+        {
+            let message = format!(
+                "ambiguous endpoint {}: roles {} and {} both expose it",
+                short_type_name(std::any::type_name::<E>()),
+                short_role_name(first.role),
+                short_role_name(second.role)
+            );
+            let problem = Problem::new(Code::FailedDeclaration, message).on(self.host.name());
+            let roles = self.world.roles[self.host.index()].iter();
+            let exposing = roles.filter(|role| [first.role, second.role].contains(&role.name()));
+            let problem = problem.at("used", Location::caller());
+            let problem = exposing.fold(problem, |problem, role| problem.at("assigned", role.at.clone()));
+            if let Ok(mut problems) = self.lookup_problems.lock() {
+                problems.push(problem.hint("use `cx.endpoints_here()`, which returns all of them"));
+            }
+        }
+        first.get().cloned()
+    }
+
+    /// Returns all endpoints of type `E` on this host, in the order of the roles.
+    #[must_use]
+    pub fn endpoints_here<E: Endpoint>(&self) -> Vec<E> {
+        self.local_endpoints()
+            .iter()
+            .filter_map(EndpointInstance::get)
+            .cloned()
+            .collect()
+    }
+
+    fn local_endpoints(&self) -> &[EndpointInstance] {
+        // The endpoints are sorted by host.
+        let (all, host) = (&self.world.endpoints, self.host.index());
+        &all[all.partition_point(|one| one.host < host)..all.partition_point(|one| one.host <= host)]
+    }
+}

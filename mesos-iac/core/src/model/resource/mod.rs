@@ -1,0 +1,40 @@
+//! Resources and catalogs: the traits of a kind, and the data that their functions take and return.
+
+mod anchor;
+mod artifact;
+mod catalog;
+mod catalog_part;
+pub(crate) mod check;
+mod content;
+mod converge;
+mod effect;
+mod line_changes;
+mod merge;
+mod owned_paths;
+mod retry;
+mod revert;
+mod run_context;
+mod step;
+
+pub(crate) use anchor::Anchor;
+pub use artifact::{Fetch, Sha256Digest, Sha256DigestError, Unpack, Uploads};
+pub(crate) use catalog::observed_value_references;
+pub use catalog::{CATALOG_FORMAT, Catalog, Edge, Entry, Reason, Subscription};
+pub(crate) use catalog_part::CatalogPart;
+pub(crate) use catalog_part::find_unselected_subscribers;
+pub(crate) use check::hex;
+pub use check::{Change, Check, Diff, Shown};
+pub(crate) use content::check_content_length;
+pub use content::{Content, ContentSource, IntoContent};
+pub use converge::{
+    AfterFailure, Converge, Kind, RefreshAction, Refreshed, Reload, Rerun, Resource, Restart, Timing, Work,
+};
+pub use effect::{Effect, Effects};
+pub(crate) use line_changes::diff_lines;
+pub use merge::Merge;
+pub use owned_paths::OwnedPaths;
+pub use retry::Retry;
+pub use revert::Revert;
+pub(crate) use run_context::ManagedObjects;
+pub use run_context::RunContext;
+pub use step::Step;

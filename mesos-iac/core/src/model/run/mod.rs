@@ -1,0 +1,12 @@
+//! The records that runs store, and the messages that coordinate hosts.
+
+mod damage;
+pub(crate) mod exchange;
+mod ledger;
+pub(crate) mod turns;
+pub(crate) mod updates;
+
+pub use damage::Damage;
+pub use ledger::{
+    ChangeCause, Inverse, Ledger, LedgerRecord, Orphan, OwedRefresh, OwnedResource, Ownership, RefreshCause,
+};

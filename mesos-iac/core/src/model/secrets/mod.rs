@@ -1,0 +1,10 @@
+//! The forms of secrets, and their removal from output.
+
+mod private_data;
+mod private_key;
+mod redactor;
+pub(super) mod secret_form;
+
+pub use private_data::PrivateData;
+pub use redactor::Redactor;
+pub use secret_form::{FormedSecret, SecretForm, UnfitSecret};
