@@ -1,9 +1,8 @@
-use super::commands::{LaunchArguments, TerminateArguments};
-use super::only::OnlyArgument;
+use super::commands;
 use crate::fleet::SudoPassword;
 use crate::state::Takeover;
 use crate::transport::Method;
-use crate::words::{HostName, HumanDuration, ResourceId};
+use crate::words::{HostName, HumanDuration};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::num::{IntErrorKind, NonZeroUsize, ParseIntError};
 use std::path::PathBuf;
@@ -61,109 +60,28 @@ pub(super) enum Format {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Check the definition for errors and lint warnings, without connecting to hosts
-    Check {
-        /// Treat lint warnings as errors, for use in CI
-        #[arg(long)]
-        deny_warnings: bool,
-    },
+    Check(commands::CheckArguments),
     /// List all lints, or describe one
-    Lints {
-        /// Lint to describe, such as `ssh-root-login`
-        name: Option<String>,
-    },
+    Lints(commands::LintsArguments),
     /// List hosts, roles, attributes, resources or workloads
-    List {
-        #[arg(value_enum)]
-        what: ListSubject,
-        /// List all attributes of the role library, even if the definition does not set them
-        #[arg(long)]
-        all: bool,
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-    },
+    List(commands::ListArguments),
     /// Show where an attribute value comes from, or why a host has or lacks a resource
-    Explain {
-        /// Host to explain; omit it if you use `--limit`
-        #[arg(required_unless_present = "limit")]
-        host: Option<String>,
-        /// Attribute (`zookeeper_ip`), resource (`file[/etc/mesos/zk]`) or resource key (`/etc/mesos/zk`)
-        subject: Option<String>,
-        /// Select the host
-        #[arg(long, value_name = "HOST")]
-        limit: Option<String>,
-    },
+    Explain(commands::ExplainArguments),
     /// Show the generated files of all hosts; secrets are replaced by their names
-    Render {
-        /// Write the files to this directory instead of standard output
-        #[arg(short, long, value_name = "DIR")]
-        output: Option<PathBuf>,
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-        #[command(flatten)]
-        only: OnlyArgument,
-    },
+    Render(commands::RenderArguments),
     /// Print the resource graph
-    Graph {
-        /// Output language: Graphviz DOT or Mermaid
-        #[arg(long = "as", value_enum, default_value_t)]
-        language: GraphLanguage,
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-        #[command(flatten)]
-        only: OnlyArgument,
-    },
+    Graph(commands::GraphArguments),
     /// Lock, verify or export a directory of packages for hosts without the internet
     #[command(subcommand)]
-    Mirror(super::commands::MirrorCommand),
+    Mirror(commands::MirrorCommand),
     /// Show what `apply` would change
-    Plan {
-        /// Save the plan to this file, for `show FILE` and `apply FILE`
-        #[arg(short, long, value_name = "FILE")]
-        output: Option<PathBuf>,
-        /// Also list changes that `apply --confirm` could not revert: packages, users, commands
-        #[arg(long)]
-        confirm: bool,
-        #[command(flatten)]
-        only: OnlyArgument,
-        #[command(flatten)]
-        arguments: InspectArguments,
-    },
+    Plan(commands::PlanArguments),
     /// Show a saved plan
-    Show {
-        /// Plan file written by `plan -o FILE`
-        plan: PathBuf,
-        /// Output format
-        #[arg(long = "as", value_enum, default_value_t)]
-        language: PlanLanguage,
-    },
+    Show(commands::ShowArguments),
     /// Apply the definition to the hosts
-    Apply {
-        #[command(flatten)]
-        target: TargetArguments,
-        #[command(flatten)]
-        takeover: TakeoverArguments,
-        #[command(flatten)]
-        options: ApplyArguments,
-        #[command(flatten)]
-        exit_code: ExitCodeArguments,
-    },
+    Apply(commands::ApplyArguments),
     /// Deploy apps and jobs through the APIs of their schedulers
-    Deploy {
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        target: TargetArguments,
-        #[command(flatten)]
-        options: DeployArguments,
-        #[command(flatten)]
-        exit_code: ExitCodeArguments,
-    },
+    Deploy(commands::DeployArguments),
     /// Summarize the differences between each host and the definition
     Status(InspectArguments),
     /// List pending restarts and reloads
@@ -171,88 +89,22 @@ pub(super) enum Command {
     /// List managed resources that were removed from the definition
     Orphans(InspectArguments),
     /// Stop managing resources that were removed from the definition, without deleting them
-    Forget {
-        #[command(flatten)]
-        target: TargetArguments,
-        /// Resource as listed by `orphans`, such as `file[/etc/mesos/zk]`
-        #[arg(required = true, value_name = "RESOURCE")]
-        resources: Vec<ResourceId>,
-    },
+    Forget(commands::ForgetArguments),
     /// Show host facts: operating system, architecture, addresses, init system
-    Facts {
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-        #[command(flatten)]
-        connection: ConnectionArguments,
-        /// Agent executable to upload instead of this program. Repeat the option for each architecture
-        #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
-        agent: Vec<PathBuf>,
-    },
+    Facts(commands::FactsArguments),
     /// Run a command on the hosts
-    Run {
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-        #[command(flatten)]
-        connection: ConnectionArguments,
-        /// Kill the command on a host after this time
-        #[arg(long, value_name = "TIME", default_value = "10m")]
-        time_out: HumanDuration,
-        /// Command and arguments, executed without a shell
-        #[arg(last = true, required = true, value_name = "CMD")]
-        command: Vec<String>,
-    },
+    Run(commands::RunArguments),
     /// Copy a file of at most 16 MiB from the hosts
-    Fetch {
-        /// Absolute path of the file on the hosts
-        path: String,
-        /// Directory for the copies, with one subdirectory per host
-        #[arg(long, value_name = "DIR")]
-        output: PathBuf,
-        #[command(flatten)]
-        hosts: HostArgument,
-        #[command(flatten)]
-        selection: Selection,
-        #[command(flatten)]
-        connection: ConnectionArguments,
-    },
+    Fetch(commands::FetchArguments),
     /// Run the hosts as containers on this machine, for use with `--lab`
     #[command(subcommand)]
-    Lab(super::commands::LabCommand),
+    Lab(commands::LabCommand),
     /// Create the machines of the hosts, and wait for the first login
-    Launch(LaunchArguments),
+    Launch(commands::LaunchArguments),
     /// Destroy launched machines and their disks
-    Terminate(TerminateArguments),
+    Terminate(commands::TerminateArguments),
     /// Show SSH host keys and add them to the known hosts
-    Trust {
-        #[command(flatten)]
-        selection: TrustHostSelection,
-        #[command(flatten)]
-        connection: ConnectionArguments,
-        /// Add the keys without confirmation
-        #[arg(long)]
-        yes: bool,
-    },
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum ListSubject {
-    Hosts,
-    /// Roles, each with its hosts and its rolling update
-    Roles,
-    Attributes,
-    Resources,
-    Workloads,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum GraphLanguage {
-    #[default]
-    Dot,
-    Mermaid,
+    Trust(commands::TrustArguments),
 }
 
 #[derive(Debug, Args)]
@@ -273,14 +125,6 @@ pub(super) struct HostArgument {
     hosts: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum PlanLanguage {
-    #[default]
-    Text,
-    /// Markdown, suitable for pull request comments
-    Markdown,
-}
-
 /// Arguments of the read-only commands `plan`, `status`, `pending` and `orphans`.
 #[derive(Debug, Args)]
 pub(super) struct InspectArguments {
@@ -292,72 +136,6 @@ pub(super) struct InspectArguments {
     pub(super) takeover: TakeoverArguments,
     #[command(flatten)]
     pub(super) exit_code: ExitCodeArguments,
-}
-
-/// Arguments of `apply`.
-#[derive(Debug, Args)]
-pub(super) struct ApplyArguments {
-    /// Apply only the changes in this plan, created by `plan -o FILE`
-    #[arg(value_name = "FILE")]
-    pub(super) plan: Option<PathBuf>,
-    /// Apply the plan even if another definition was applied in the meantime. The planned changes are made on top of
-    /// that definition
-    #[arg(long, requires = "plan")]
-    pub(super) force: bool,
-    #[command(flatten)]
-    pub(super) only: OnlyArgument,
-    /// Stop all hosts at the first failure. By default, only resources that depend on the failed one are skipped
-    #[arg(long)]
-    pub(super) fail_fast: bool,
-    /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
-    #[arg(long)]
-    pub(super) prune: bool,
-    /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts files,
-    /// directories, links and units by itself, even after a reboot. Packages, users and commands are not reverted; the run
-    /// lists them
-    #[arg(long, value_name = "TIME", conflicts_with = "sandbox")]
-    pub(super) confirm: Option<HumanDuration>,
-    #[command(flatten)]
-    pub(super) rolling: RollingArguments,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct RollingArguments {
-    /// Continue a rolling update while at most this many hosts of a role have failed
-    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
-    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
-    pub(super) max_failures: usize,
-    /// Do not count this many unavailable hosts per role against its limit. A quorum is still kept
-    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
-    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
-    pub(super) allow_down: usize,
-    /// Pause after this many batches, with exit code 3. The next `apply` continues
-    #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
-    #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
-    pub(super) pause_after: Option<NonZeroUsize>,
-    /// Change all hosts at once, without health checks and drains. For emergencies
-    #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
-    pub(super) no_rolling: bool,
-}
-
-/// Arguments of `deploy`.
-#[derive(Debug, Args)]
-pub(super) struct DeployArguments {
-    /// Show what would be deployed
-    #[arg(long)]
-    pub(super) plan: bool,
-    /// Remove apps and jobs of earlier deployments that are no longer defined
-    #[arg(long)]
-    pub(super) prune: bool,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct TrustHostSelection {
-    /// Host patterns
-    #[arg(value_name = "HOST,…", required_unless_present = "limit", conflicts_with = "limit")]
-    hosts: Option<String>,
-    #[command(flatten)]
-    pub(super) selection: Selection,
 }
 
 #[derive(Debug, Args)]
@@ -385,28 +163,28 @@ impl Command {
     /// Moves the positional host argument into `--limit`, so that commands only need to read that option.
     pub(super) fn move_hosts_into_limit(mut self) -> Self {
         let (hosts, selection) = match &mut self {
-            Self::List { hosts, selection, .. }
-            | Self::Render { hosts, selection, .. }
-            | Self::Graph { hosts, selection, .. }
-            | Self::Facts { hosts, selection, .. }
-            | Self::Fetch { hosts, selection, .. }
-            | Self::Run { hosts, selection, .. } => (&mut hosts.hosts, selection),
-            Self::Trust { selection, .. } => (&mut selection.hosts, &mut selection.selection),
-            Self::Plan { arguments, .. }
-            | Self::Status(arguments)
-            | Self::Pending(arguments)
-            | Self::Orphans(arguments) => (&mut arguments.hosts.hosts, &mut arguments.target.selection),
-            Self::Deploy { hosts, target, .. } => (&mut hosts.hosts, &mut target.selection),
-            Self::Check { .. }
+            Self::List(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Render(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Graph(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Facts(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Fetch(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Run(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Trust(command) => (&mut command.hosts, &mut command.selection),
+            Self::Plan(commands::PlanArguments { inspect, .. })
+            | Self::Status(inspect)
+            | Self::Pending(inspect)
+            | Self::Orphans(inspect) => (&mut inspect.hosts.hosts, &mut inspect.target.selection),
+            Self::Deploy(command) => (&mut command.hosts.hosts, &mut command.target.selection),
+            Self::Check(_)
             | Self::Launch(_)
             | Self::Terminate(_)
-            | Self::Lints { .. }
-            | Self::Explain { .. }
+            | Self::Lints(_)
+            | Self::Explain(_)
             | Self::Lab(_)
-            | Self::Show { .. }
+            | Self::Show(_)
             | Self::Mirror(_)
-            | Self::Apply { .. }
-            | Self::Forget { .. } => return self,
+            | Self::Apply(_)
+            | Self::Forget(_) => return self,
         };
         // Hosts can be selected with a positional argument or with `--limit`. clap rejects the combination, so `or`
         // never discards a value.
@@ -416,7 +194,7 @@ impl Command {
 
     /// Returns whether the lints must run before this command.
     pub(super) const fn needs_lints(&self) -> bool {
-        matches!(self, Self::Check { .. } | Self::Plan { .. } | Self::Apply { .. })
+        matches!(self, Self::Check(_) | Self::Plan(_) | Self::Apply(_))
     }
 }
 
@@ -486,11 +264,11 @@ pub(super) struct ConnectionArguments {
     pub(super) silence: HumanDuration,
 }
 
-fn parse_count(text: &str) -> Result<usize, String> {
+pub(super) fn parse_count(text: &str) -> Result<usize, String> {
     text.parse().map_err(|error| describe_expected_number(&error, 0))
 }
 
-fn parse_positive_count(text: &str) -> Result<NonZeroUsize, String> {
+pub(super) fn parse_positive_count(text: &str) -> Result<NonZeroUsize, String> {
     text.parse().map_err(|error| describe_expected_number(&error, 1))
 }
 

@@ -1,6 +1,6 @@
 //! Implements `--lab`, which runs a command against the cluster's lab instead of its real hosts.
 
-use super::args::{Command, ConnectionArguments, Selection};
+use super::args::{Command, ConnectionArguments, Selection, TargetArguments};
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
@@ -121,34 +121,26 @@ pub(super) fn run_outside_lab<T>(work: impl FnOnce() -> T) -> Result<T, CliError
 /// Returns the command's connection options and host selection, or `None` if the command does not connect to hosts.
 /// Rejects commands and options that do not work in a lab.
 fn connection_arguments(command: &mut Command) -> Result<Option<(&mut ConnectionArguments, &Selection)>, CliError> {
+    const fn parts_of(target: &mut TargetArguments) -> (&Option<PathBuf>, &mut ConnectionArguments, &Selection) {
+        (&target.sandbox, &mut target.connection, &target.selection)
+    }
     let conflict = |other: &str| {
         CliError::usage(format!("`--lab` cannot be used with {other}"))
             .with_hint("use `--lab` as in `apply --lab`; the lab has its own SSH settings and known hosts")
     };
     let (sandbox, connection, selection) = match command {
-        Command::Check { .. }
-        | Command::List { .. }
-        | Command::Explain { .. }
-        | Command::Render { .. }
-        | Command::Graph { .. } => return Ok(None),
-        Command::Facts {
-            connection, selection, ..
+        Command::Check(_) | Command::List(_) | Command::Explain(_) | Command::Render(_) | Command::Graph(_) => {
+            return Ok(None);
         }
-        | Command::Fetch {
-            connection, selection, ..
-        }
-        | Command::Run {
-            connection, selection, ..
-        } => (&None, connection, &*selection),
-        Command::Apply { target, .. } | Command::Deploy { target, .. } | Command::Forget { target, .. } => {
-            (&target.sandbox, &mut target.connection, &target.selection)
-        }
-        Command::Plan { arguments, .. }
-        | Command::Status(arguments)
-        | Command::Pending(arguments)
-        | Command::Orphans(arguments) => {
-            let target = &mut arguments.target;
-            (&target.sandbox, &mut target.connection, &target.selection)
+        Command::Facts(command) => (&None, &mut command.connection, &command.selection),
+        Command::Fetch(command) => (&None, &mut command.connection, &command.selection),
+        Command::Run(command) => (&None, &mut command.connection, &command.selection),
+        Command::Apply(command) => parts_of(&mut command.target),
+        Command::Deploy(command) => parts_of(&mut command.target),
+        Command::Forget(command) => parts_of(&mut command.target),
+        Command::Plan(command) => parts_of(&mut command.inspect.target),
+        Command::Status(inspect) | Command::Pending(inspect) | Command::Orphans(inspect) => {
+            parts_of(&mut inspect.target)
         }
         _ => return Err(conflict("this command")),
     };

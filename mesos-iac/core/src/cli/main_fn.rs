@@ -1,5 +1,5 @@
-use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, ListSubject, Selection};
-use super::commands;
+use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, Selection};
+use super::commands::{self, ListSubject};
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code;
@@ -167,24 +167,6 @@ fn compile_and_lint(
     })
 }
 
-/// Returns the `HOST` and `SUBJECT` arguments of `explain`. If `--limit` names the host, the first positional argument
-/// is the subject.
-fn resolve_explain_arguments(
-    host: Option<String>,
-    subject: Option<String>,
-    limit: Option<String>,
-) -> std::result::Result<(String, Option<String>), CliError> {
-    match (host, subject, limit) {
-        (Some(host), subject, None) => Ok((host, subject)),
-        (subject, None, Some(host)) => Ok((host, subject)),
-        (_, Some(_), Some(_)) => Err(
-            CliError::usage("invalid arguments: `explain` takes one host and one subject")
-                .with_hint("name the host only once: either as an argument or with `--limit`"),
-        ),
-        (None, _, None) => Err(CliError::usage("missing host").with_hint("run `explain HOST [SUBJECT]`")),
-    }
-}
-
 fn run_built_in_command(
     cli: Cli,
     cluster: impl FnOnce() -> Result<Cluster>,
@@ -233,28 +215,23 @@ fn run_built_in_command(
         false => (Box::new(define), None),
     };
     match command {
-        Command::Check { deny_warnings } => {
+        Command::Check(command) => {
             // Do not call the closure `compiled`, which fails on lint errors. The `check` command prints those errors
             // itself.
             match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
-                session => commands::check(&session?, deny_warnings),
+                session => commands::check(&session?, command.deny_warnings),
             }
         }
         // Commands such as `lints` and `list attributes` must work even while a required attribute is unset. Compiling
         // the cluster would then fail, so they do not call the closure `compiled`.
-        Command::Lints { name } => commands::show_lints(&terminal, name.as_deref()),
-        Command::List {
-            what: ListSubject::Attributes,
-            all,
-            selection,
-            hosts: _,
-        } => commands::list_attributes(&terminal, &define()?, all, &selection),
-        Command::List {
-            what, all, selection, ..
-        } => commands::list(&compiled(define()?)?, what, all, &selection),
-        Command::Explain { host, subject, limit } => {
-            let (host, subject) = resolve_explain_arguments(host, subject, limit)?;
+        Command::Lints(command) => commands::show_lints(&terminal, command.name.as_deref()),
+        Command::List(command) if command.what == ListSubject::Attributes => {
+            commands::list_attributes(&terminal, &define()?, command.all, &command.selection)
+        }
+        Command::List(command) => commands::list(&compiled(define()?)?, command.what, command.all, &command.selection),
+        Command::Explain(command) => {
+            let (host, subject) = command.into_host_and_subject()?;
             let cluster = define()?;
             let index = selection::resolve_host_index(&cluster, &host)?;
             match subject.as_deref().and_then(|subject| cluster.attributes().get(subject)) {
@@ -262,96 +239,48 @@ fn run_built_in_command(
                 None => commands::explain(&compiled(cluster)?, index, subject.as_deref()),
             }
         }
-        Command::Render {
-            output,
-            selection,
-            only,
-            ..
-        } => {
-            let session = remove_unselected(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
-            commands::render(&session, output.as_deref(), &selection)
+        Command::Render(command) => {
+            let session = remove_unselected(
+                compiled(define()?)?,
+                command.selection.limit.as_deref(),
+                &command.only.only,
+            )?;
+            commands::render(&session, command.output.as_deref(), &command.selection)
         }
-        Command::Graph {
-            language,
-            selection,
-            only,
-            ..
-        } => {
-            let session = remove_unselected(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
-            commands::print_graphs(&session, language, &selection)
+        Command::Graph(command) => {
+            let session = remove_unselected(
+                compiled(define()?)?,
+                command.selection.limit.as_deref(),
+                &command.only.only,
+            )?;
+            commands::print_graphs(&session, command.language, &command.selection)
         }
-        Command::Plan {
-            output,
-            arguments,
-            confirm,
-            only,
-        } => commands::run_read_only_command(
-            &limited(define()?, &arguments.target.selection)?,
-            &arguments,
+        Command::Plan(command) => commands::run_read_only_command(
+            &limited(define()?, &command.inspect.target.selection)?,
+            &command.inspect,
             View::Changes,
-            output.as_deref(),
-            confirm,
-            &only.only,
+            command.output.as_deref(),
+            command.confirm,
+            &command.only.only,
         ),
-        Command::Show { plan, language } => commands::show(&terminal, &plan, language),
+        Command::Show(command) => commands::show(&terminal, &command.plan, command.language),
         Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
         Command::Status(arguments) => inspect(define()?, arguments, View::Status),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
-        Command::Forget { target, resources } => {
-            commands::forget(&limited(define()?, &target.selection)?, &target, resources)
-        }
-        Command::Apply {
-            target,
-            takeover,
-            options,
-            exit_code,
-        } => commands::apply(terminal, define()?, &target, &takeover, &options, &exit_code),
-        Command::Deploy {
-            target,
-            options,
-            exit_code,
-            ..
-        } => commands::deploy(&compiled(define()?)?, &target, &options, &exit_code),
-        Command::Facts {
-            selection,
-            connection,
-            agent,
-            ..
-        } => commands::show_facts(&limited(define()?, &selection)?, &selection, &connection, &agent),
-        Command::Run {
-            selection,
-            connection,
-            time_out,
-            command,
-            ..
-        } => commands::run(
-            &limited(define()?, &selection)?,
-            &selection,
-            &connection,
-            time_out,
-            command,
+        Command::Forget(command) => commands::forget(
+            &limited(define()?, &command.target.selection)?,
+            &command.target,
+            command.resources,
         ),
-        Command::Fetch {
-            path,
-            output,
-            selection,
-            connection,
-            ..
-        } => commands::fetch(
-            &limited(define()?, &selection)?,
-            &selection,
-            &connection,
-            &path,
-            &output,
-        ),
+        Command::Apply(command) => commands::apply(terminal, define()?, &command),
+        Command::Deploy(command) => commands::deploy(&compiled(define()?)?, &command),
+        Command::Facts(command) => commands::show_facts(&limited(define()?, &command.selection)?, &command),
+        Command::Run(command) => commands::run(&limited(define()?, &command.selection)?, command),
+        Command::Fetch(command) => commands::fetch(&limited(define()?, &command.selection)?, &command),
         Command::Lab(command) => commands::run_lab_command(&terminal, &define()?, command),
         Command::Launch(arguments) => commands::launch(&terminal, &define()?, &cli.global, arguments),
         Command::Terminate(arguments) => commands::terminate(&terminal, &define()?, &cli.global, &arguments),
-        Command::Trust {
-            selection,
-            connection,
-            yes,
-        } => commands::trust(&terminal, &define()?, &selection.selection, &connection, yes),
+        Command::Trust(command) => commands::trust(&terminal, &define()?, &command),
     }
 }

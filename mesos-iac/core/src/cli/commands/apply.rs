@@ -1,7 +1,8 @@
 use crate::agent::{Confirm, Mode, RunOptions};
-use crate::cli::args::{ApplyArguments, ExitCodeArguments, TakeoverArguments, TargetArguments};
+use crate::cli::args::{ExitCodeArguments, TakeoverArguments, TargetArguments, parse_count, parse_positive_count};
 use crate::cli::error::CliError;
 use crate::cli::host_run::{RunRequest, execute};
+use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::session::OutputSettings;
 use crate::cli::{limited_compile, selection};
@@ -13,18 +14,74 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::io;
 use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+/// Arguments of `apply`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct ApplyArguments {
+    #[command(flatten)]
+    pub(in crate::cli) target: TargetArguments,
+    #[command(flatten)]
+    pub(in crate::cli) takeover: TakeoverArguments,
+    /// Apply only the changes in this plan, created by `plan -o FILE`
+    #[arg(value_name = "FILE")]
+    pub(in crate::cli) plan: Option<PathBuf>,
+    /// Apply the plan even if another definition was applied in the meantime. The planned changes are made on top of
+    /// that definition
+    #[arg(long, requires = "plan")]
+    pub(in crate::cli) force: bool,
+    #[command(flatten)]
+    pub(in crate::cli) only: OnlyArgument,
+    /// Stop all hosts at the first failure. By default, only resources that depend on the failed one are skipped
+    #[arg(long)]
+    pub(in crate::cli) fail_fast: bool,
+    /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
+    #[arg(long)]
+    pub(in crate::cli) prune: bool,
+    /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts files,
+    /// directories, links and units by itself, even after a reboot. Packages, users and commands are not reverted; the run
+    /// lists them
+    #[arg(long, value_name = "TIME", conflicts_with = "sandbox")]
+    pub(in crate::cli) confirm: Option<HumanDuration>,
+    #[command(flatten)]
+    pub(in crate::cli) rolling: RollingArguments,
+    #[command(flatten)]
+    pub(in crate::cli) exit_code: ExitCodeArguments,
+}
+
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct RollingArguments {
+    /// Continue a rolling update while at most this many hosts of a role have failed
+    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
+    pub(in crate::cli) max_failures: usize,
+    /// Do not count this many unavailable hosts per role against its limit. A quorum is still kept
+    #[arg(long, value_name = "HOSTS", default_value_t = 0, help_heading = "Rolling updates")]
+    #[arg(value_parser = parse_count, allow_negative_numbers = true)]
+    pub(in crate::cli) allow_down: usize,
+    /// Pause after this many batches, with exit code 3. The next `apply` continues
+    #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
+    #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
+    pub(in crate::cli) pause_after: Option<NonZeroUsize>,
+    /// Change all hosts at once, without health checks and drains. For emergencies
+    #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
+    pub(in crate::cli) no_rolling: bool,
+}
+
 /// Runs `apply`: changes the hosts to match the definition.
-pub(in super::super) fn apply(
+pub(in crate::cli) fn apply(
     terminal: OutputSettings<'_>,
     cluster: Cluster,
-    target: &TargetArguments,
-    takeover: &TakeoverArguments,
     arguments: &ApplyArguments,
-    exit_code: &ExitCodeArguments,
 ) -> Result<ExitCode, CliError> {
+    let ApplyArguments {
+        target,
+        takeover,
+        exit_code,
+        ..
+    } = arguments;
     let saved = arguments.plan.as_deref().map(|file| {
         let hosts = cluster.hosts();
         let is_host = hosts.iter().any(|host| file.as_os_str() == host.name().as_str());

@@ -9,8 +9,16 @@ use serde_json::{Value, json};
 use std::io::Write as _;
 use std::process::ExitCode;
 
+/// Arguments of `check`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct CheckArguments {
+    /// Treat lint warnings as errors, for use in CI
+    #[arg(long)]
+    pub(in crate::cli) deny_warnings: bool,
+}
+
 /// Runs `check`: prints the lint findings of a definition that compiled successfully.
-pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn check(session: &Session<'_>, deny_warnings: bool) -> Result<ExitCode, CliError> {
     let (errors, warnings) = (session.findings.errors(), session.findings.warnings());
     match session.terminal.format {
         Format::Json => {
@@ -36,7 +44,7 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
 }
 
 /// Prints the definition's compile errors as JSON, for `check --format json`.
-pub(in super::super) fn print_compile_errors(problems: &Problems) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn print_compile_errors(problems: &Problems) -> Result<ExitCode, CliError> {
     writeln!(std::io::stdout().lock(), "{}", json!({ "problems": problems }))?;
     Ok(ExitCode::from(exit_code::USAGE))
 }

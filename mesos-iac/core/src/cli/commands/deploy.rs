@@ -1,5 +1,5 @@
 use crate::agent::{Mode, RunOptions};
-use crate::cli::args::{DeployArguments, ExitCodeArguments, Format, TargetArguments};
+use crate::cli::args::{ExitCodeArguments, Format, HostArgument, TargetArguments};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
@@ -18,14 +18,27 @@ use serde_json::json;
 use std::io::Write as _;
 use std::process::ExitCode;
 
+/// Arguments of `deploy`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct DeployArguments {
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) target: TargetArguments,
+    /// Show what would be deployed
+    #[arg(long)]
+    pub(in crate::cli) plan: bool,
+    /// Remove apps and jobs of earlier deployments that are no longer defined
+    #[arg(long)]
+    pub(in crate::cli) prune: bool,
+    #[command(flatten)]
+    pub(in crate::cli) exit_code: ExitCodeArguments,
+}
+
 /// Runs `deploy`: updates apps and jobs through the APIs of their schedulers. The API requests are sent from the
 /// cluster's hosts.
-pub(in super::super) fn deploy(
-    session: &Session<'_>,
-    target: &TargetArguments,
-    arguments: &DeployArguments,
-    exit_code: &ExitCodeArguments,
-) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn deploy(session: &Session<'_>, arguments: &DeployArguments) -> Result<ExitCode, CliError> {
+    let DeployArguments { target, exit_code, .. } = arguments;
     let mut verdict = Verdict::new();
     let selected = select_compiled_hosts(session, target.selection.limit.as_deref())?;
     let mode = if arguments.plan { Mode::Plan } else { Mode::Apply };
@@ -437,16 +450,10 @@ mod tests {
         for more in [&["--plan"][..], &[]] {
             let words = ["lab", "deploy", "--sandbox", directory.path().to_str().unwrap()];
             let cli = Cli::try_parse_from(words.iter().chain(more)).unwrap();
-            let Command::Deploy {
-                target,
-                options,
-                exit_code,
-                ..
-            } = cli.command
-            else {
+            let Command::Deploy(arguments) = cli.command else {
                 panic!("expected `deploy`")
             };
-            let error = deploy(&session, &target, &options, &exit_code).unwrap_err();
+            let error = deploy(&session, &arguments).unwrap_err();
             let text = error.render(crate::report::Paint::plain());
             assert!(text.contains("env:MESOS_IAC_TEST_UNSET"), "{text}");
             assert_eq!(

@@ -1,6 +1,6 @@
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
 use crate::cli::agents::select_agents;
-use crate::cli::args::{ConnectionArguments, Selection};
+use crate::cli::args::{ConnectionArguments, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
@@ -17,13 +17,28 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::mpsc::channel;
 
+/// Arguments of `facts`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct FactsArguments {
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+    #[command(flatten)]
+    pub(in crate::cli) connection: ConnectionArguments,
+    /// Agent executable to upload instead of this program. Repeat the option for each architecture
+    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
+    pub(in crate::cli) agent: Vec<PathBuf>,
+}
+
 /// Runs `facts`: prints the facts that the hosts report, even if the definition declares different ones.
-pub(in super::super) fn show_facts(
-    session: &Session<'_>,
-    selected: &Selection,
-    connection: &ConnectionArguments,
-    agent: &[PathBuf],
-) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArguments) -> Result<ExitCode, CliError> {
+    let FactsArguments {
+        selection: selected,
+        connection,
+        agent,
+        ..
+    } = arguments;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     let mut names = Vec::new();
     for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {

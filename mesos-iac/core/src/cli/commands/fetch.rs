@@ -1,4 +1,4 @@
-use crate::cli::args::{ConnectionArguments, Format, Selection};
+use crate::cli::args::{ConnectionArguments, Format, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
@@ -10,9 +10,25 @@ use serde_json::json;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+
+/// Arguments of `fetch`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct FetchArguments {
+    /// Absolute path of the file on the hosts
+    pub(in crate::cli) path: String,
+    /// Directory for the copies, with one subdirectory per host
+    #[arg(long, value_name = "DIR")]
+    pub(in crate::cli) output: PathBuf,
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+    #[command(flatten)]
+    pub(in crate::cli) connection: ConnectionArguments,
+}
 
 /// Maximum size of a fetched file. The limit is needed because the files of all hosts are in memory at the same time.
 const MAX_FILE_BYTES: usize = 16 * 1024 * 1024;
@@ -23,13 +39,14 @@ const TIME_LIMIT: Duration = Duration::from_secs(600);
 const CONTENT_MARKER: &str = "mesos-iac-fetch\n";
 
 /// Runs `fetch PATH --output DIR`: copies a file from each host to `DIR/HOST/NAME`.
-pub(in super::super) fn fetch(
-    session: &Session<'_>,
-    selected: &Selection,
-    connection: &ConnectionArguments,
-    path: &str,
-    output: &Path,
-) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -> Result<ExitCode, CliError> {
+    let FetchArguments {
+        selection: selected,
+        connection,
+        path,
+        output,
+        ..
+    } = arguments;
     let path = AbsPath::new(path).map_err(|error| CliError::usage(error.to_string()))?;
     let script = format!(
         "[ -f \"$1\" ] || {{ echo 'it does not exist or is not a regular file' >&2; exit 1; }}; \

@@ -14,11 +14,21 @@ use crate::words::{HostName, ResourceId, fold_names};
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+/// Arguments of `forget`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct ForgetArguments {
+    #[command(flatten)]
+    pub(in crate::cli) target: TargetArguments,
+    /// Resource as listed by `orphans`, such as `file[/etc/mesos/zk]`
+    #[arg(required = true, value_name = "RESOURCE")]
+    pub(in crate::cli) resources: Vec<ResourceId>,
+}
+
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
 /// First asks all selected hosts for their orphaned resources. Changes nothing unless each of `resources` is orphaned
 /// on at least one host.
-pub(in super::super) fn forget(
+pub(in crate::cli) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,
     resources: Vec<ResourceId>,

@@ -20,7 +20,7 @@ use std::process::ExitCode;
 const MAX_HOSTS_BY_DEFAULT: usize = 100;
 
 #[derive(Debug, Subcommand)]
-pub(in super::super) enum LabCommand {
+pub(in crate::cli) enum LabCommand {
     /// Create and boot hosts; existing hosts keep their files
     Up(UpArguments),
     /// Remove hosts; without arguments, remove the whole lab
@@ -45,14 +45,14 @@ pub(in super::super) enum LabCommand {
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct HostPatterns {
+pub(in crate::cli) struct HostPatterns {
     /// Host names or patterns; defaults to all hosts
     #[arg(value_name = "HOST")]
     hosts: Vec<String>,
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct UpArguments {
+pub(in crate::cli) struct UpArguments {
     #[command(flatten)]
     patterns: HostPatterns,
     /// Root directory to boot, instead of an image of the declared operating system
@@ -70,7 +70,7 @@ pub(in super::super) struct UpArguments {
 }
 
 /// Runs a subcommand of `lab`.
-pub(in super::super) fn run_lab_command(
+pub(in crate::cli) fn run_lab_command(
     terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     command: LabCommand,

@@ -8,8 +8,15 @@ use serde_json::json;
 use std::io::Write as _;
 use std::process::ExitCode;
 
+/// Arguments of `lints`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct LintsArguments {
+    /// Lint to describe, such as `ssh-root-login`
+    pub(in crate::cli) name: Option<String>,
+}
+
 /// Runs `lints`: lists all lints, or explains one. Does not need a cluster definition.
-pub(in super::super) fn show_lints(terminal: &OutputSettings<'_>, name: Option<&str>) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn show_lints(terminal: &OutputSettings<'_>, name: Option<&str>) -> Result<ExitCode, CliError> {
     let all = lint::all();
     let Some(name) = name else {
         let row = |lint: &&lint::Lint| {

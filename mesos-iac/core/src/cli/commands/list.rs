@@ -1,4 +1,4 @@
-use crate::cli::args::{Format, ListSubject, Selection};
+use crate::cli::args::{Format, HostArgument, Selection};
 use crate::cli::error::CliError;
 use crate::cli::selection::{matching_hosts, select_compiled_hosts};
 use crate::cli::session::{OutputSettings, Session};
@@ -10,10 +10,34 @@ use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
+/// Arguments of `list`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct ListArguments {
+    #[arg(value_enum)]
+    pub(in crate::cli) what: ListSubject,
+    /// List all attributes of the role library, even if the definition does not set them
+    #[arg(long)]
+    pub(in crate::cli) all: bool,
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(in crate::cli) enum ListSubject {
+    Hosts,
+    /// Roles, each with its hosts and its rolling update
+    Roles,
+    Attributes,
+    Resources,
+    Workloads,
+}
+
 /// Runs `list attributes`. Works even if some required attributes are unset.
 ///
 /// Omits the role library's unused attributes, unless `all` is set.
-pub(in super::super) fn list_attributes(
+pub(in crate::cli) fn list_attributes(
     terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     all: bool,
@@ -25,7 +49,7 @@ pub(in super::super) fn list_attributes(
 }
 
 /// Runs `list`: prints hosts, roles, attributes, resources or workloads.
-pub(in super::super) fn list(
+pub(in crate::cli) fn list(
     session: &Session<'_>,
     subject: ListSubject,
     all: bool,

@@ -29,7 +29,7 @@ const FIRST_LOGIN_PAUSE: Duration = Duration::from_millis(200);
 const MAX_LOGIN_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
-pub(in super::super) struct LaunchArguments {
+pub(in crate::cli) struct LaunchArguments {
     #[command(flatten)]
     approval: ApprovalArguments,
     /// Write the files for the providers without starting their tools
@@ -43,7 +43,7 @@ pub(in super::super) struct LaunchArguments {
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct TerminateArguments {
+pub(in crate::cli) struct TerminateArguments {
     /// Host patterns; defaults to all launched machines
     #[arg(value_name = "HOST,…", conflicts_with = "limit")]
     hosts: Option<String>,
@@ -65,7 +65,7 @@ struct ApprovalArguments {
 }
 
 /// Runs `launch`: creates the machines of the hosts through their providers, and waits until logins succeed.
-pub(in super::super) fn launch(
+pub(in crate::cli) fn launch(
     terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     global: &GlobalArguments,
@@ -110,7 +110,7 @@ pub(in super::super) fn launch(
 }
 
 /// Runs `terminate`: destroys launched machines and their disks.
-pub(in super::super) fn terminate(
+pub(in crate::cli) fn terminate(
     terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     global: &GlobalArguments,

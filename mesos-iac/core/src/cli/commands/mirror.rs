@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(Debug, Subcommand)]
-pub(in super::super) enum MirrorCommand {
+pub(in crate::cli) enum MirrorCommand {
     /// Write or update the lock file of a directory
     Lock {
         #[command(flatten)]
@@ -35,7 +35,7 @@ pub(in super::super) enum MirrorCommand {
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct PackageArguments {
+pub(in crate::cli) struct PackageArguments {
     /// Directory with .deb and .rpm files
     #[arg(value_name = "DIR")]
     directory: PathBuf,
@@ -88,7 +88,7 @@ impl PackageChanges {
 
 /// Runs `mirror`: writes the lock file for a directory of packages, verifies the packages against that file, or builds
 /// a repository from them. Needs no cluster definition.
-pub(in super::super) fn run_mirror_command(
+pub(in crate::cli) fn run_mirror_command(
     terminal: &OutputSettings<'_>,
     command: &MirrorCommand,
 ) -> Result<ExitCode, CliError> {

@@ -1,5 +1,6 @@
-use crate::cli::args::{Format, Selection};
+use crate::cli::args::{Format, HostArgument, Selection};
 use crate::cli::error::CliError;
+use crate::cli::only::OnlyArgument;
 use crate::cli::selection::select_compiled_hosts;
 use crate::cli::session::Session;
 use crate::kinds::File;
@@ -10,6 +11,20 @@ use std::any::Any;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+
+/// Arguments of `render`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct RenderArguments {
+    /// Write the files to this directory instead of standard output
+    #[arg(short, long, value_name = "DIR")]
+    pub(in crate::cli) output: Option<PathBuf>,
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+    #[command(flatten)]
+    pub(in crate::cli) only: OnlyArgument,
+}
 
 /// Rendered file of a host. Secrets are replaced by their names.
 struct RenderedFile<'s> {
@@ -75,7 +90,7 @@ impl RenderedWorkload<'_> {
 
 /// Runs `render`: prints the files of all hosts and the JSON of all workloads, or writes them to a directory. Contacts
 /// no host and reads no secret.
-pub(in super::super) fn render(
+pub(in crate::cli) fn render(
     session: &Session<'_>,
     output: Option<&Path>,
     selection: &Selection,

@@ -1,4 +1,4 @@
-use crate::cli::args::{ConnectionArguments, Format, Selection};
+use crate::cli::args::{ConnectionArguments, Format, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
@@ -10,14 +10,27 @@ use serde_json::json;
 use std::io::Write;
 use std::process::ExitCode;
 
+/// Arguments of `run`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct RunArguments {
+    #[command(flatten)]
+    pub(in crate::cli) hosts: HostArgument,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+    #[command(flatten)]
+    pub(in crate::cli) connection: ConnectionArguments,
+    /// Kill the command on a host after this time
+    #[arg(long, value_name = "TIME", default_value = "10m")]
+    pub(in crate::cli) time_out: HumanDuration,
+    /// Command and arguments, executed without a shell
+    #[arg(last = true, required = true, value_name = "CMD")]
+    pub(in crate::cli) command: Vec<String>,
+}
+
 /// Runs `run -- CMD`: executes a command on the hosts and prefixes each line of output with the host name.
-pub(in super::super) fn run(
-    session: &Session<'_>,
-    selected: &Selection,
-    connection: &ConnectionArguments,
-    time_out: HumanDuration,
-    command: Vec<String>,
-) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn run(session: &Session<'_>, arguments: RunArguments) -> Result<ExitCode, CliError> {
+    let (selected, connection) = (&arguments.selection, &arguments.connection);
+    let (time_out, command) = (arguments.time_out, arguments.command);
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {

@@ -1,4 +1,4 @@
-use crate::cli::args::{Format, PlanLanguage};
+use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::plan_file::load;
 use crate::cli::session::OutputSettings;
@@ -6,11 +6,29 @@ use crate::plan::Plan;
 use crate::report::{Overview, write_markdown, write_plans};
 use crate::words::HostName;
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+/// Arguments of `show`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct ShowArguments {
+    /// Plan file written by `plan -o FILE`
+    pub(in crate::cli) plan: PathBuf,
+    /// Output format
+    #[arg(long = "as", value_enum, default_value_t)]
+    pub(in crate::cli) language: PlanLanguage,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
+pub(in crate::cli) enum PlanLanguage {
+    #[default]
+    Text,
+    /// Markdown, suitable for pull request comments
+    Markdown,
+}
+
 /// Runs `show`: prints a saved plan. Needs neither hosts nor a definition.
-pub(in super::super) fn show(
+pub(in crate::cli) fn show(
     terminal: &OutputSettings<'_>,
     file: &Path,
     language: PlanLanguage,

@@ -11,14 +11,28 @@ use crate::words::visible;
 use std::io::Write;
 use std::process::ExitCode;
 
+/// Arguments of `trust`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct TrustArguments {
+    /// Host patterns
+    #[arg(value_name = "HOST,…", required_unless_present = "limit", conflicts_with = "limit")]
+    pub(in crate::cli) hosts: Option<String>,
+    #[command(flatten)]
+    pub(in crate::cli) selection: Selection,
+    #[command(flatten)]
+    pub(in crate::cli) connection: ConnectionArguments,
+    /// Add the keys without confirmation
+    #[arg(long)]
+    pub(in crate::cli) yes: bool,
+}
+
 /// Runs `trust`: prints each SSH host key, and adds it to the known-hosts file if the user accepts it.
-pub(in super::super) fn trust(
+pub(in crate::cli) fn trust(
     terminal: &OutputSettings<'_>,
     cluster: &Cluster,
-    selected: &Selection,
-    connection: &ConnectionArguments,
-    yes: bool,
+    arguments: &TrustArguments,
 ) -> Result<ExitCode, CliError> {
+    let (selected, connection, yes) = (&arguments.selection, &arguments.connection, arguments.yes);
     let mut out = std::io::stdout().lock();
     let mut remote = Vec::new();
     for host in matching_hosts(cluster, selected.limit.as_deref())? {
