@@ -1,6 +1,6 @@
 //! Tests the kit with which users test their definitions.
 
-use crate::composition::part;
+use crate::model::composition::part;
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeSystem, check_idempotent, grouped_snapshot_text, one_host_per_family, snapshot_text};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -42,7 +42,7 @@ fn fake_hosts_have_the_accounts_of_their_family() {
 #[test]
 fn host_of_each_family_sees_no_other_host() {
     let role = part("peers", |cx| {
-        assert_eq!(cx.hosts_with::<crate::composition::Part>(), [cx.host()]);
+        assert_eq!(cx.hosts_with::<crate::model::composition::Part>(), [cx.host()]);
         assert_eq!(cx.require_family().unwrap().to_string(), cx.name().as_str());
     });
     let cluster = one_host_per_family(Family::ALL).role(role).build().unwrap();
@@ -144,7 +144,7 @@ fn grouped_snapshot_rejects_an_invalid_definition() {
 #[test]
 fn grouped_snapshot_shows_a_value_that_equals_the_name() {
     let account = part("account", |cx| cx.add(user("mail").group("mail")));
-    let text = grouped_snapshot_text(&crate::composition::compile(host("one").role(account)));
+    let text = grouped_snapshot_text(&crate::model::composition::compile(host("one").role(account)));
     assert!(text.contains("user[mail]\n  group mail\n"), "{text}");
 }
 

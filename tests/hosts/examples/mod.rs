@@ -2,11 +2,11 @@
 
 pub(crate) mod clusters;
 #[expect(dead_code, reason = "only the tests in `it` simulate failures")]
-#[path = "../../it/fake_marathon.rs"]
+#[path = "../../it/workloads/fake_marathon.rs"]
 mod fake_marathon;
 pub(crate) mod haproxy;
 mod hosts;
-#[path = "../../it/marathon.rs"]
+#[path = "../../it/bridge/marathon.rs"]
 mod marathon;
 mod mesos_updates;
 pub(crate) mod stage;

@@ -4,7 +4,7 @@ use super::{
     assert_every_value_is_reported, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read_fixture,
     read_source_files, unconverted_items,
 };
-use crate::fake_marathon::{Behavior, FakeMarathon};
+use crate::workloads::fake_marathon::{Behavior, FakeMarathon};
 use mesos_iac::import::SourceFile;
 use mesos_iac::import::marathon::{convert, convert_server};
 use mesos_iac::plan::{Planned, plan};

@@ -2,6 +2,7 @@
 //! `check`.
 
 mod conditions;
+mod inventories;
 mod marathon;
 mod stacki;
 

@@ -9,7 +9,7 @@ use mesos_iac::{CommandBuilder, Complete, lint};
 const SIGNING_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
 
 fn cluster_with_service_restarted_by(watched: CommandBuilder<Complete>) -> ClusterBuilder {
-    crate::steps::cluster(move |cx| {
+    crate::kinds::steps::cluster(move |cx| {
         let watched = cx.add(watched.clone());
         cx.add(service("app").running().restart_on(watched));
     })

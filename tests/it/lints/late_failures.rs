@@ -2,7 +2,7 @@
 //! deployment.
 
 use super::{ByHand, Case, by_hand, cluster_with_files, cluster_with_hosts, one_host_cluster};
-use crate::compile::{Recipe, RecipeRole};
+use crate::compile::catalogs::{Recipe, RecipeRole};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::marathon::MarathonApi;

@@ -1,4 +1,4 @@
-use crate::compile::direct_dependencies_of;
+use crate::compile::catalogs::direct_dependencies_of;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};

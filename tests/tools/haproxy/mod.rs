@@ -1,7 +1,7 @@
 //! Checks that a real HAProxy accepts the configurations that the HAProxy role and the Marathon bridge generate.
 //! Requires `haproxy` to be installed.
 
-#[path = "../../it/marathon.rs"]
+#[path = "../../it/bridge/marathon.rs"]
 mod fake_marathon;
 mod servers;
 

@@ -1,0 +1,4 @@
+//! Tests the protocol between a cluster program and its agents.
+
+mod message_counts;
+mod protocol;

@@ -1,0 +1,4 @@
+//! Tests the bridge between Marathon and HAProxy.
+
+mod haproxy;
+pub(crate) mod marathon;

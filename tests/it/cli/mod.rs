@@ -1,0 +1,13 @@
+//! Tests the commands of a cluster program: their arguments, output and errors.
+
+mod bad_input;
+mod input_types;
+mod inspect;
+mod limited;
+mod many_hosts;
+mod mirrors;
+mod output;
+pub(crate) mod progress;
+mod sandbox;
+mod secrets;
+mod terminal;

@@ -1,0 +1,7 @@
+//! Tests how a definition becomes catalogs.
+
+mod automatic_dependencies;
+pub(crate) mod catalogs;
+mod conflicts;
+mod links;
+mod ordering;

@@ -1,0 +1,246 @@
+//! Tests `apply --confirm` during a rolling update. Hosts are updated in turns. After a host's turn, the program must
+//! confirm the changes by opening a new connection to that host. The agents run on fake machines behind a fake `ssh`
+//! program.
+
+use crate::cli::progress::parse_json_lines;
+use crate::support::{Lab, ProgramOutput, write_program};
+use mesos_iac::agent::{Machinery, serve};
+use mesos_iac::prelude::*;
+use mesos_iac::state::{UndoLog, UndoStep};
+use mesos_iac::system::FakeSystem;
+use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
+
+/// Script that replaces `ssh`. A call that starts an agent is forwarded to a local port. Any other call is a connection
+/// test. Each test appends a line to the file `armed`, listing all hosts with a pending revert. The first test of each
+/// host also copies the state directories of all app hosts to `at-HOST`. The host `$LOCKED_OUT` fails the test until
+/// the run has changed its `/etc/cache`.
+const FAKE_SSH: &str = r#"#!/bin/bash -e
+[[ $* =~ -p\ ([0-9]+) ]]
+port=${BASH_REMATCH[1]}
+if [[ $* != *mesos-iac/agents* ]]; then
+    host=$(grep -B2 "port = $port$" lab.toml | sed -n 's/^.host.\(.*\).$/\1/p')
+    echo $(ls */undo/armed.json | cut -d/ -f1) >>armed
+    mkdir at-$host 2>/dev/null && cp -r app-? at-$host 2>/dev/null || true
+    [[ $host != "$LOCKED_OUT" ]] || grep -q /etc/cache $host/undo/steps ||
+        { echo 'ssh: connect to host port 22: Connection refused' >&2; exit 255; }
+    exit
+fi
+exec 3<>/dev/tcp/127.0.0.1/$port
+cat <&3 &
+exec cat >&3
+"#;
+
+/// Fake machine with healthy services and an old release of the app. The field is the path of the machine's state
+/// directory.
+struct FakeMachine(PathBuf);
+
+impl Machinery for FakeMachine {
+    fn user_id(&self) -> u32 {
+        0
+    }
+
+    fn facts(&self) -> Result<Facts, SystemError> {
+        FakeSystem::new().facts()
+    }
+
+    fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
+        let mut system = FakeSystem::new();
+        let servers = HOSTS.map(|host| (host, "ready"));
+        for (name, text) in [("works", "true"), ("motd", "hello\n")].into_iter().chain(servers) {
+            system = system.with_file(&AbsPath::new(format!("/etc/{name}")).unwrap(), text);
+        }
+        system = system.with_file(&AbsPath::new("/etc/sshd_config.d/old").unwrap(), "");
+        for unit in ["app.service", "cache.service", "ssh.service"] {
+            system.control_unit(unit, UnitAction::Start)?;
+        }
+        if self.0.with_file_name("broken-disks").exists() {
+            system = system.failing_to_sync();
+        }
+        Ok(Box::new(system))
+    }
+
+    fn state_directory(&self) -> Option<&Path> {
+        Some(&self.0)
+    }
+}
+
+/// Guard that stops the listener threads when it is dropped, even after a panic.
+struct ListenerGuard<'l>(&'l [TcpListener], &'l AtomicBool);
+
+impl Drop for ListenerGuard<'_> {
+    fn drop(&mut self) {
+        self.1.store(true, Ordering::SeqCst);
+        for listener in self.0 {
+            TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        }
+    }
+}
+
+/// Runs `apply --confirm`. If `locked_out` names a host, that host fails its connection tests until the run has changed
+/// its `/etc/cache`.
+fn run_apply_with_fake_ssh(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
+    let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
+    let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
+    let ports: BTreeMap<&str, u16> = HOSTS.into_iter().zip(ports).collect();
+    let table = |(host, port)| format!("[host.{host}]\nconnect = '127.0.0.1'\nport = {port}\n");
+    std::fs::write(lab.path("lab.toml"), ports.iter().map(table).collect::<String>()).unwrap();
+    write_program(&lab.path("ssh"), FAKE_SSH.as_bytes());
+    let is_over = &AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let _listeners = ListenerGuard(&listeners, is_over);
+        for (host, listener) in HOSTS.into_iter().zip(&listeners) {
+            let machine = FakeMachine(lab.path(host));
+            scope.spawn(move || {
+                for stream in listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst)) {
+                    let stream = stream.unwrap();
+                    serve(stream.try_clone().unwrap(), stream.try_clone().unwrap(), &machine);
+                    stream.shutdown(Shutdown::Write).ok();
+                }
+            });
+        }
+        let apply = ["apply", "--transport=openssh", "--inputs=lab.toml", "--limit=lb,app-*"];
+        lab.run_with(&[&apply, options].concat(), |command| {
+            command
+                .env("PATH", format!("{}:/usr/bin:/bin", lab.directory.path().display()))
+                .env("LOCKED_OUT", locked_out.unwrap_or_default());
+        })
+    })
+}
+
+/// Describes a host's pending revert: the paths to restore and the services to restart. Returns `None` if no revert is
+/// pending.
+fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
+    let log = UndoLog::of(&lab.path(host));
+    log.armed().unwrap()?;
+    let objects = log.steps().unwrap().0.into_iter().filter_map(|step| match step {
+        UndoStep::Path { path, .. } => Some(path.to_string()),
+        UndoStep::Refresh { target, .. } => Some(target.id().unwrap().to_string()),
+        UndoStep::Unit { .. } => None,
+    });
+    let objects: BTreeSet<String> = objects.collect();
+    Some(Vec::from_iter(objects).join(" "))
+}
+
+/// Summarizes the JSON output for a host, with one word per event. `armed` means that the host prepared a revert.
+/// `turn:true` means that a turn was confirmed. `turn:false` means the same, except that some changes can still be
+/// reverted. `host` means that the host's whole run was confirmed.
+fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
+    let of_host = parse_json_lines(ran)
+        .into_iter()
+        .filter(|object| object["host"] == host);
+    let words = of_host.filter_map(|object| match object["type"].as_str().unwrap() {
+        "turn_confirmed" => Some(format!("turn:{}", object["is_complete"])),
+        "host_confirmed" => Some("host".to_owned()),
+        _ => object["event"].get("Armed").map(|_| "armed".to_owned()),
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn at_most_one_batch_is_unconfirmed() {
+    let lab = Lab::of_cluster("coordinated");
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
+    let armed = lab.read("armed");
+    let armed: Vec<&str> = armed.lines().collect();
+    let batches = ["app-1", "app-2 app-3", "app-2 app-3", "app-4"];
+    let is_within = |(hosts, batch): (&&str, &str)| !hosts.is_empty() && batch.contains(hosts);
+    assert!(
+        armed.len() == 4 && armed.iter().zip(batches).all(is_within),
+        "{armed:?}"
+    );
+    for host in &HOSTS[1..] {
+        assert_eq!(confirmation_events(&ran, host), "armed turn:true host", "{ran}");
+    }
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
+}
+
+#[test]
+fn lockout_reverts_only_the_unreachable_host() {
+    let lab = Lab::of_cluster("coordinated");
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
+    assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
+    assert!(
+        ran.stdout.contains("cannot confirm the turn over a new connection"),
+        "{ran}"
+    );
+    let reverts = HOSTS.map(|host| pending_revert(&lab, host));
+    assert_eq!(reverts[..4], [const { None }; 4]);
+    assert_eq!(reverts[4].as_deref(), Some("/etc/release service[app]"));
+}
+
+#[test]
+fn revert_covers_only_unconfirmed_changes() {
+    let lab = Lab::of_cluster("coordinated");
+    run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
+    // The hosts take turns to update the role `app`. During the turn of `app-4`, the fake `ssh` copied the state of
+    // every app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4`
+    // would still revert its changes to the app.
+    let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
+    assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
+    assert_eq!(
+        seen("app-4"),
+        "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
+    );
+    // During the turn of `app-1`, the certificate on `app-4` must still be unchanged. Changing it restarts the app, so
+    // the change has to wait for the turn of `app-4`.
+    assert_eq!(
+        pending_revert(&lab, "at-app-1/app-4").unwrap(),
+        "/etc/sshd_config service[ssh]"
+    );
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
+}
+
+#[test]
+fn untested_changes_stay_revertible_after_a_turn() {
+    let lab = Lab::of_cluster("coordinated");
+    let settings = ["--set=has_neighbors=true", "--set=has_ssh_extras=true"];
+    let ran = run_apply_with_fake_ssh(
+        &lab,
+        &[&["--confirm=60s", "--format=json"], &settings[..]].concat(),
+        None,
+    )
+    .expect(0);
+    assert_eq!(confirmation_events(&ran, "app-1"), "armed turn:false turn:true host");
+    assert_eq!(
+        pending_revert(&lab, "at-app-4/app-1").unwrap(),
+        "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
+    );
+    // A revert would remove `/etc/certificate`, which the running app has already read. The app would then need another
+    // restart, so the restored ledger must list that restart as pending.
+    let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
+    let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
+    assert_eq!(pending, ["service[app]", "service[ssh]"]);
+}
+
+#[test]
+fn host_stays_unconfirmed_after_failed_ssh_test() {
+    let lab = Lab::of_cluster("coordinated");
+    let options = [
+        "--confirm=5s",
+        "--format=json",
+        "--max-failures=1",
+        "--set=has_neighbors=true",
+    ];
+    let ran = run_apply_with_fake_ssh(&lab, &options, Some("app-4")).expect(5);
+    assert_eq!(confirmation_events(&ran, "app-4"), "armed", "{ran}");
+    let revert = pending_revert(&lab, "app-4").unwrap();
+    assert!(
+        revert.contains("/etc/release") && revert.contains("/etc/cache"),
+        "{revert}\n{ran}"
+    );
+}
+
+#[test]
+fn turn_is_not_confirmed_if_disk_flush_fails() {
+    let lab = Lab::of_cluster("coordinated");
+    std::fs::write(lab.path("broken-disks"), "").unwrap();
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
+    assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");
+    assert!(ran.stdout.contains(r#"{"Failed":"cannot flush the disk"#), "{ran}");
+}

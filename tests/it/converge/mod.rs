@@ -1,0 +1,14 @@
+//! Tests how runs change hosts, and how they recover from failures.
+
+mod confirmed_turns;
+mod damage;
+mod engine;
+mod exchange;
+mod failing_steps;
+mod graphs;
+mod only;
+mod orphans;
+mod retries;
+mod rolling;
+mod truth_table;
+mod undo;

@@ -1,0 +1,8 @@
+//! Tests the parts of a definition: attributes, hosts, roles and observed values.
+
+mod attributes;
+pub(crate) mod composition;
+mod definition;
+mod endpoints;
+mod selection;
+mod values;
