@@ -123,6 +123,12 @@ impl AbsPath {
     }
 }
 
+impl AsRef<str> for AbsPath {
+    fn as_ref(&self) -> &str {
+        self.as_str()
+    }
+}
+
 impl fmt::Display for AbsPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)

@@ -1,7 +1,8 @@
 use super::engine::{Engine, id_without_prefix, json_text, short_id};
 use crate::kinds::support::builder::{DeferredError, engine_methods, validate_time_limit};
+use crate::kinds::support::settings::read_text;
 use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, VariableSources, is_word, read_text, render_variables, require_valid,
+    ToolCall, ToolEnvironment, VariableSources, is_word, render_variables, require_valid,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, IntoContent, PathAttributes,

@@ -1,6 +1,5 @@
-use super::sql::{
-    EXISTS_PROPERTY, Mysql, existence_diff, impl_declare, invalid_error, not_empty_error, option_file_method,
-};
+use super::sql::{EXISTS_PROPERTY, Mysql, existence_diff, impl_declare, not_empty_error, option_file_method};
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,9 @@
 use super::sql::{
-    Mysql, account_host_method, impl_declare, invalid_error, option_file_method, privilege_methods, require_converged,
+    Mysql, account_host_method, impl_declare, option_file_method, privilege_methods, require_converged,
     unknown_object_error,
 };
 use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};

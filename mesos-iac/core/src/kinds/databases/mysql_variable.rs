@@ -1,4 +1,5 @@
-use super::sql::{Mysql, impl_declare, invalid_error, option_file_method, require_converged};
+use super::sql::{Mysql, impl_declare, option_file_method, require_converged};
+use crate::kinds::support::settings::invalid_error;
 use crate::kinds::support::tool::is_word;
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;

@@ -1,7 +1,7 @@
 use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, not_empty_error, port_method,
-    unknown_object_error,
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
 };
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use crate::words::Text;
 use mesos_iac_macros::Resource;

@@ -1,6 +1,5 @@
-use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, port_method, unknown_object_error,
-};
+use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, unknown_object_error};
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};

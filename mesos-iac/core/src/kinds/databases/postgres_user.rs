@@ -1,9 +1,9 @@
 use super::postgres_catalog::ROLE_ATTRIBUTES;
 use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, port_method, require_converged,
-    unknown_object_error,
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, require_converged, unknown_object_error,
 };
 use super::sql_password::{Password, redact_hash};
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use crate::words::Secret;
 use mesos_iac_macros::Resource;

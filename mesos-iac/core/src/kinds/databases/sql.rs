@@ -1,6 +1,7 @@
 //! Wrappers for the PostgreSQL and MySQL command-line clients on a host. The clients read SQL from standard input and
 //! print tab-separated rows.
 
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{
     Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, ReadSystem, Result, Shown,
     System, invoke,
@@ -345,10 +346,6 @@ fn depend_on_packages_and_units(packages: &[impl Display], units: &[impl Display
     let packages = packages.iter().map(|name| Effect::Package(name.to_string()));
     let units = units.iter().map(|name| Effect::Unit(format!("{name}.service")));
     packages.chain(units).fold(Effects::none(), Effects::read)
-}
-
-pub(super) fn invalid_error(noun: &str, value: &str, expected: &str) -> Error {
-    Error::message(format!("invalid {noun} {value:?}: expected {expected}"))
 }
 
 /// Returns the error for a missing object that a resource needs.

@@ -1,6 +1,6 @@
 //! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or MySQL server.
 
-use super::sql::invalid_error;
+use crate::kinds::support::settings::invalid_error;
 use crate::model::{Diff, Error, Result, Shown};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

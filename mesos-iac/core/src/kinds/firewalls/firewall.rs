@@ -1,5 +1,6 @@
 //! Helpers shared by all kinds of firewall resources.
 
+use crate::kinds::support::settings::read_text;
 use crate::model::{
     Check, Converge, Diff, Ended, Error, Output, PrivateData, ReadSystem, RefreshAction, Refreshed, Result, System,
     SystemError, invoke,
@@ -58,12 +59,6 @@ impl Converge for FirewallReload {
     }
 }
 
-/// Runs a command, and fails if it does not succeed.
-pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
-    system.run_checked(&invoke(words.iter().copied())?)?;
-    Ok(())
-}
-
 /// Runs a read-only command, and returns its output. Some commands answer "no" by failing. Returns `None` if `is_no`
 /// recognizes such an answer from the exit status and standard error.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
@@ -80,15 +75,9 @@ pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &s
     }
 }
 
-/// Returns the text of a file, or `None` if the file does not exist.
-pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>> {
-    let content = system.read(&AbsPath::new(path)?)?;
-    Ok(content.map(|content| String::from_utf8_lossy(&content).into_owned()))
-}
-
 /// Finds the last assignment `NAME=VALUE` for `name` in a file, and returns the value without its quotes.
 pub(super) fn read_setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
-    let text = read(system, path)?.unwrap_or_default();
+    let text = read_text(system, path)?.unwrap_or_default();
     let mut settings = text.lines().filter_map(|line| line.split_once('='));
     let value = settings.rfind(|(key, _)| key.trim() == name);
     Ok(value.map(|(_, value)| value.trim().trim_matches(['"', '\'']).to_owned()))

@@ -1,8 +1,9 @@
-use super::firewall::{resolve_all, run};
+use super::firewall::resolve_all;
 use super::firewalld_zone::{
     BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_config_command, prerequisites,
     read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect,
 };
+use crate::kinds::support::settings::run;
 use crate::kinds::support::settings::{exists, missing_error};
 use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
 use crate::words::{AbsPath, ResourceId};

@@ -1,12 +1,12 @@
 use super::firewall::{
-    format_range, normalize_network, parse_port_range, query, read, resolve_all, run, validate_one_of,
-    validate_plain_name,
+    format_range, normalize_network, parse_port_range, query, resolve_all, validate_one_of, validate_plain_name,
 };
 use super::firewalld_zone::{
     BUILT_IN_ZONES_DIRECTORY, attribute_value, default_zone, find_elements, is_running, permanent_config_command,
     prerequisites, read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect, zone_path,
 };
 use crate::kinds::files::rendered::validate_single_line;
+use crate::kinds::support::settings::{read_text, run};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Revert,
     System, SystemError,
@@ -424,7 +424,7 @@ impl Converge for FirewalldRule {
         if let ZoneItem::Service(name) = &self.item
             && self.present
             && is_running
-            && read(system, &custom_service_path(name))?.is_some()
+            && read_text(system, &custom_service_path(name))?.is_some()
         {
             // Reload the daemon if it does not know the custom service yet, because the daemon reads new service files
             // only on a reload.

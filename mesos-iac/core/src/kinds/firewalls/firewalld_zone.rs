@@ -1,7 +1,6 @@
-use super::firewall::{
-    FirewallReload, query, read, read_setting, resolve_all, run, validate_one_of, validate_plain_name,
-};
+use super::firewall::{FirewallReload, query, read_setting, resolve_all, validate_one_of, validate_plain_name};
 use crate::kinds::support::builder::DeferredError;
+use crate::kinds::support::settings::{read_text, run};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Revert, Shown,
     System,
@@ -111,8 +110,8 @@ pub(super) fn zone_path(zone: &str) -> String {
 
 /// Returns the permanent configuration of a zone, or `None` if the zone does not exist.
 pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<String>> {
-    match read(system, &zone_path(zone))? {
-        None => read(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{zone}.xml")),
+    match read_text(system, &zone_path(zone))? {
+        None => read_text(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{zone}.xml")),
         own => Ok(own),
     }
 }
@@ -203,7 +202,7 @@ impl FirewalldZone {
     }
 
     fn require_deletable(&self, system: &dyn ReadSystem) -> Result<()> {
-        let reason = if read(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{}.xml", self.name))?.is_some() {
+        let reason = if read_text(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{}.xml", self.name))?.is_some() {
             "it is built in"
         } else if default_zone(system)? == self.name {
             "it is the default zone; select another one with `firewalld_default_zone(…)`"

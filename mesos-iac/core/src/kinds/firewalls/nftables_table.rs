@@ -1,7 +1,8 @@
-use super::firewall::{FirewallReload, query, read, run, validate_one_of, validate_plain_name};
+use super::firewall::{FirewallReload, query, validate_one_of, validate_plain_name};
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::support::settings::{read_text, run};
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
     PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System,
@@ -309,7 +310,7 @@ impl Converge for NftablesTable {
         // matches the rules that were last loaded.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path_with_extension("nft"))) {
             let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
-            let record = read(system, &self.path_with_extension("loaded"))?.unwrap_or_default();
+            let record = read_text(system, &self.path_with_extension("loaded"))?.unwrap_or_default();
             match record.strip_prefix(&self.loaded_file_header(system)?) {
                 Some(loaded) => diff.compare(RUNNING_TABLE_PROPERTY, current, Some(loaded.to_owned())),
                 None => diff.push(RUNNING_TABLE_PROPERTY, "unknown rules", "the declared rules"),

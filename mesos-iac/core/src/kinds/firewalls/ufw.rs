@@ -1,6 +1,7 @@
-use super::firewall::{FirewallReload, query, read_setting, resolve_all, run, validate_one_of};
+use super::firewall::{FirewallReload, query, read_setting, resolve_all, validate_one_of};
 use crate::kinds::support::builder::DeferredError;
 use crate::kinds::support::settings::exists;
+use crate::kinds::support::settings::run;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, HostView, ReadSystem, Resource, Result, Revert, System,
     UnitAction,

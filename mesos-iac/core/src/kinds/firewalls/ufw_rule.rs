@@ -1,10 +1,11 @@
 use super::firewall::{
-    FirewallReload, format_range, normalize_network, parse_port_range, read, read_setting, resolve_all, run,
-    validate_one_of, validate_plain_name,
+    FirewallReload, format_range, normalize_network, parse_port_range, read_setting, resolve_all, validate_one_of,
+    validate_plain_name,
 };
 use super::ufw::{CONFIG_FILE, DEFAULTS_FILE, RULE_FILES, all_rules_effect, is_enabled, is_running, prerequisites};
 use crate::kinds::files::rendered::validate_single_line;
 use crate::kinds::support::builder::DeferredError;
+use crate::kinds::support::settings::{read_text, run};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, ReadSystem, Resource, Result, Revert,
     Shown, System, hex,
@@ -327,7 +328,7 @@ impl UfwRule {
             if self.traffic.fits_ip_version(is_v6) && (!is_v6 || has_v6 || stored.is_empty()) {
                 stored.push(
                     self.traffic
-                        .find_stored_rule(&read(system, path)?.unwrap_or_default(), is_v6),
+                        .find_stored_rule(&read_text(system, path)?.unwrap_or_default(), is_v6),
                 );
             }
         }

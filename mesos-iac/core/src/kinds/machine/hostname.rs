@@ -72,7 +72,7 @@ impl Converge for Hostname {
         let mut diff = Diff::new();
         multi_file::compare(&self.file, &mut diff, system)?;
         if is_real_host(system)? {
-            let current = read_text(system, "/proc/sys/kernel/hostname")?;
+            let current = read_text(system, "/proc/sys/kernel/hostname")?.unwrap_or_default();
             diff.compare(RUNNING_NAME_PROPERTY, Some(current.trim()), Some(&self.name));
         }
         Ok(diff.into())

@@ -162,13 +162,13 @@ impl KernelModule {
             return Ok(true);
         }
         // Search `modules.builtin` too, because built-in modules without parameters have no directory in `/sys/module`.
-        let release = read_text(system, "/proc/sys/kernel/osrelease")?;
-        let list = read_text(system, &format!("/lib/modules/{}/modules.builtin", release.trim()))?;
+        let release = read_text(system, "/proc/sys/kernel/osrelease")?.unwrap_or_default();
+        let list = read_text(system, &format!("/lib/modules/{}/modules.builtin", release.trim()))?.unwrap_or_default();
         Ok(list.replace('-', "_").contains(&format!("/{}.ko\n", self.name)))
     }
 
     fn compare_loaded(&self, desired: bool, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
-        let modules = read_text(system, "/proc/modules")?;
+        let modules = read_text(system, "/proc/modules")?.unwrap_or_default();
         let is_listed = modules.lines().any(|line| line.split(' ').next() == Some(&self.name));
         if !is_listed && self.is_built_in(system)? {
             return match desired {

@@ -119,7 +119,7 @@ impl Locale {
 
     /// Returns the locale name and the character set in the spelling that `/etc/locale.gen` uses.
     fn name_and_charset(&self, system: &dyn ReadSystem) -> Result<(String, String)> {
-        let supported = read_text(system, "/usr/share/i18n/SUPPORTED")?;
+        let supported = read_text(system, "/usr/share/i18n/SUPPORTED")?.unwrap_or_default();
         let line = supported.lines().find(|line| self.is_named_in(line));
         if let Some((name, charset)) = line.and_then(|line| line.split_once(' ')) {
             return Ok((name.to_owned(), charset.trim().to_owned()));
@@ -166,7 +166,7 @@ impl Locale {
             self.name_and_charset(system)?;
         }
         if !self.is_built_in() && exists(system, LOCALE_GEN)? {
-            let list = read_text(system, LOCALE_GEN)?;
+            let list = read_text(system, LOCALE_GEN)?.unwrap_or_default();
             match list.lines().find(|line| self.is_named_in(line)) {
                 Some(line) if !self.present => diff.push(LOCALE_GEN, line, Shown::Absent),
                 None if self.present => {
@@ -208,7 +208,7 @@ impl Converge for Locale {
         }
         if self.system_default {
             let file = find_default_locale_file(system)?;
-            let text = read_text(system, file.as_str())?;
+            let text = read_text(system, file.as_str())?.unwrap_or_default();
             let current = variable_value(&text, "LANG");
             if !current.is_some_and(|current| self.is_named_in(current)) {
                 let line = |name: &str| format!("LANG={name}");

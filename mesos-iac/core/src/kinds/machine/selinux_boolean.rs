@@ -75,7 +75,7 @@ impl Declare for SelinuxBooleanBuilder {
 
 /// Returns the name of the configured policy, such as `targeted`.
 pub(super) fn configured_policy_name(system: &dyn ReadSystem) -> Result<String> {
-    let config = read_text(system, CONFIG_FILE)?;
+    let config = read_text(system, CONFIG_FILE)?.unwrap_or_default();
     let name = variable_value(&config, "SELINUXTYPE").ok_or_else(|| SystemError::Unsupported {
         what: "SELinux".into(),
         why: format!("{CONFIG_FILE} names no policy; install one, or declare the resource only for hosts with SELinux"),
@@ -123,12 +123,12 @@ impl Converge for SelinuxBoolean {
         let policy = configured_policy_name(system)?;
         let mut local = String::new();
         for root in ["/etc", "/var/lib"] {
-            local += &read_text(system, &format!("{root}/selinux/{policy}/active/booleans.local"))?;
+            local += &read_text(system, &format!("{root}/selinux/{policy}/active/booleans.local"))?.unwrap_or_default();
         }
         let stored = variable_value(&local, &self.name).map(|value| on_or_off(value == "1"));
         diff.compare("at boot", stored, Some(desired));
         if is_enabled(system)? {
-            let state = read_text(system, &format!("/sys/fs/selinux/booleans/{}", self.name))?;
+            let state = read_text(system, &format!("/sys/fs/selinux/booleans/{}", self.name))?.unwrap_or_default();
             if state.is_empty() {
                 return Err(missing_error("SELinux boolean", &self.name));
             }

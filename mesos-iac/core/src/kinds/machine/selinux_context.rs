@@ -116,7 +116,7 @@ impl Converge for SelinuxContext {
             "/etc/selinux/{}/contexts/files/file_contexts.local",
             configured_policy_name(system)?
         );
-        let rules = read_text(system, &path)?;
+        let rules = read_text(system, &path)?.unwrap_or_default();
         let current = rules.lines().rev().find_map(|line| {
             let mut fields = line.split_ascii_whitespace();
             fields.next().filter(|pattern| *pattern == self.pattern)?;

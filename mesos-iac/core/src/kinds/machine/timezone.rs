@@ -94,7 +94,7 @@ impl Converge for Timezone {
         if exists(system, ZONE_NAME_FILE)? {
             diff.compare(
                 ZONE_NAME_FILE,
-                Some(read_text(system, ZONE_NAME_FILE)?.trim()),
+                Some(read_text(system, ZONE_NAME_FILE)?.unwrap_or_default().trim()),
                 Some(&self.name),
             );
         }

@@ -1,6 +1,7 @@
+use crate::kinds::support::settings::read_text;
 use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, read_text, require_valid, tool_methods,
-    unknowable_error, version_methods,
+    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, require_valid, tool_methods, unknowable_error,
+    version_methods,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,

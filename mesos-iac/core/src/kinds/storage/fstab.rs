@@ -87,7 +87,7 @@ impl fmt::Display for FstabEntry {
 
 /// Returns the entries of `/etc/fstab` that `is_own` accepts.
 pub(super) fn find(system: &dyn ReadSystem, is_own: Filter<'_>) -> Result<Vec<FstabEntry>> {
-    let text = read_text(system, FSTAB)?;
+    let text = read_text(system, FSTAB)?.unwrap_or_default();
     Ok(text
         .lines()
         .filter_map(|line| FstabEntry::parse(line, is_own))
@@ -113,7 +113,7 @@ pub(super) fn compare(
 /// Replaces all entries that `is_own` accepts with `entry`. If the old entries have trailing comments, the new entry
 /// keeps the last one.
 pub(super) fn replace_entries(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
-    let text = read_text(system, FSTAB)?;
+    let text = read_text(system, FSTAB)?.unwrap_or_default();
     let replaced = text.lines().filter(|line| FstabEntry::parse(line, is_own).is_some());
     let comment = replaced
         .map(|line| split_comment(line).1)

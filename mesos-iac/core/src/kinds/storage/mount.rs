@@ -258,7 +258,7 @@ impl Mount {
     }
 
     fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<MountTableEntry>> {
-        let table = read_text(system, "/proc/self/mountinfo")?;
+        let table = read_text(system, "/proc/self/mountinfo")?.unwrap_or_default();
         // Look up the declared path first, and resolve its symbolic links only if the lookup finds nothing. Resolving
         // can hang if the path is on a file server that does not respond.
         let below_link = || MountTableEntry::find(&table, &real_path(system, self.path.as_str()));
@@ -303,7 +303,7 @@ impl Mount {
             return Ok(false);
         }
         if let Some(number) = mounted.strip_prefix("/dev/loop") {
-            let image = read_text(system, &format!("/sys/block/loop{number}/loop/backing_file"))?;
+            let image = read_text(system, &format!("/sys/block/loop{number}/loop/backing_file"))?.unwrap_or_default();
             if image.trim_end() == desired {
                 return Ok(false);
             }

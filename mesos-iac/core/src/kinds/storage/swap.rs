@@ -139,7 +139,7 @@ impl Swap {
 
     /// Returns the path and priority of each active swap area that this resource manages. Reads `/proc/swaps`.
     fn active_areas(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
-        let table = read_text(system, "/proc/swaps")?;
+        let table = read_text(system, "/proc/swaps")?.unwrap_or_default();
         let areas = table.lines().skip(1).filter_map(|line| {
             let mut fields = line.split_ascii_whitespace();
             Some((unescape(fields.next()?).into_owned(), fields.next_back()?.to_owned()))

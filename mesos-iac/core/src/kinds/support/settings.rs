@@ -18,8 +18,8 @@ pub(in crate::kinds) fn is_real_host(system: &dyn ReadSystem) -> Result<bool> {
 }
 
 /// Returns whether a path exists. Links are followed.
-pub(in crate::kinds) fn exists(system: &dyn ReadSystem, path: &str) -> Result<bool> {
-    Ok(system.entry(&system.resolve(&AbsPath::new(path)?)?)?.is_some())
+pub(in crate::kinds) fn exists(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<bool> {
+    Ok(system.entry(&system.resolve(&AbsPath::new(path.as_ref())?)?)?.is_some())
 }
 
 /// Resolves the symlinks in `path`. Returns `path` unchanged if it is invalid or cannot be resolved.
@@ -28,10 +28,11 @@ pub(in crate::kinds) fn real_path(system: &dyn ReadSystem, path: &str) -> String
     resolved.map_or_else(|| path.to_owned(), |path| path.as_str().to_owned())
 }
 
-/// Returns the text of a file, or an empty string if the file is missing.
-pub(in crate::kinds) fn read_text(system: &dyn ReadSystem, path: &str) -> Result<String> {
-    let bytes = system.read(&AbsPath::new(path)?)?.unwrap_or_default();
-    Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
+/// Returns the text of a file, or `None` if the file does not exist. Replaces bytes that are not UTF-8.
+pub(in crate::kinds) fn read_text(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<Option<String>> {
+    let lossy = |error: std::string::FromUtf8Error| String::from_utf8_lossy(error.as_bytes()).into_owned();
+    let bytes = system.read(&AbsPath::new(path.as_ref())?)?;
+    Ok(bytes.map(|bytes| String::from_utf8(bytes).unwrap_or_else(lossy)))
 }
 
 /// Returns the value of the last assignment `NAME=VALUE` in a text, without quotes.
@@ -234,7 +235,8 @@ pub(in crate::kinds) fn compare_simulated(
     diff: &mut Diff,
     system: &dyn ReadSystem,
 ) -> Result<()> {
-    let current = Some(read_text(system, simulated_state_path(resource)?.as_str())?).filter(|text| !text.is_empty());
+    let current = Some(read_text(system, simulated_state_path(resource)?.as_str())?.unwrap_or_default())
+        .filter(|text| !text.is_empty());
     if current != desired {
         diff.push(SIMULATED_STATE_PROPERTY, current, desired);
     }

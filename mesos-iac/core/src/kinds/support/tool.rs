@@ -277,10 +277,3 @@ pub(in crate::kinds) fn unknowable_error(what: String) -> Error {
     let system = "a simulated host".into();
     SystemError::Unknowable { system, what }.into()
 }
-
-/// Returns the text of a file, or `None` if the file does not exist.
-pub(in crate::kinds) fn read_text(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<String>> {
-    Ok(system
-        .read(path)?
-        .map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-}

@@ -165,7 +165,10 @@ impl CaCertificate {
 
     fn is_trusted(&self, system: &dyn ReadSystem) -> Result<bool> {
         let pem = String::from_utf8_lossy(&self.file.reveal_content(system)?).into_owned();
-        let (body, bundle) = (self.parse_pem_body(&pem)?, read_text(system, self.store.bundle_path())?);
+        let (body, bundle) = (
+            self.parse_pem_body(&pem)?,
+            read_text(system, self.store.bundle_path())?.unwrap_or_default(),
+        );
         Ok(bundle.contains(body) || remove_whitespace(&bundle).contains(&remove_whitespace(body)))
     }
 }

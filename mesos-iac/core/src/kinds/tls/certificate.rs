@@ -3,6 +3,7 @@ use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::support::builder::{DeferredError, file_methods, profile_methods};
+use crate::kinds::support::settings::exists;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result,
     System, hex,
@@ -238,10 +239,10 @@ impl Converge for Certificate {
         let current = Description::read_existing(system, "x509", &self.path, &mut diff)?;
         // Both the certificate and `source` (its key or signing request) are missing. Do not fail here, because an
         // earlier resource may still create `source`. If none does, `Self::requires` makes the plan fail.
-        if current.is_none() && !openssl::exists(system, &self.source)? {
+        if current.is_none() && !exists(system, &self.source)? {
             return generated::add_attribute_differences(&self.file, diff, system);
         }
-        let require = |input: &AbsPath| match openssl::exists(system, input)? {
+        let require = |input: &AbsPath| match exists(system, input)? {
             true => Ok(()),
             false => Err(missing_path_error(input, system)),
         };

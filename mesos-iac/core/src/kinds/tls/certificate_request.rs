@@ -3,6 +3,7 @@ use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::support::builder::{DeferredError, file_methods, profile_methods};
+use crate::kinds::support::settings::exists;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,
 };
@@ -102,7 +103,7 @@ impl Converge for CertificateRequest {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if let Some(current) = Description::read_existing(system, "req", &self.path, &mut diff)? {
-            if !openssl::exists(system, &self.key)? {
+            if !exists(system, &self.key)? {
                 return Err(missing_path_error(&self.key, system));
             }
             let public_key = openssl::extract_public_key(&openssl::read_key(system, &self.key, &["-pubout"])?);

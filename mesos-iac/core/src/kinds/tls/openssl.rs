@@ -72,10 +72,6 @@ pub(super) fn read_key(system: &dyn ReadSystem, key: &AbsPath, options: &[&str])
     })
 }
 
-pub(in crate::kinds) fn exists(system: &dyn ReadSystem, path: &AbsPath) -> Result<bool> {
-    Ok(system.entry(&system.resolve(path)?)?.is_some())
-}
-
 pub(super) fn depend_on_openssl(effects: Effects) -> Effects {
     effects.read(Effect::Package(PROGRAM.to_owned()))
 }

@@ -2,6 +2,7 @@ use super::openssl::{self, PROGRAM};
 use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::support::builder::file_methods;
+use crate::kinds::support::settings::exists;
 use crate::kinds::support::tool::require_valid;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, PathAttributes, PrivateData, ReadSystem, Result, Shown,
@@ -168,7 +169,7 @@ impl Converge for PrivateKey {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if !openssl::exists(system, &self.path)? {
+        if !exists(system, &self.path)? {
             diff.push("key", Shown::Absent, self.algorithm_for_new_key().to_string());
             return generated::add_attribute_differences(&self.file, diff, system);
         }
@@ -198,7 +199,7 @@ impl Converge for PrivateKey {
             let key = openssl::run_and_capture(system, &arguments, &PrivateData::default())?;
             // Check the path again, because generating a key takes seconds, and a service may have created its own key
             // meanwhile.
-            if !openssl::exists(system, &self.path)? {
+            if !exists(system, &self.path)? {
                 return Ok(system.write_file(&self.path, &generated::write_request(&self.file, &key))?);
             }
         }
