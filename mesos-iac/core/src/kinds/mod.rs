@@ -12,6 +12,7 @@ mod files;
 mod firewalls;
 mod machine;
 mod packages;
+mod prelude;
 mod services;
 mod steps;
 mod storage;

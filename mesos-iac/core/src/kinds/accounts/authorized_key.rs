@@ -1,8 +1,6 @@
 use super::authorized_keys::{AuthorizedKeys, KeyRequirement};
 use super::ssh_key;
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{Declare, HostView, Resource as _, Result};
-use crate::words::{AbsPath, ResourceId, Text};
+use crate::kinds::prelude::*;
 
 /// Builder for one SSH key; see [`authorized_key()`].
 #[derive(Debug, Clone)]

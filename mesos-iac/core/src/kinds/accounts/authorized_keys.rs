@@ -1,12 +1,5 @@
 use super::ssh_key::{self, fingerprint, is_entry};
-use crate::kinds::support::builder::{DeferredError, missing_account_error, validate_account_name};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathChange,
-    ReadSystem, Resource, Result, Revert, RunContext, Shown, System, find_placeholders,
-};
-use crate::words::{AbsPath, Mode, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Permission bits that let users other than the owner change a file. `sshd` ignores the keys in such a file.

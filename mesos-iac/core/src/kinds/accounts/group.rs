@@ -1,11 +1,5 @@
-use crate::kinds::support::builder::{account_id, named_on_method, require_one_id, validate_new_account_name};
-use crate::model::{
-    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, HostView, Observed, ReadSystem, Resource, Result, Shown,
-    System, by_family,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Observed;
 
 /// A group on a host; see [`group()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -117,7 +111,7 @@ impl Group {
 }
 
 impl Converge for Group {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, present: equal, system: any, gid: either, observed_gid: either,
     }, |group, _host| require_one_id(group.gid, group.observed_gid.as_deref()).map(|()| group));
 

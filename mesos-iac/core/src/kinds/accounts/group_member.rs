@@ -1,11 +1,5 @@
-use crate::kinds::support::builder::{missing_account_error, validate_account_name};
-use crate::model::{
-    AccountChange, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result,
-    Shown, System,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::AccountChange;
 
 /// The membership of a user in a group; see [`group_member()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -114,7 +108,7 @@ impl Converge for GroupMember {
             // Unlike `usermod`, `gpasswd` also handles the users of a directory service, and users that no longer
             // exist.
             let option = if self.present { "--add" } else { "--delete" };
-            system.run_checked(&crate::model::invoke(["gpasswd", option, &self.user, &self.group])?)?;
+            system.run_checked(&invoke(["gpasswd", option, &self.user, &self.group])?)?;
             return Ok(());
         }
         let account = system.user(&self.user)?;

@@ -1,7 +1,6 @@
 //! Creates missing home directories. `useradd` does that only for new users.
 
-use crate::model::{FileWrite, PathAttributes, PathKind, ReadSystem, Result, System};
-use crate::words::{AbsPath, Mode};
+use crate::kinds::prelude::*;
 
 /// Directory with the initial files of a home directory.
 const SKELETON: &str = "/etc/skel";

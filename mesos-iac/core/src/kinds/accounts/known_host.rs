@@ -2,18 +2,10 @@ use super::ssh_key::{fingerprint, has_public_key, is_entry};
 use crate::kinds::edits::edit::constant_bytes;
 use crate::kinds::edits::text::Lines;
 use crate::kinds::files::existing_entry::require_lasting_target;
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::tool::is_word;
-use crate::model::{
-    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
-    PathChange, ReadSystem, Resource, Result, System,
-};
-use crate::words::{AbsPath, ResourceId};
+use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
 use sha1::Sha1;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;

@@ -1,9 +1,5 @@
-use crate::kinds::files::rendered::{
-    RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line,
-};
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{Error, Result};
-use crate::words::{AbsPath, Text};
+use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
+use crate::kinds::prelude::*;
 use std::fmt::Write as _;
 
 /// System resources that `pam_limits` can limit.

@@ -1,8 +1,6 @@
 //! Passwords of local users, in `/etc/shadow`.
 
-use crate::model::{Diff, Error, PrivateData, ReadSystem, Result, Shown, System, invoke};
-use crate::words::{AbsPath, Secret};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Name of the diff property for the password.
 pub(super) const PASSWORD_PROPERTY: &str = "password";

@@ -1,6 +1,6 @@
 //! Parses and validates the lines of an `authorized_keys` file.
 
-use crate::model::{Error, Result};
+use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use sha2::{Digest as _, Sha256};

@@ -1,8 +1,6 @@
-use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
-use crate::kinds::support::builder::DeferredError;
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
 use crate::kinds::{File, file};
-use crate::model::{Declare, Error, HostView, Result};
-use crate::words::{ResourceId, Text};
 
 /// Builder for a `sudo` rule; see [`sudo_rule()`].
 #[derive(Debug, Clone, Default)]
@@ -109,7 +107,7 @@ impl SudoRuleBuilder {
 /// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, which can occur in names
 /// from a directory service such as LDAP.
 fn format_account(prefix: &str, name: &str) -> Result<String> {
-    crate::kinds::support::builder::validate_account_name(name)?;
+    validate_account_name(name)?;
     if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {
         return Err(Error::message(format!(
             "invalid name {name:?} in a sudo rule: expected a user or group without a prefix, quotes or backslashes; \

@@ -1,17 +1,8 @@
 use super::group_member::{absent_membership_effect, membership_effect};
 use super::home;
 use super::password::{PASSWORD_PROPERTY, Password};
-use crate::kinds::support::builder::{
-    DeferredError, account_id, group_id, named_on_method, require_one_id, validate_account_name,
-    validate_new_account_name,
-};
-use crate::model::{
-    AccountChange, ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, Observed, ReadSystem,
-    Resource, Result, RunContext, Shown, System, by_family,
-};
-use crate::words::{AbsPath, ResourceId, Secret, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{AccountChange, Observed};
 
 /// A user account; see [`user()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -271,7 +262,7 @@ impl User {
 }
 
 impl Converge for User {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,
         group: either, groups: either, comment: either, home: either, shell: either, password: either,
     }, |user, host| {

@@ -1,16 +1,6 @@
+use super::engine::engine_methods;
 use super::engine::{Engine, id_without_prefix, json_text, short_id};
-use crate::kinds::support::builder::{DeferredError, engine_methods, validate_time_limit};
-use crate::kinds::support::settings::read_text;
-use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, VariableSources, is_word, render_variables, require_valid,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, IntoContent, PathAttributes,
-    ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, Shown, System, hex,
-};
-use crate::words::{AbsPath, Mode, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;

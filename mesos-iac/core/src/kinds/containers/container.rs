@@ -1,18 +1,11 @@
+use super::engine::engine_methods;
 use super::engine::{
     Engine, id_without_prefix, json_items, json_text, short_id, validate_object_name, with_default_tag,
 };
 use super::settings::{Settings, is_network_mode};
 use super::sidecars::{compare_parents, has_outdated_namespace, restart_sidecars};
 use super::watch::{Goal, has_exited_successfully, health_status, is_paused, is_running};
-use crate::kinds::support::builder::{DeferredError, engine_methods, validate_time_limit};
-use crate::kinds::support::tool::{VariableSources, render_variables, require_valid};
-use crate::model::{
-    COMMAND_TIME_OUT, Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent,
-    ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, RunContext, Shown, System,
-};
-use crate::words::{AbsPath, HumanDuration, ResourceId, Text, Words};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,9 +1,7 @@
 //! A client for the HTTP API of Docker on a Unix socket. Podman serves the same API.
 
-use crate::kinds::support::tool::{is_word, require_valid, unknowable_error};
-use crate::model::{Effect, Effects, Error, ReadSystem, Result, SocketAddress, SocketRequest, System, SystemError};
-use crate::words::AbsPath;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{SocketAddress, SocketRequest};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -312,6 +310,26 @@ pub(super) fn with_default_tag(image: String) -> String {
         false => image + ":latest",
     }
 }
+
+/// Defines the builder methods `podman` and `socket`. The builder needs the fields `engine` and `deferred_error`.
+macro_rules! engine_methods {
+    () => {
+        /// Uses Podman instead of Docker. Podman runs as root, and the systemd unit `podman.socket` must be active.
+        pub fn podman(mut self) -> Self {
+            self.engine.is_podman = true;
+            self
+        }
+
+        /// Sets the Unix socket of Docker or Podman, such as the socket of a rootless engine. Defaults to the
+        /// system-wide socket.
+        pub fn socket<D>(mut self, path: impl crate::words::Text<D>) -> Self {
+            let path = path.as_text();
+            self.engine.socket = self.deferred_error.catch(crate::words::AbsPath::new(path));
+            self
+        }
+    };
+}
+pub(super) use engine_methods;
 
 #[cfg(test)]
 mod tests {

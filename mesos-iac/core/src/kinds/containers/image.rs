@@ -1,17 +1,10 @@
+use super::engine::engine_methods;
 use super::engine::{
     CHANGE_TIMEOUT, Engine, id_without_prefix, json_items, json_text, short_id, validate_image_name, with_default_tag,
 };
-use crate::kinds::support::builder::{DeferredError, engine_methods};
-use crate::kinds::support::tool::ToolEnvironment;
-use crate::model::{
-    Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown,
-    System,
-};
-use crate::words::{AbsPath, HumanDuration, ResourceId, Secret, Text};
+use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// A Docker or Podman image; see [`container_image()`].

@@ -1,12 +1,6 @@
+use super::engine::engine_methods;
 use super::engine::{Engine, json_items, json_text, validate_object_name};
-use crate::kinds::support::builder::{DeferredError, engine_methods};
-use crate::kinds::support::tool::require_valid;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,10 +1,7 @@
 //! Validates the declared options of a container and translates them to Docker API fields.
 
 use super::engine::{json_items, json_text, validate_image_name};
-use crate::kinds::support::tool::{is_word, require_valid};
-use crate::model::Result;
-use crate::words::AbsPath;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

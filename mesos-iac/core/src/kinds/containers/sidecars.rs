@@ -7,7 +7,7 @@
 use super::engine::{Engine, json_text, short_id};
 use super::settings::{DECLARATION_LABEL, Settings};
 use super::watch::is_running;
-use crate::model::{Diff, ReadSystem, Result, System};
+use crate::kinds::prelude::*;
 use serde_json::Value;
 
 /// Returns the ID or name of the parent container whose namespace `sidecar` joins. `field` is the `HostConfig` field

@@ -1,8 +1,7 @@
 //! Watches a started container until it is clear whether the container works.
 
 use super::engine::{Engine, json_items, json_text};
-use crate::model::{Error, ReadSystem, Result};
-use crate::words::HumanDuration;
+use crate::kinds::prelude::*;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 

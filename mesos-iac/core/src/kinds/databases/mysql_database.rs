@@ -1,8 +1,5 @@
 use super::sql::{EXISTS_PROPERTY, Mysql, existence_diff, impl_declare, not_empty_error, option_file_method};
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A MySQL or MariaDB database; see [`mysql_database()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -84,7 +81,7 @@ impl MysqlDatabase {
 }
 
 impl Converge for MysqlDatabase {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, present: equal, keeps_data: equal, encoding: either,
         collation: either,
     });

@@ -3,10 +3,7 @@ use super::sql::{
     unknown_object_error,
 };
 use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// The privileges that can be granted on a database. The first [`TABLE_PRIVILEGE_COUNT`] items can also be granted on a
 /// table.

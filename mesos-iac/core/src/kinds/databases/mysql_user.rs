@@ -3,10 +3,7 @@ use super::sql::{
     require_converged,
 };
 use super::sql_password::{Password, redact_hash};
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
-use crate::words::Secret;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 const NATIVE_PLUGIN: &str = "mysql_native_password";
 const SHA2_PLUGIN: &str = "caching_sha2_password";
@@ -125,7 +122,7 @@ impl MysqlUser {
 }
 
 impl Converge for MysqlUser {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, host: equal, present: equal, unix_socket: equal, password: either,
         connection_limit: either,
     });

@@ -1,9 +1,5 @@
 use super::sql::{Mysql, impl_declare, option_file_method, require_converged};
-use crate::kinds::support::settings::invalid_error;
-use crate::kinds::support::tool::is_word;
-use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Result, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 
 /// Length at which `SHOW VARIABLES` may truncate a value.

@@ -2,7 +2,7 @@
 //! The result is cached, so that the checks of all resources can share it.
 
 use super::sql::{Postgres, Rows};
-use crate::model::{ReadSystem, Result};
+use crate::kinds::prelude::*;
 use std::sync::Arc;
 
 /// Role attributes, as pairs of the SQL keyword and the column in `pg_authid`.

@@ -1,11 +1,7 @@
 use super::sql::{
     EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
 };
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
-use crate::words::Text;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A PostgreSQL database; see [`postgres_database()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -178,7 +174,7 @@ fn normalize_spelling(name: &str) -> String {
 }
 
 impl Converge for PostgresDatabase {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, present: equal, keeps_data: equal, owner: either, encoding: either,
         lc_collate: either, lc_ctype: either, template: either, connection_limit: either,
     });

@@ -1,9 +1,7 @@
 use super::sql::{
     EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
 };
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// An extension in a PostgreSQL database; see [`postgres_extension()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -102,7 +100,7 @@ impl PostgresExtension {
 }
 
 impl Converge for PostgresExtension {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, database: equal, present: equal, keeps_data: equal, schema: either,
         version: either, cascade: any,
     });

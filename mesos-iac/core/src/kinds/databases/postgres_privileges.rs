@@ -1,8 +1,6 @@
 use super::sql::{Postgres, impl_declare, port_method, privilege_methods, require_converged, unknown_object_error};
 use super::sql_privileges::{HeldPrivileges, Privileges};
-use crate::model::{Check, Converge, Diff, Effect, Effects, Error, ReadSystem, Resource, Result, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 /// PostgreSQL's name for the group of all users.

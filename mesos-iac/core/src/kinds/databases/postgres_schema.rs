@@ -1,8 +1,5 @@
 use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, unknown_object_error};
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A schema in a PostgreSQL database; see [`postgres_schema()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -68,7 +65,7 @@ impl PostgresSchema {
 }
 
 impl Converge for PostgresSchema {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, database: equal, present: equal, owner: either,
     });
 

@@ -3,11 +3,7 @@ use super::sql::{
     EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, require_converged, unknown_object_error,
 };
 use super::sql_password::{Password, redact_hash};
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
-use crate::words::Secret;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 /// A PostgreSQL role; see [`postgres_user()`].
@@ -151,7 +147,7 @@ impl PostgresUser {
 }
 
 impl Converge for PostgresUser {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, server: equal, name: equal, present: equal, password: either, connection_limit: either,
         attributes: entries, memberships: entries,
     });

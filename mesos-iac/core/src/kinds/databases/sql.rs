@@ -1,13 +1,7 @@
 //! Wrappers for the PostgreSQL and MySQL command-line clients on a host. The clients read SQL from standard input and
 //! print tab-separated rows.
 
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{
-    Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, ReadSystem, Result, Shown,
-    System, invoke,
-};
-use crate::words::AbsPath;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -1,8 +1,7 @@
 //! Computes and verifies the hashes that database servers store instead of passwords. The server receives only the
 //! hash, so the password cannot end up in a log.
 
-use crate::model::{Error, ReadSystem, Result, hex};
-use crate::words::Secret;
+use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit as _, Mac as _};

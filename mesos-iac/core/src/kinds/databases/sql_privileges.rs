@@ -1,8 +1,6 @@
 //! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or MySQL server.
 
-use crate::kinds::support::settings::invalid_error;
-use crate::model::{Diff, Error, Result, Shown};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";

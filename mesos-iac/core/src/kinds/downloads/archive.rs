@@ -1,14 +1,8 @@
 use crate::kinds::files::exclusive::reject_shared_archive_directory;
 use crate::kinds::files::existing_entry::path_conflict;
 use crate::kinds::files::file::resolve_location;
-use crate::kinds::support::builder::{DeferredError, attribute_methods, compare_attributes, validate_ownership};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathAttributes, PathChange, PathKind, ReadSystem,
-    Result, Sha256Digest, Shown, System, Unpack,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Unpack;
 
 /// A directory unpacked from an archive; see [`archive()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -156,7 +150,7 @@ impl Archive {
 }
 
 impl Converge for Archive {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, from: equal, sha256: equal, strip: equal, attributes: attributes,
     });
 

@@ -1,13 +1,8 @@
 use crate::kinds::files::existing_entry::create_parents;
+use crate::kinds::files::tree::tree_methods;
 use crate::kinds::files::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within};
-use crate::kinds::support::builder::{DeferredError, tree_methods};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathKind, ReadSystem,
-    Resource, Result, Sha256Digest, System, Unpack,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Unpack;
 
 /// Directory in which archives are unpacked, each in its own subdirectory.
 const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";

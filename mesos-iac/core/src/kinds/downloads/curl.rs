@@ -1,13 +1,9 @@
 //! Sends HTTP requests with the host's `curl`. Headers, passwords and bodies never appear on its command line.
 
-use crate::model::{
-    Content, Effect, Effects, Ended, Error, HttpQuestion, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem,
-    Result, System, SystemError, invoke, parse_proxies,
-};
-use crate::words::{AbsPath, HumanDuration, visible};
+use crate::kinds::prelude::*;
+use crate::model::{HttpQuestion, PROXY_FILE, parse_proxies};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
-use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

@@ -2,15 +2,8 @@ use super::curl::without_login;
 use crate::kinds::UnverifiedDownloadBuilder;
 use crate::kinds::files::existing_entry::{path_conflict, require_lasting_target};
 use crate::kinds::files::file::resolve_location;
-use crate::kinds::files::rendered::validate_single_line;
-use crate::kinds::support::builder::{DeferredError, attribute_methods, compare_attributes, validate_ownership};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, Fetch, HostView, Kind as _, PathAttributes, PathChange,
-    PathKind, ReadSystem, Resource, Result, Sha256Digest, Shown, System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Fetch;
 
 /// A downloaded file; see [`download()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -171,7 +164,7 @@ impl Download {
 }
 
 impl Converge for Download {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, url: equal, sha256: equal, attributes: attributes,
     });
 

@@ -1,13 +1,5 @@
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
-use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, require_valid, tool_methods, unknowable_error,
-};
-use crate::model::{
-    Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Result, Shown, System,
-};
-use crate::words::{AbsPath, ResourceId, Secret, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// The Git reference that records the last commit that a run checked out. Without it, a commit that a force push has
 /// removed upstream would be mistaken for local work.

@@ -1,9 +1,7 @@
 //! Reads the state of a Git checkout from its files, which is much faster than starting Git. If the files have an
 //! unusual form, the functions return `None`, and the caller falls back to running Git.
 
-use crate::kinds::support::settings::read_text;
-use crate::model::ReadSystem;
-use crate::words::AbsPath;
+use crate::kinds::prelude::*;
 
 /// The commit that is checked out.
 pub(super) struct Head {

@@ -1,14 +1,7 @@
 use super::curl::{build_curl_command, curl_failure_reason};
 use super::download::{DownloadBuilder, check_file, digest_or_absent, download_effects, validate_download_url};
 use crate::kinds::files::file::resolve_location;
-use crate::kinds::support::builder::validate_ownership;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, Kind as _, PathAttributes, ReadSystem, Resource,
-    Result, Shown, System, invoke,
-};
-use crate::words::{AbsPath, Mode, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::time::Duration;
 
 /// Maximum size of the response headers, including those of redirects.
@@ -136,7 +129,7 @@ fn last_modified(headers: &str) -> Option<String> {
 }
 
 impl Converge for UnverifiedDownload {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, url: equal, follows_server: equal, attributes: attributes,
     });
 

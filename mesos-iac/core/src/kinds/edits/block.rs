@@ -1,9 +1,7 @@
 use super::edit::{Edit, EditOptions, Rule};
+use super::edit::{create_method, position_methods, verify_method};
 use super::text::{Lines, Position};
-use crate::kinds::support::builder::{create_method, position_methods, verify_method};
-use crate::model::{Declare, Error, HostView, IntoContent, Result};
-use crate::words::{ResourceId, Text};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Builder for a marked block of lines in a file; see [`block()`].
 #[derive(Debug, Clone)]

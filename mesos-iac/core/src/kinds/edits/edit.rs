@@ -10,15 +10,8 @@ use crate::kinds::files::copy::CopiedPath;
 use crate::kinds::files::existing_entry::require_lasting_target;
 use crate::kinds::files::file::{File, path_digest};
 use crate::kinds::files::symlink::Symlink;
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Catalog, Check, Content, ContentSource, Converge, Diff, Effect, Effects, Entry, Error, FileWrite, HostView,
-    Kind as _, PathAttributes, PathChange, PathKind, ReadSystem, Resource, Result, Shown, System, SystemError, Work,
-    find_placeholders, with_sample_values,
-};
-use crate::words::{AbsPath, CommandLine, Mode, ResourceId, visible};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{Catalog, Entry};
 use std::any::Any;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -472,3 +465,58 @@ impl Converge for Edit {
         }
     }
 }
+
+/// Defines the method `verify` for the builder of a file edit. The builder needs the field `options`.
+macro_rules! verify_method {
+    () => {
+        /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
+        /// file: `.verify(["visudo", "-cf", "{}"])`.
+        pub fn verify<W: Into<String>>(mut self, command: impl crate::words::Words<W>) -> Self {
+            let command = crate::words::CommandLine::new(command.into_words());
+            self.options.verify = self.options.deferred_error.catch(command);
+            self
+        }
+    };
+}
+pub(super) use verify_method;
+
+/// Defines the method `create` for the builder of a file edit. The builder needs the field `options`.
+macro_rules! create_method {
+    () => {
+        /// Creates the file if it is missing. The new file belongs to root and has mode 0644, or 0600 if this edit
+        /// contains a secret.
+        pub const fn create(mut self) -> Self {
+            self.options.create = true;
+            self
+        }
+    };
+}
+pub(super) use create_method;
+
+/// Defines the methods that choose where an edit inserts new lines. The builder needs the fields `options` and `rule`.
+macro_rules! position_methods {
+    () => {
+        /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
+        /// end of the file.
+        pub fn insert_after<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
+            let pattern = pattern.as_text();
+            self.rule.position = crate::kinds::edits::text::Position::After(self.options.parse_pattern(pattern));
+            self
+        }
+
+        /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
+        /// end of the file.
+        pub fn insert_before<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
+            let pattern = pattern.as_text();
+            self.rule.position = crate::kinds::edits::text::Position::Before(self.options.parse_pattern(pattern));
+            self
+        }
+
+        /// Adds new lines at the start of the file instead of the end.
+        pub fn insert_at_start(mut self) -> Self {
+            self.rule.position = crate::kinds::edits::text::Position::Start;
+            self
+        }
+    };
+}
+pub(super) use position_methods;

@@ -1,9 +1,7 @@
+use super::edit::verify_method;
 use super::edit::{Edit, EditOptions, Rule, constant_bytes};
 use super::text::Lines;
-use crate::kinds::support::builder::verify_method;
-use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
-use crate::words::ResourceId;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::net::{IpAddr, Ipv6Addr};
 
 /// Builder for an entry of `/etc/hosts`; see [`hosts_entry()`].

@@ -1,9 +1,7 @@
 use super::edit::{Edit, EditOptions, Rule};
+use super::edit::{create_method, verify_method};
 use super::text::{Lines, is_line_break};
-use crate::kinds::support::builder::{create_method, verify_method};
-use crate::model::{Declare, Error, HostView, IntoContent, Result};
-use crate::words::{ResourceId, Text};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Builder for a setting in an INI file; see [`ini_setting()`].
 #[derive(Debug, Clone)]

@@ -1,9 +1,7 @@
 use super::edit::{Edit, EditOptions, Rule, constant_bytes};
+use super::edit::{create_method, position_methods, verify_method};
 use super::text::{Lines, Pattern, Position, expand_replacement, find_line, is_line_break};
-use crate::kinds::support::builder::{create_method, position_methods, verify_method};
-use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
-use crate::words::{ResourceId, Text};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Builder for a line of a file; see [`line()`].
 #[derive(Debug, Clone)]

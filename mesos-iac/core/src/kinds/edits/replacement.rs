@@ -1,8 +1,7 @@
+use super::edit::verify_method;
 use super::edit::{Edit, EditOptions, NEVER_CONVERGES_MESSAGE, Rule};
 use super::text::{Lines, Pattern, expand_replacement};
-use crate::kinds::support::builder::verify_method;
-use crate::model::{Declare, Error, HostView, IntoContent, Result};
-use crate::words::{ResourceId, Text};
+use crate::kinds::prelude::*;
 use regex::bytes::Captures;
 
 /// Builder for a replacement in a file; see [`replacement()`].

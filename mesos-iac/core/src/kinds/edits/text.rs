@@ -1,10 +1,10 @@
 //! Line-based editing of file content, and patterns that select lines.
 
-use crate::model::{Diff, Error, Result, Shown, diff_lines};
+use crate::kinds::prelude::*;
+use crate::model::diff_lines;
 use memchr::memmem::Finder;
 use regex::bytes::{Captures, Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};
-use serde::{Deserialize, Serialize};
 use similar::DiffTag;
 use std::borrow::Cow;
 use std::collections::HashMap;

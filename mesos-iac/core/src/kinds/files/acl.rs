@@ -1,12 +1,5 @@
 use super::tree::missing_path_error;
-use crate::kinds::support::builder::{group_id, validate_owner_or_group};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
-    Result, System, SystemError, Work,
-};
-use crate::words::{AbsPath, Mode, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 

@@ -1,15 +1,10 @@
 use super::exclusive::matches_glob;
+use super::file::file_methods;
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
 use super::tree::missing_path_error;
-use crate::kinds::support::builder::{DeferredError, file_methods};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
-    Result, System, check_content_length,
-};
-use crate::words::{AbsPath, CommandLine, Mode, ResourceId, Text, Words};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::check_content_length;
 
 /// Name patterns of files that are never included in an assembled file: hidden files, and files left behind by editors
 /// and package managers.

@@ -1,8 +1,7 @@
 //! Keeps numbered backups of the files that a run replaces or removes.
 
 use super::existing_entry::create_parents;
-use crate::model::{PathAttributes, PathKind, Result, System};
-use crate::words::{AbsPath, Mode};
+use crate::kinds::prelude::*;
 
 /// Directory that holds all backups. A backup is not stored beside its original, because some programs read every file
 /// in a directory and would read the backup too.

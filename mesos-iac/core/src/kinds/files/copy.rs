@@ -1,14 +1,8 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
+use super::tree::tree_methods;
 use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions};
-use crate::kinds::support::builder::{DeferredError, tree_methods};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathKind, ReadSystem, Resource,
-    Result, System, Work,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A copy of a file or directory on the same host; see [`copy()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -3,16 +3,7 @@ use super::existing_entry::{
     describe_entry, path_conflict_with_replace_hint, require_lasting_target, require_replaceable,
 };
 use super::file::resolve_location;
-use crate::kinds::support::builder::{
-    DeferredError, attribute_methods, compare_attributes, named_on_method, validate_ownership,
-};
-use crate::model::{
-    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathChange,
-    PathKind, ReadSystem, Resource, Result, Shown, System, SystemError, Work, by_family,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A directory with its owner, group and mode; see [`directory()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -301,7 +292,7 @@ impl Directory {
 }
 
 impl Converge for Directory {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, present: equal, exclusive: equal, replace: equal, recursive: equal, attributes: attributes,
     });
 

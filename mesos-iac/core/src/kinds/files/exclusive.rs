@@ -1,9 +1,7 @@
 //! Removal of unmanaged entries from exclusive directories, with safeguards for system directories.
 
 use super::existing_entry::describe_entry;
-use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown, System};
-use crate::words::AbsPath;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Maximum number of entries to remove at once. A directory with more unmanaged entries probably contains data, not a
 /// few leftover files.

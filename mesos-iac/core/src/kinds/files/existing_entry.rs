@@ -1,7 +1,6 @@
 //! Rules for managed paths that are already occupied by a link or by an entry of the wrong type.
 
-use crate::model::{PathAttributes, PathChange, PathKind, ReadSystem, Result, System, SystemError};
-use crate::words::{AbsPath, Mode};
+use crate::kinds::prelude::*;
 
 /// Directories in which the name of a file matters to systemd. A symbolic link in one of them is itself a setting: it
 /// defines an alias, masks a unit or selects a default.

@@ -3,17 +3,8 @@ use super::existing_entry::{
     describe_entry, is_link_a_setting, path_conflict_with_replace_hint, require_lasting_target, require_replaceable,
 };
 use super::file_attributes::IMMUTABLE;
-use crate::kinds::support::builder::{
-    DeferredError, attribute_methods, compare_attributes, named_on_method, validate_ownership,
-};
-use crate::model::{
-    ByFamily, Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileDraft, FileWrite,
-    HostView, IntoContent, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem, Resource, Result, Shown,
-    System, SystemError, Work, by_family, check_content_length,
-};
-use crate::words::{AbsPath, CommandLine, Mode, ResourceId, Words};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{FileDraft, check_content_length};
 use sha2::{Digest as _, Sha256};
 
 /// A file with its content, owner, group and mode; see [`file()`].
@@ -595,7 +586,7 @@ pub(in crate::kinds) fn path_digest(system: &dyn ReadSystem, path: &AbsPath) -> 
     if entry.kind == PathKind::File {
         digest.update(system.read(&resolved)?.unwrap_or_default());
     }
-    Ok(crate::model::hex(&digest.finalize()))
+    Ok(hex(&digest.finalize()))
 }
 
 /// Returns the path with the links in its parent directories resolved. If `follows_link` is set, a link in the last
@@ -613,3 +604,30 @@ pub(in crate::kinds) fn resolve_location(
     };
     Ok(Some(system.resolve(&parent)?.join(path.file_name())?))
 }
+
+/// Defines the builder methods `mode`, `owner` and `group`. They forward to the `FileBuilder` in the builder's field
+/// `file`.
+macro_rules! file_methods {
+    () => {
+        /// Sets the permission bits, such as `0o640`.
+        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
+            self.file = self.file.mode(mode);
+            self
+        }
+
+        /// Sets the owner, by name or numeric ID. Unmanaged by default.
+        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
+            self.file = self.file.owner(user);
+            self
+        }
+
+        /// Sets the group, by name or numeric ID. Unmanaged by default.
+        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
+            let group = group.as_text();
+            self.file = self.file.group(group);
+            self
+        }
+    };
+}
+pub(in crate::kinds) use file_methods;

@@ -1,11 +1,5 @@
 use super::tree::missing_path_error;
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System, Work,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 /// The kernel's flag for an immutable file.
@@ -141,7 +135,7 @@ impl FileAttributes {
 }
 
 impl Converge for FileAttributes {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, letters: entries,
     });
 

@@ -1,11 +1,4 @@
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
-    Result, System, Work,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 const CAPABILITY_ATTRIBUTE: &str = "security.capability";
 

@@ -4,7 +4,7 @@
 use super::existing_entry::require_lasting_target;
 use super::file::resolve_location;
 use crate::kinds::File;
-use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
+use crate::kinds::prelude::*;
 
 /// Names of the diff properties whose differences can be fixed without generating new content.
 const ATTRIBUTE_PROPERTIES: [&str; 4] = ["mode", "owner", "group", "real path"];

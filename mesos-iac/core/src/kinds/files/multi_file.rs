@@ -3,7 +3,7 @@
 
 use super::file::path_digest;
 use crate::kinds::File;
-use crate::model::{Check, Converge as _, Diff, FileWrite, ReadSystem, Result, System};
+use crate::kinds::prelude::*;
 
 /// Checks `file`, and adds its differences to `diff`. Each property name is prefixed with the file's path.
 pub(in crate::kinds) fn compare(file: &File, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {

@@ -1,13 +1,8 @@
 use super::exclusive::reject_protected_permission_change;
+use super::tree::tree_methods;
 use super::tree::{TreeOptions, missing_path_error};
-use crate::kinds::support::builder::{DeferredError, tree_methods};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System,
-    TreeAttributes, Work,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::TreeAttributes;
 
 /// The owner, group and modes of everything in a directory; see [`recursive_permissions()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -2,8 +2,7 @@
 
 use super::file::{FileBuilder, file};
 use crate::kinds::File;
-use crate::model::{Declare, Error, HostView, Result};
-use crate::words::AbsPath;
+use crate::kinds::prelude::*;
 
 /// A builder that generates the entire content of one root-owned file.
 pub(in crate::kinds) trait RenderedFile: Sized {
@@ -59,33 +58,4 @@ pub(in crate::kinds) fn build_file(rendered: impl RenderedFile, host: &HostView<
 /// users can write to.
 pub(in crate::kinds) fn root_owned_file(path: &str) -> FileBuilder {
     file(path).owner("root").group("root").mode(0o644)
-}
-
-/// Validates and trims a value that has to fit on one line of the file. `label` names the value in the error.
-pub(in crate::kinds) fn validate_single_line(label: &str, value: &str) -> Result<String> {
-    if value.trim().is_empty() || value.chars().any(char::is_control) {
-        return Err(Error::message(format!(
-            "invalid {label} {value:?}: expected a single line without control characters"
-        )));
-    }
-    Ok(value.trim().to_owned())
-}
-
-/// Validates the name of a file in a daemon's configuration directory. The name may contain letters, digits and the
-/// characters in `punctuation`.
-pub(in crate::kinds) fn validate_config_file_name(label: &str, name: &str, punctuation: &str) -> Result<()> {
-    let is_valid = !name.is_empty()
-        && name.len() <= 200
-        && !name.starts_with(['.', '-'])
-        && name
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c));
-    if is_valid {
-        return Ok(());
-    }
-    let allowed: Vec<String> = punctuation.chars().map(|c| format!("`{c}`")).collect();
-    Err(Error::message(format!(
-        "invalid {label} name {name:?}: expected letters, digits and {}; files with other names are ignored",
-        allowed.join(", ")
-    )))
 }

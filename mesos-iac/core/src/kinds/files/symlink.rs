@@ -1,13 +1,7 @@
 use super::existing_entry::{describe_entry, path_conflict_with_replace_hint, require_replaceable};
 use super::file::resolve_location;
-use crate::kinds::support::builder::named_on_method;
-use crate::model::{
-    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem,
-    Resource, Result, Shown, System, SystemError, Work, by_family,
-};
-use crate::words::{AbsPath, LONGEST_PATH, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::words::LONGEST_PATH;
 
 /// A symbolic link; see [`symlink()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -1,16 +1,11 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
+use super::tree::tree_methods;
 use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions};
-use crate::kinds::support::builder::{DeferredError, tree_methods};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System, Work,
-    join_relative_path,
-};
-use crate::words::{AbsPath, Mode, ResourceId};
+use crate::kinds::prelude::*;
+use crate::model::join_relative_path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

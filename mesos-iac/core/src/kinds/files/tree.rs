@@ -5,13 +5,8 @@
 
 use super::exclusive::{self, matches_glob};
 use super::existing_entry::{describe_entry, path_conflict};
-use crate::kinds::support::builder::{compare_attributes, validate_ownership};
-use crate::model::{
-    Diff, Effect, Effects, Error, FileWrite, OwnedPaths, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem,
-    Result, Shown, System, SystemError, join_relative_path, list_tree,
-};
-use crate::words::{AbsPath, Mode};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{join_relative_path, list_tree};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of entries in a source directory on the host. The number is limited because a diff lists each entry.
@@ -442,7 +437,7 @@ fn compare_content(
                     true => Shown::content(bytes),
                     false => Shown::Bytes {
                         length: bytes.len() as u64,
-                        sha256: crate::model::Sha256Digest::of(bytes).to_string(),
+                        sha256: Sha256Digest::of(bytes).to_string(),
                     },
                 };
                 diff.push("content", show(&current), show(desired));
@@ -514,3 +509,53 @@ pub(in crate::kinds) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) 
     exclusive::remove_listed_entries(top, diff, system)?;
     Ok(system.remove(top)?)
 }
+
+/// Defines the methods that the builders of directory trees share. The builder needs the fields `options` (a
+/// `TreeOptions`) and `deferred_error`.
+macro_rules! tree_methods {
+    () => {
+        /// Sets the owner of all files and directories, by name or numeric ID.
+        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
+            let user = user.as_text();
+            self.options.owner = self
+                .deferred_error
+                .catch(crate::kinds::support::validate_owner_or_group(user));
+            self
+        }
+
+        /// Sets the group of all files and directories, by name or numeric ID.
+        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
+            let group = group.as_text();
+            self.options.group = self
+                .deferred_error
+                .catch(crate::kinds::support::validate_owner_or_group(group));
+            self
+        }
+
+        /// Sets the mode of all files, such as `0o640`.
+        pub fn file_mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
+            self.options.file_mode = self.deferred_error.catch(mode.try_into());
+            self
+        }
+
+        /// Sets the mode of all directories, such as `0o750`.
+        pub fn directory_mode<M>(mut self, mode: M) -> Self
+        where
+            M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>,
+        {
+            self.options.directory_mode = self.deferred_error.catch(mode.try_into());
+            self
+        }
+
+        /// Ignores the files and directories that match a pattern, including everything in those directories. A pattern
+        /// without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and `a/b`, match
+        /// paths relative to the top directory.
+        pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
+            self.options
+                .excluding
+                .extend(patterns.into_iter().map(Into::into));
+            self
+        }
+    };
+}
+pub(in crate::kinds) use tree_methods;

@@ -1,13 +1,6 @@
 //! Helpers shared by all kinds of firewall resources.
 
-use crate::kinds::support::settings::read_text;
-use crate::model::{
-    Check, Converge, Diff, Ended, Error, Output, PrivateData, ReadSystem, RefreshAction, Refreshed, Result, System,
-    SystemError, invoke,
-};
-use crate::words::AbsPath;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::net::IpAddr;
 
 /// A command that restores the earlier state of a running firewall. Definitions never declare this resource.
@@ -62,7 +55,7 @@ impl Converge for FirewallReload {
 /// Runs a read-only command, and returns its output. Some commands answer "no" by failing. Returns `None` if `is_no`
 /// recognizes such an answer from the exit status and standard error.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
-    let probe = crate::model::probe(words.iter().copied())?.read_only();
+    let probe = probe(words.iter().copied())?.read_only();
     let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;
     let stderr = String::from_utf8_lossy(&stderr).into_owned();
     match ended {
@@ -87,29 +80,6 @@ pub(super) fn read_setting(system: &dyn ReadSystem, path: &str, name: &str) -> R
 pub(super) fn resolve_all(system: &dyn ReadSystem, paths: &[&str]) -> Result<Vec<AbsPath>> {
     let resolve = |path: &&str| Ok(system.resolve(&AbsPath::new(path)?)?);
     paths.iter().map(resolve).collect()
-}
-
-/// Validates a word that must be one of `choices`.
-pub(super) fn validate_one_of(noun: &str, word: &str, choices: &[&str]) -> Result<String> {
-    match choices.contains(&word) {
-        true => Ok(word.to_owned()),
-        false => Err(Error::message(format!(
-            "invalid {noun} {word:?}: expected one of {}",
-            choices.join(", ")
-        ))),
-    }
-}
-
-/// Validates a name that consists of letters, digits and `punctuation`.
-pub(super) fn validate_plain_name(noun: &str, name: &str, punctuation: &str) -> Result<String> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || punctuation.contains(c);
-    match name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) && name.len() <= 100 {
-        true => Ok(name.to_owned()),
-        false => Err(Error::message(format!(
-            "invalid {noun} {name:?}: expected a letter or digit, followed by at most 99 letters, digits or any of \
-             {punctuation:?}"
-        ))),
-    }
 }
 
 /// Parses a port, or a range such as `6000-6007` or `6000:6007`.

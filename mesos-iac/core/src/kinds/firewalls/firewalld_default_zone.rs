@@ -3,12 +3,7 @@ use super::firewalld_zone::{
     BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_config_command, prerequisites,
     read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect,
 };
-use crate::kinds::support::settings::run;
-use crate::kinds::support::settings::{exists, missing_error};
-use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// The default zone of firewalld; see [`firewalld_default_zone()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -1,19 +1,9 @@
-use super::firewall::{
-    format_range, normalize_network, parse_port_range, query, resolve_all, validate_one_of, validate_plain_name,
-};
+use super::firewall::{format_range, normalize_network, parse_port_range, query, resolve_all};
 use super::firewalld_zone::{
     BUILT_IN_ZONES_DIRECTORY, attribute_value, default_zone, find_elements, is_running, permanent_config_command,
     prerequisites, read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect, zone_path,
 };
-use crate::kinds::files::rendered::validate_single_line;
-use crate::kinds::support::settings::{read_text, run};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Revert,
-    System, SystemError,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::ops::RangeInclusive;
 
 /// Name of the diff property for the permanent configuration of firewalld.

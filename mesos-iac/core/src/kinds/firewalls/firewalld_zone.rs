@@ -1,13 +1,5 @@
-use super::firewall::{FirewallReload, query, read_setting, resolve_all, validate_one_of, validate_plain_name};
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::settings::{read_text, run};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Revert, Shown,
-    System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::firewall::{FirewallReload, query, read_setting, resolve_all};
+use crate::kinds::prelude::*;
 
 pub(super) const CONFIG_PATH: &str = "/etc/firewalld/firewalld.conf";
 const UNIT: &str = "firewalld.service";
@@ -217,7 +209,7 @@ impl FirewalldZone {
 }
 
 impl Converge for FirewalldZone {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, present: equal, target: either,
     });
 

@@ -1,15 +1,8 @@
-use super::firewall::{FirewallReload, query, validate_one_of, validate_plain_name};
+use super::firewall::{FirewallReload, query};
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
-use crate::kinds::support::settings::{read_text, run};
-use crate::model::{
-    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
-    PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Directory of the rule files.
 const RULES_DIRECTORY: &str = "/etc/mesos-iac-nftables";

@@ -1,14 +1,6 @@
-use super::firewall::{FirewallReload, query, read_setting, resolve_all, validate_one_of};
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::settings::exists;
-use crate::kinds::support::settings::run;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, HostView, ReadSystem, Resource, Result, Revert, System,
-    UnitAction,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::firewall::{FirewallReload, query, read_setting, resolve_all};
+use crate::kinds::prelude::*;
+use crate::model::UnitAction;
 use std::collections::BTreeMap;
 
 pub(super) const CONFIG_FILE: &str = "/etc/ufw/ufw.conf";
@@ -167,7 +159,7 @@ pub(super) fn prerequisites() -> Effects {
 }
 
 impl Converge for Ufw {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, enabled: either, logging: either, policies: entries,
     });
 

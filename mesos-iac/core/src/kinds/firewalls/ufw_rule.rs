@@ -1,18 +1,6 @@
-use super::firewall::{
-    FirewallReload, format_range, normalize_network, parse_port_range, read_setting, resolve_all, validate_one_of,
-    validate_plain_name,
-};
+use super::firewall::{FirewallReload, format_range, normalize_network, parse_port_range, read_setting, resolve_all};
 use super::ufw::{CONFIG_FILE, DEFAULTS_FILE, RULE_FILES, all_rules_effect, is_enabled, is_running, prerequisites};
-use crate::kinds::files::rendered::validate_single_line;
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::settings::{read_text, run};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, ReadSystem, Resource, Result, Revert,
-    Shown, System, hex,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A ufw firewall rule; see [`ufw_rule()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -1,11 +1,7 @@
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
-use crate::kinds::support::settings::{invalid_error, is_real_host, read_text, run};
-use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, HostView, ReadSystem, Result, System};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Name of the diff property for the host name of the running kernel.
 const RUNNING_NAME_PROPERTY: &str = "now";

@@ -1,17 +1,7 @@
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::settings::{
-    check_word, create_parents, exists, invalid_error, is_real_host, missing_error, read_text, run, run_read_only,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Shown,
-    System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 /// Name of the diff property that shows whether the module is loaded in the running kernel.

@@ -1,14 +1,4 @@
-use crate::kinds::support::settings::{
-    apply_simulated, changed_files, check_word, compare_simulated, exists, invalid_error, is_real_host, path_effect,
-    query, read_text, run, set_line, variable_value,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, ReadSystem, Resource, Result, Shown,
-    System,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// Debian's list of the locales to generate. An upgrade of the C library deletes the locales that are not listed.
 const LOCALE_GEN: &str = "/etc/locale.gen";
@@ -191,7 +181,7 @@ fn find_default_locale_file(system: &dyn ReadSystem) -> Result<AbsPath> {
 }
 
 impl Converge for Locale {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, present: equal, system_default: any,
     });
 

@@ -1,13 +1,4 @@
-use crate::kinds::support::settings::{
-    apply_simulated, check_word, compare_simulated, exists, is_real_host, missing_error, path_effect, read_text, run,
-    variable_value,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Result, System, SystemError,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 const CONFIG_FILE: &str = "/etc/selinux/config";
 

@@ -1,13 +1,5 @@
 use super::selinux_boolean::{configured_policy_name, is_enabled, policy_effects};
-use crate::kinds::support::settings::{
-    apply_simulated, check_word, compare_simulated, exists, invalid_error, is_real_host, read_text, run,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A local SELinux rule that assigns a type to file paths; see [`selinux_context()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]

@@ -1,14 +1,7 @@
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
-use crate::kinds::files::rendered::{root_owned_file, validate_single_line};
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,
-    SystemError, invoke,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
 
 /// Directory in which the kernel exposes its parameters.
 const PROC_SYS: &str = "/proc/sys";

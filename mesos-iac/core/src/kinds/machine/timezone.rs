@@ -1,13 +1,4 @@
-use crate::kinds::support::settings::{
-    changed_files, create_parents, exists, invalid_error, is_real_host, missing_error, path_effect, read_text,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathChange, PathKind, ReadSystem,
-    Resource as _, Result, System,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 const LOCALTIME_LINK: &str = "/etc/localtime";
 const ZONEINFO_DIRECTORY: &str = "/usr/share/zoneinfo/";

@@ -1,11 +1,4 @@
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathKind, ReadSystem, Resource, Result, Shown,
-    System, invoke,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 const UPDATE_ALTERNATIVES: &str = "update-alternatives";

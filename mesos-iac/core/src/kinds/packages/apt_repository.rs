@@ -2,15 +2,9 @@ use super::apt_sources;
 use super::openpgp_key::PublicKey;
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
-use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, PackageSource,
-    PathAttributes, ReadSystem, Resource, Result, Shown, System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
+use crate::model::PackageSource;
 use std::fmt::Write as _;
 
 /// Directory in which the signing keys from the definition are installed.

@@ -1,8 +1,7 @@
 //! Detects conflicts in which two apt source files configure the same repository differently. Such a conflict makes
 //! every apt command fail.
 
-use crate::model::{Error, ReadSystem, Result};
-use crate::words::AbsPath;
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 const SOURCES_DIRECTORY: &str = "/etc/apt/sources.list.d";

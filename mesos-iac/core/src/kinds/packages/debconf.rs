@@ -1,11 +1,5 @@
 use super::dpkg_divert::require_dpkg;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result, Shown,
-    System, invoke,
-};
-use crate::words::{AbsPath, ResourceId, Secret, Text, check_package_name};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 

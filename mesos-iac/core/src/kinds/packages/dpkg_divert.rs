@@ -1,11 +1,4 @@
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, ReadSystem, Resource, Result, Shown,
-    System, invoke,
-};
-use crate::words::{AbsPath, ResourceId, Text, check_package_name};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::HashMap;
 
 const DIVERSIONS_PATH: &str = "/var/lib/dpkg/diversions";

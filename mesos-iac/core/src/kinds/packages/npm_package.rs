@@ -1,13 +1,5 @@
-use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, require_valid, tool_methods, unknowable_error,
-    version_methods,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::package::version_methods;
+use crate::kinds::prelude::*;
 use serde_json::Value;
 
 /// The installation prefix of global packages. Its `bin` directory is in the `PATH` on all systems.
@@ -186,7 +178,7 @@ fn is_exact_version(version: &str) -> bool {
 }
 
 impl Converge for NpmPackage {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, name: equal, present: equal, prefix: equal, is_global: equal, source: equal, registry: equal,
         ignore_scripts: equal, tool: equal, version: either, latest: any,
     });

@@ -1,4 +1,4 @@
-use crate::model::{Content, ContentSource, Error, HostView, Result};
+use crate::kinds::prelude::*;
 
 /// An OpenPGP public key that a definition supplies as a signing key.
 pub(super) struct PublicKey {

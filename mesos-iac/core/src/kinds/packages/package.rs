@@ -1,14 +1,9 @@
-use crate::kinds::support::builder::{DeferredError, named_on_method, validate_account_name};
+use crate::kinds::prelude::*;
 use crate::model::{
-    ByFamily, Check, Code, Converge, Declare, Diff, Effect, Effects, Entry, Error, Family, HostView, PackageOptions,
-    PackageRequest, Problem, Problems, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES, ReadSystem, Resource, Result, Shown,
-    System, Work, by_family, full_unit_name, matches_version, with_sample_values,
+    Code, Entry, PackageOptions, PackageRequest, Problem, Problems, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES,
+    matches_version,
 };
-use crate::words::{
-    AbsPath, ResourceId, Text, check_package_name, check_package_version, check_rpm_name, check_rpm_version,
-};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::words::{check_package_version, check_rpm_name, check_rpm_version};
 
 /// Paths that configure apt. Packages are installed after the resources that change these paths.
 const APT_CONFIG_DIRECTORIES: [&str; 7] = [
@@ -636,3 +631,28 @@ impl Converge for Package {
         effects
     }
 }
+
+/// Defines the methods `version`, `latest` and `absent` for a builder that has a `package` field.
+macro_rules! version_methods {
+    () => {
+        /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
+        pub fn version(mut self, version: impl Into<String>) -> Self {
+            self.package.version = Some(version.into());
+            self
+        }
+
+        /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
+        /// up that release.
+        pub const fn latest(mut self) -> Self {
+            self.package.latest = true;
+            self
+        }
+
+        /// Ensures that the package is not installed.
+        pub const fn absent(mut self) -> Self {
+            self.package.present = false;
+            self
+        }
+    };
+}
+pub(super) use version_methods;

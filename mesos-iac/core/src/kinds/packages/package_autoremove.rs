@@ -1,12 +1,7 @@
 use super::package::is_same_package;
 use super::package_upgrade::diff_from_package_changes;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, OwnedPaths, PackageMaintenance,
-    ReadSystem, Resource, Result, System,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::PackageMaintenance;
 
 /// The removal of unused packages; see [`package_autoremove()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

@@ -1,9 +1,5 @@
 use super::package::depend_on_repositories;
-use crate::kinds::support::builder::validate_time_limit;
-use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, ReadSystem, Result, System};
-use crate::words::{AbsPath, HumanDuration, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::time::{Duration, SystemTime};
 
 /// File that records when the package lists were last downloaded. The modification times of the lists do not show this,

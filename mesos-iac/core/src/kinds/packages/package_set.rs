@@ -1,6 +1,7 @@
+use crate::kinds::prelude::*;
 use crate::kinds::{PackageBuilder, package};
-use crate::model::{Add, Cx, Error, Handle, HostView, Parts, Result};
-use crate::words::{Location, ResourceId};
+use crate::model::{Add, Cx, Handle, Parts};
+use crate::words::Location;
 
 /// The declarations of several packages; see [`packages()`].
 #[derive(Debug, Clone)]

@@ -1,11 +1,7 @@
 use super::package::{depend_on_repositories, is_same_package};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PackageChange, PackageMaintenance,
-    ReadSystem, Resource, Result, System,
-};
-use crate::words::{ResourceId, check_package_name, check_rpm_name};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{PackageChange, PackageMaintenance};
+use crate::words::check_rpm_name;
 
 /// An upgrade of all packages; see [`package_upgrade()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

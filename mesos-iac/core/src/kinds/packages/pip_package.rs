@@ -1,15 +1,5 @@
-use crate::kinds::support::settings::read_text;
-use crate::kinds::support::tool::{
-    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, require_valid, tool_methods, unknowable_error,
-    version_methods,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
-    Result, Shown, System, hex,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::package::version_methods;
+use crate::kinds::prelude::*;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -483,7 +473,7 @@ fn compare_version(diff: &mut Diff, property: &str, installed: Option<&String>, 
 }
 
 impl Converge for PipPackage {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         key: equal, name: equal, present: equal, requirements: equal, virtualenv: equal, python: equal,
         index_url: equal, find_links: equal, no_index: equal, tool: equal, version: either, latest: any,
         extras: union,

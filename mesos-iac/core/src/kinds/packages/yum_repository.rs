@@ -1,15 +1,9 @@
 use super::openpgp_key::PublicKey;
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
-use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
-    PackageSource, PathAttributes, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES, ReadSystem, Resource, Result, System,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
+use crate::model::{PackageSource, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES};
 use std::fmt::Write as _;
 
 /// A yum repository with its signing key; see [`yum_repository()`].

@@ -1,7 +1,7 @@
 //! Validates timer schedules (systemd calendar events). systemd itself would ignore an invalid schedule and only log an
 //! error.
 
-use crate::model::{Error, Result};
+use crate::kinds::prelude::*;
 use std::ops::RangeInclusive;
 
 const SHORTHANDS: [&str; 13] = [

@@ -1,10 +1,6 @@
 use super::cron_schedule::normalize_schedule;
-use crate::kinds::files::rendered::{
-    RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line,
-};
-use crate::kinds::support::builder::{DeferredError, validate_account_name};
-use crate::model::{Error, Result};
-use crate::words::{AbsPath, Text};
+use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 

@@ -1,7 +1,7 @@
 //! Validates cron schedules before they reach a host. On the host, an error is easy to miss: cron skips a file that has
 //! an invalid line, and reports this only in its own log.
 
-use crate::model::{Error, Result};
+use crate::kinds::prelude::*;
 
 /// One of the five time fields of a crontab line.
 struct Field {

@@ -1,13 +1,7 @@
 use crate::kinds::files::existing_entry::path_conflict;
 use crate::kinds::files::file::{File, path_digest, resolve_location};
-use crate::kinds::support::builder::compare_attributes;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, FileDraft, FileWrite, HostView, PathAttributes, PathKind,
-    ReadSystem, Resource, Result, Shown, System, Work,
-};
-use crate::words::{AbsPath, Mode, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::FileDraft;
 
 /// A permanent copy of the agent; see [`installed_agent()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

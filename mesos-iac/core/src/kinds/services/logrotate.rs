@@ -1,10 +1,5 @@
-use crate::kinds::files::rendered::{
-    RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line,
-};
-use crate::kinds::support::builder::DeferredError;
-use crate::kinds::support::settings::{check_word, invalid_error, parse_size};
-use crate::model::{Error, Result};
-use crate::words::{AbsPath, Mode, Text};
+use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
+use crate::kinds::prelude::*;
 
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];

@@ -1,12 +1,6 @@
-use crate::kinds::support::builder::named_on_method;
-use crate::model::{
-    ByFamily, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, RefreshAction, Refreshed,
-    Reload, Resource, Restart, Result, RunContext, System, SystemError, UnitAction, UnitDetails, UnitState, by_family,
-    full_unit_name, unit_template,
-};
-use crate::words::{AbsPath, ResourceId, check_unit_name};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{Reload, UnitAction, UnitDetails, UnitState, unit_template};
+use crate::words::check_unit_name;
 use std::time::Duration;
 
 /// Longest duration that [`ServiceBuilder::watch_for`] accepts.
@@ -591,7 +585,7 @@ fn counts_as_running(state: &UnitState) -> bool {
 }
 
 impl Converge for Service {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         name: equal, enabled: either, running: either, masked: either, watch: either, ports: union,
     }, |service, host| ServiceBuilder { service, names: by_family() }.build(host));
 

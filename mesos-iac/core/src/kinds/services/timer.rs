@@ -1,10 +1,7 @@
 use super::calendar::validate_schedule;
 use super::unit_file::{UnitFileBuilder, unit_file};
 use crate::kinds::File;
-use crate::kinds::files::rendered::validate_single_line;
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{Declare, Error, HostView, Result};
-use crate::words::{ResourceId, Text};
+use crate::kinds::prelude::*;
 use std::time::Duration;
 
 /// Builder for a systemd timer; see [`timer()`].
@@ -93,7 +90,7 @@ impl TimerBuilder {
     /// Sets the unit that the timer starts. Defaults to the service with the same name as the timer.
     pub fn starts<D>(self, unit: impl Text<D>) -> Self {
         let unit = unit.as_text();
-        let unit = crate::model::full_unit_name(unit);
+        let unit = full_unit_name(unit);
         self.set_timer_option("Unit", unit)
     }
 

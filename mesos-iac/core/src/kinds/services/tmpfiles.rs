@@ -1,15 +1,7 @@
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
-use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
-use crate::kinds::support::builder::compare_attributes;
-use crate::kinds::support::settings::{create_parents, invalid_error, is_real_host, run};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathAttributes, PathKind, ReadSystem, Resource,
-    Result, System, with_sample_values,
-};
-use crate::words::{AbsPath, Mode, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
 
 const PROGRAM: &str = "systemd-tmpfiles";
 

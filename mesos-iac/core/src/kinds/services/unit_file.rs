@@ -1,8 +1,6 @@
 use crate::kinds::File;
-use crate::kinds::files::rendered::{root_owned_file, validate_single_line};
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{ContentSource, Declare, Error, HostView, IntoContent, Result, full_unit_name};
-use crate::words::{AbsPath, ResourceId, Text, Words};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
 use std::fmt::Write as _;
 
 /// Builder for a systemd unit file; see [`unit_file()`].
@@ -245,7 +243,7 @@ impl Declare for UnitFileBuilder {
                     "incomplete unit file {path}: settings are required, for example `.exec_start([…])`"
                 )));
             }
-            None => crate::model::Content::text(text),
+            None => Content::text(text),
         };
         match content.is_secret() {
             true => crate::kinds::file(path.as_str())

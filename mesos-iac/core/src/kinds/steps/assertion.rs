@@ -1,13 +1,7 @@
 use super::guard::{Guard, IntoGuard, RenderedGuard};
 use crate::kinds::downloads::curl::format_error_suffix;
-use crate::kinds::support::builder::DeferredError;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, Expression, HostView, ObservedCondition, ReadSystem,
-    Result, Step, System, SystemError,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{Expression, ObservedCondition};
 use std::time::Duration;
 
 /// Requirements that a host must meet; see [`assertion()`].

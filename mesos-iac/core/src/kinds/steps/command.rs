@@ -1,12 +1,6 @@
 use super::guard::{Argument, CommandInputSources, CommandInputs, Guard, IntoGuard};
-use crate::kinds::support::builder::{DeferredError, validate_account_name};
-use crate::model::{
-    COMMAND_TIME_OUT, Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, IntoContent, Invocation,
-    Output, Probe, ReadSystem, RefreshAction, Refreshed, Rerun, Result, Shown, Step, System, SystemError,
-};
-use crate::words::{AbsPath, CommandLine, HumanDuration, ResourceId, Text, Words};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Rerun;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::time::Duration;

@@ -1,12 +1,7 @@
 //! Guards (commands that answer a yes-or-no question) and command inputs. The values of some inputs, such as secrets,
 //! are known only on the host.
 
-use crate::model::{
-    Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,
-    SystemError,
-};
-use crate::words::{CommandLine, visible};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
 /// A command that answers a yes-or-no question. Includes the secrets and observed values that the command uses.
@@ -35,7 +30,7 @@ impl IntoGuard for Guard {
 
 impl<W: Into<String>, const N: usize> IntoGuard for [W; N] {
     fn into_guard(self) -> Result<Guard> {
-        crate::model::probe(self).into_guard()
+        probe(self).into_guard()
     }
 }
 

@@ -1,12 +1,6 @@
 use crate::kinds::downloads::curl::{Request, RequestOutcome, reject_simulated_host};
-use crate::kinds::support::builder::{DeferredError, validate_time_limit};
-use crate::model::{
-    Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem,
-    RefreshAction, Refreshed, Rerun, Resource, Result, Shown, Step, System,
-};
-use crate::words::{AbsPath, HumanDuration, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::Rerun;
 use std::time::{Duration, Instant};
 
 /// Pause before repeating a check or a guard request.

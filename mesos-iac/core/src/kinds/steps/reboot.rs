@@ -1,12 +1,6 @@
 use super::guard::{Guard, IntoGuard, RenderedGuard};
-use crate::kinds::support::builder::{DeferredError, validate_time_limit};
-use crate::model::{
-    Check, Converge, Declare, Declared, Dependencies, Diff, Effects, Error, HostView, ReadSystem, RefreshAction,
-    Refreshed, Restart, Result, RunContext, Shown, Step, System,
-};
-use crate::words::{AbsPath, HumanDuration, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{Declared, Dependencies};
 use std::time::Duration;
 
 /// A reboot with its conditions; see [`reboot()`].

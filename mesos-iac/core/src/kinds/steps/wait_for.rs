@@ -1,12 +1,6 @@
 use super::guard::{Guard, IntoGuard, RenderedGuard};
-use crate::kinds::support::builder::{DeferredError, validate_time_limit};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, HttpQuestion, ReadSystem, Result,
-    SocketAddress, SocketRequest, Step, System, SystemError, Work,
-};
-use crate::words::{AbsPath, HumanDuration, ResourceId, Text, visible};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
+use crate::model::{HttpQuestion, SocketAddress, SocketRequest};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

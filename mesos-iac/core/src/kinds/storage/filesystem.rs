@@ -1,13 +1,5 @@
-use crate::kinds::support::settings::{
-    Signature, apply_simulated, check_word, compare_simulated, invalid_error, is_real_host, path_effect, run,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Result, Shown, System,
-    with_sample_values,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::signature::Signature;
+use crate::kinds::prelude::*;
 
 /// The commands that create and label one type of file system.
 struct FilesystemTools {
@@ -163,7 +155,7 @@ impl Filesystem {
 }
 
 impl Converge for Filesystem {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         device: equal, fstype: equal, options: equal, overwrite: equal, label: either,
     });
 
@@ -217,10 +209,7 @@ impl Converge for Filesystem {
         };
         if change.from != Shown::Absent {
             if !system.has_program(tools.create[0])? {
-                return Err(crate::kinds::support::settings::missing_error(
-                    "program",
-                    tools.create[0],
-                ));
+                return Err(missing_error("program", tools.create[0]));
             }
             // Erase the signatures that identify the device's old content. `wipefs` refuses to do so if the device is
             // in use, which protects a mounted file system.

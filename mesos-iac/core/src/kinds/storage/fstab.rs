@@ -1,7 +1,7 @@
 //! Reads and writes the `/etc/fstab` entries of mounts and swap areas.
 
-use crate::kinds::support::settings::{exists, is_real_host, read_text, require_writable, set_line, unescape};
-use crate::model::{Diff, ReadSystem, Result, System};
+use crate::kinds::prelude::*;
+use std::borrow::Cow;
 use std::fmt;
 
 /// Path of the file system table. Diffs also use this path as the property name for changed entries.
@@ -130,6 +130,16 @@ pub(super) fn replace_entries(system: &dyn System, is_own: Filter<'_>, entry: Op
         system.reload_units()?;
     }
     Ok(())
+}
+
+/// Decodes octal escapes such as `\040` in a field from `fstab` or from a kernel table.
+pub(super) fn unescape(field: &str) -> Cow<'_, str> {
+    if !field.contains('\\') {
+        return field.into();
+    }
+    let escapes = [("\\040", " "), ("\\011", "\t"), ("\\043", "#"), ("\\134", "\\")];
+    let decode = |text: String, (escaped, plain): &(&str, &str)| text.replace(escaped, plain);
+    escapes.iter().fold(field.to_owned(), decode).into()
 }
 
 #[cfg(test)]

@@ -1,15 +1,6 @@
+use super::signature::Signature;
 use super::volume_group::{check_lvm_name, query_lvm_report};
-use crate::kinds::support::settings::{
-    Signature, apply_simulated, compare_simulated, exists, format_size, invalid_error, is_real_host, missing_error,
-    parse_size, path_effect, run,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource as _, Result, Shown, System,
-    find_placeholders,
-};
-use crate::words::ResourceId;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// An LVM logical volume; see [`logical_volume()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]

@@ -4,6 +4,7 @@ mod filesystem;
 mod fstab;
 mod logical_volume;
 mod mount;
+mod signature;
 mod swap;
 mod volume_group;
 

@@ -1,15 +1,7 @@
+use super::fstab::unescape;
 use super::fstab::{self, FSTAB, FstabEntry};
-use crate::kinds::support::settings::{
-    Signature, changed_files, check_word, create_parents, exists, invalid_error, is_real_host, parse_size, path_effect,
-    read_text, real_path, run, run_read_only, unescape,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, PathAttributes, PathKind,
-    ReadSystem, Resource, Result, Shown, System, with_sample_values,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::signature::Signature;
+use crate::kinds::prelude::*;
 
 /// Name of the diff property that shows which source is mounted.
 const MOUNTED_PROPERTY: &str = "mounted";
@@ -489,7 +481,7 @@ impl Mount {
 }
 
 impl Converge for Mount {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, source: equal, fstype: equal, options: equal, dump: either, pass: either, listed: either,
         mounted: either,
     });

@@ -1,15 +1,7 @@
+use super::fstab::unescape;
 use super::fstab::{self, FSTAB, FstabEntry};
-use crate::kinds::support::settings::{
-    Signature, changed_files, exists, format_size, invalid_error, is_real_host, parse_size, path_effect, query,
-    read_text, real_path, run, unescape,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathKind, ReadSystem,
-    Resource, Result, Shown, System, invoke,
-};
-use crate::words::{AbsPath, Mode, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::signature::Signature;
+use crate::kinds::prelude::*;
 
 /// Wildcard that selects all swap areas when it is passed as the path.
 const ALL_AREAS: &str = "*";
@@ -180,10 +172,7 @@ impl Swap {
             }
             _ if !self.present => return Ok(()),
             None if size.is_none() => {
-                return Err(crate::kinds::support::settings::missing_error(
-                    "swap device or file",
-                    &self.path,
-                ));
+                return Err(missing_error("swap device or file", &self.path));
             }
             None => {
                 diff.compare(AREA_PROPERTY, None, size);
@@ -263,7 +252,7 @@ fn reactivate_areas(areas: &[(String, String)], error: Error, system: &dyn Syste
 }
 
 impl Converge for Swap {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, present: equal, priority: equal, fstab_only: equal, size: either,
     });
 
@@ -282,7 +271,7 @@ impl Converge for Swap {
                 "a path outside `/dev`; a device takes no `.size(…)`",
             ));
         }
-        let is_observed = crate::model::find_placeholders(size).next().is_some();
+        let is_observed = find_placeholders(size).next().is_some();
         match is_observed || parse_size(size).is_some_and(|bytes| bytes % MEBIBYTE == 0) {
             true => Ok(()),
             false => Err(invalid_error(

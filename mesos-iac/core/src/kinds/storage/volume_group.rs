@@ -1,14 +1,5 @@
-use crate::kinds::support::settings::{
-    Signature, apply_simulated, check_word, compare_simulated, format_size, invalid_error, is_real_host, parse_size,
-    path_effect, query, real_path, run,
-};
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource as _, Result, Shown, System,
-    with_sample_values,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use super::signature::Signature;
+use crate::kinds::prelude::*;
 
 /// An LVM volume group; see [`volume_group()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]

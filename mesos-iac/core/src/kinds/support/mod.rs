@@ -1,8 +1,21 @@
 //! Helpers that several families share.
 
-pub(super) mod builder;
+mod accounts;
+mod builder;
+mod commands;
+mod files;
 mod reasons_to_keep;
-pub(super) mod settings;
-pub(super) mod tool;
+mod simulated;
+mod size;
+mod tool;
+mod validation;
 
+pub(super) use accounts::*;
+pub(super) use builder::*;
+pub(super) use commands::*;
+pub(super) use files::*;
 pub(crate) use reasons_to_keep::{is_package_maintenance, reason_to_keep, reason_to_keep_needed_orphan};
+pub(super) use simulated::*;
+pub(super) use size::*;
+pub(super) use tool::*;
+pub(super) use validation::*;

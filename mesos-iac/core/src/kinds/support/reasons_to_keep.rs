@@ -1,11 +1,10 @@
 //! Reasons why pruning keeps a resource. For example, the resource may hold data, or its changes cannot be undone.
 
+use crate::kinds::prelude::*;
 use crate::kinds::{
     Archive, ArchiveFiles, AuthorizedKeys, Container, ContainerVolume, CopiedPath, Debconf, File, Filesystem,
     GitCheckout, Locale, LogicalVolume, PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
 };
-use crate::model::Kind as _;
-use crate::words::ResourceId;
 
 /// Returns the reason why pruning keeps an orphaned resource instead of undoing its changes.
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {

@@ -1,12 +1,6 @@
 //! Helpers for the resource kinds that run an external tool: Git, pip, npm or Compose.
 
-use super::builder::{DeferredError, validate_account_name, validate_time_limit};
-use crate::model::{
-    COMMAND_TIME_OUT, Content, ContentSource, Effect, Effects, Ended, Error, HostView, Invocation, Output,
-    PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, find_placeholders, invoke,
-};
-use crate::words::{AbsPath, HumanDuration};
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,31 +81,6 @@ macro_rules! tool_methods {
     };
 }
 pub(in crate::kinds) use tool_methods;
-
-/// Defines the methods `version`, `latest` and `absent` for a builder that has a `package` field.
-macro_rules! version_methods {
-    () => {
-        /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
-        pub fn version(mut self, version: impl Into<String>) -> Self {
-            self.package.version = Some(version.into());
-            self
-        }
-
-        /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
-        /// up that release.
-        pub const fn latest(mut self) -> Self {
-            self.package.latest = true;
-            self
-        }
-
-        /// Ensures that the package is not installed.
-        pub const fn absent(mut self) -> Self {
-            self.package.present = false;
-            self
-        }
-    };
-}
-pub(in crate::kinds) use version_methods;
 
 /// A prepared command of an external tool, with its private data, such as environment variables.
 pub(in crate::kinds) struct ToolCall {
@@ -240,40 +209,4 @@ pub(in crate::kinds) fn render_variables(
         Ok((name, value.resolve(host)?))
     };
     sources.into_iter().map(render).collect()
-}
-
-/// Fails if `is_valid` is false. Never fails if `text` contains a placeholder for an observed value, because that value
-/// is not known yet. The host validates the text once the value is filled in.
-pub(in crate::kinds) fn require_valid(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
-    match is_valid || find_placeholders(text).next().is_some() {
-        true => Ok(()),
-        false => Err(Error::message(format!("invalid {noun} {text:?}: expected {expected}"))),
-    }
-}
-
-/// Returns whether a text starts with a letter or digit, and contains only letters, digits and `punctuation`.
-pub(in crate::kinds) fn is_word(text: &str, punctuation: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c))
-}
-
-/// Rejects a URL that contains a password or could be mistaken for an option.
-pub(in crate::kinds) fn check_url_or_path(noun: &str, url: &str, alternative: &str) -> Result<()> {
-    let authority = url.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-    let login = authority.and_then(|authority| authority.rsplit_once('@'));
-    if login.is_some_and(|(login, _)| login.contains(':')) {
-        return Err(Error::message(format!(
-            "invalid {noun}: the URL contains a password; pass it as a secret with {alternative}"
-        )));
-    }
-    let is_valid = !url.is_empty() && !url.starts_with('-') && !url.contains(|c: char| c.is_control() || c == '{');
-    require_valid(is_valid, noun, url, "a URL or an absolute path")
-}
-
-/// Returns the error for a result that a simulated host cannot determine.
-pub(in crate::kinds) fn unknowable_error(what: String) -> Error {
-    let system = "a simulated host".into();
-    SystemError::Unknowable { system, what }.into()
 }

@@ -1,15 +1,8 @@
 use crate::kinds::File;
 use crate::kinds::files::multi_file;
-use crate::kinds::files::rendered::{root_owned_file, validate_config_file_name};
-use crate::kinds::support::settings::{create_parents, exists, is_real_host, read_text, run};
-use crate::model::{
-    Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
-    ReadSystem, Resource, Result, System, find_placeholders,
-};
-use crate::words::{AbsPath, ResourceId};
+use crate::kinds::files::rendered::root_owned_file;
+use crate::kinds::prelude::*;
 use base64::Engine as _;
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
 
 /// Name of the diff property that shows whether the system's CA bundle contains the certificate.
 const TRUSTED_PROPERTY: &str = "trusted";

@@ -1,16 +1,10 @@
+use super::openssl::profile_methods;
 use super::openssl::{self, Description, PROGRAM, Profile};
+use crate::kinds::files::file::file_methods;
 use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
-use crate::kinds::support::builder::{DeferredError, file_methods, profile_methods};
-use crate::kinds::support::settings::exists;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result,
-    System, hex,
-};
-use crate::words::{AbsPath, ResourceId, Text};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// An X.509 certificate that the host signs; see [`certificate()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

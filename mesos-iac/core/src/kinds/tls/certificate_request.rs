@@ -1,15 +1,10 @@
+use super::openssl::profile_methods;
 use super::openssl::{self, Description, PROGRAM, Profile};
+use crate::kinds::files::file::file_methods;
 use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
-use crate::kinds::support::builder::{DeferredError, file_methods, profile_methods};
-use crate::kinds::support::settings::exists;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 
 /// A certificate signing request; see [`certificate_request()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]

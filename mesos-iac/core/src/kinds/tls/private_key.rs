@@ -1,16 +1,8 @@
 use super::openssl::{self, PROGRAM};
+use crate::kinds::files::file::file_methods;
 use crate::kinds::files::file::{File, FileBuilder, file};
 use crate::kinds::files::generated::{self, converge_methods};
-use crate::kinds::support::builder::file_methods;
-use crate::kinds::support::settings::exists;
-use crate::kinds::support::tool::require_valid;
-use crate::model::{
-    Check, Converge, Declare, Diff, Effects, Error, HostView, PathAttributes, PrivateData, ReadSystem, Result, Shown,
-    System,
-};
-use crate::words::{AbsPath, ResourceId};
-use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use crate::kinds::prelude::*;
 use std::fmt;
 
 /// A private key that the host generates; see [`private_key()`].
@@ -157,7 +149,7 @@ impl PrivateKey {
 }
 
 impl Converge for PrivateKey {
-    crate::kinds::support::builder::merge_method!({
+    merge_method!({
         path: equal, file: equal, algorithm: either,
     });
 
