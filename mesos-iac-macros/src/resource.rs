@@ -13,6 +13,7 @@ struct ResourceArgs {
     kind: Option<LitStr>,
     key: Option<Member>,
     version: Option<u32>,
+    keep: Option<LitStr>,
 }
 
 pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
@@ -36,7 +37,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
 
 fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> ResourceArgs {
     let mut args = ResourceArgs::default();
-    let mut keys = KeyValueParser::new("resource", &["kind", "key", "version"]);
+    let mut keys = KeyValueParser::new("resource", &["kind", "key", "version", "keep"]);
     let (mut has_kind, mut has_key) = (false, false);
     for attribute in attributes_named(&input.attrs, "resource") {
         let mut invalid_versions = Vec::new();
@@ -50,6 +51,7 @@ fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> Re
                     has_key = true;
                     args.key = Some(value.parse()?);
                 }
+                "keep" => args.keep = Some(value.parse()?),
                 _ => {
                     let number: LitInt = value.parse()?;
                     match number.base10_parse() {
@@ -127,6 +129,7 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
     // struct's name, so that the error for a missing `impl Converge` points to the struct.
     let behavior = quote_spanned!(ident.span()=> kind);
     let kind = kind.to_token_stream();
+    let keep = args.keep.iter();
     quote! {
         const _: () = {
             // Import `typetag`, because the expansion of `#[typetag::serde]` refers to that crate by name.
@@ -152,6 +155,7 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
 
             ::mesos_iac::__private::inventory::submit! {
                 ::mesos_iac::KindRegistration::new::<#ident>(#kind, #version, (::core::file!(), ::core::line!()))
+                    #(.with_reason_to_keep(#keep))*
             }
         };
     }

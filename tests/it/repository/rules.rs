@@ -111,6 +111,110 @@ fn every_engine_module_has_a_layer() {
     }
 }
 
+/// Kinds that the engine may name. The others use the traits in `model/hooks.rs`.
+const BASE_KINDS: [&str; 8] = [
+    "File",
+    "Directory",
+    "Symlink",
+    "Edit",
+    "Package",
+    "Service",
+    "Command",
+    "Reboot",
+];
+
+/// Modules that may name any kind, because they define kinds, declare resources, or check what they mean. The
+/// released format of snapshots also treats users and groups specially.
+const MODULES_WITH_KINDS: [&str; 5] = ["kinds", "lib", "lint", "mirror", "testing/snapshot"];
+
+/// Returns the type and the name of each built-in kind that is not a base kind.
+fn other_kinds() -> Vec<(String, String)> {
+    let files = rust_files(&repository().join(ENGINE_SOURCES).join("kinds"));
+    let text: String = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
+    let kinds = text.split("\n#[resource(kind = \"").skip(1).map(|rest| {
+        let declaration = rest.split_once(" struct ").unwrap().1;
+        let (name, type_name) = (rest.split('"').next().unwrap(), declaration.split(' ').next().unwrap());
+        (type_name.to_owned(), name.to_owned())
+    });
+    kinds
+        .filter(|(type_name, _)| !BASE_KINDS.contains(&type_name.as_str()))
+        .collect()
+}
+
+/// Returns the kinds that source code imports, or names in a string.
+fn find_kinds<'k>(source: &str, kinds: &'k [(String, String)]) -> Vec<&'k str> {
+    let lines = without_tests(source)
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"));
+    let code = lines.collect::<Vec<_>>().join("\n");
+    // The root of the crate exports the kinds too.
+    let paths = code.split("crate::").skip(1).filter_map(|rest| {
+        let rest = rest
+            .strip_prefix("kinds::")
+            .or_else(|| rest.strip_prefix("prelude::"))
+            .unwrap_or(rest);
+        match rest.starts_with('{') {
+            true => rest.split(';').next(),
+            false => rest.split(|c: char| !c.is_alphanumeric() && !"_*".contains(c)).next(),
+        }
+    });
+    let words: Vec<&str> = paths
+        .flat_map(|path| path.split(['{', '}', ',', ' ', ':', '\n']))
+        .collect();
+    let is_named = |(type_name, name): &&(String, String)| {
+        words.contains(&type_name.as_str()) || words.contains(&"*") || code.contains(&format!("\"{name}\""))
+    };
+    kinds
+        .iter()
+        .filter(is_named)
+        .map(|(type_name, _)| type_name.as_str())
+        .collect()
+}
+
+#[test]
+fn engine_names_only_base_kinds() {
+    let (source, kinds) = (repository().join(ENGINE_SOURCES), other_kinds());
+    let mut violations = Vec::new();
+    for file in rust_files(&source) {
+        let relative = file.strip_prefix(&source).unwrap();
+        if !MODULES_WITH_KINDS
+            .iter()
+            .any(|module| relative.with_extension("").starts_with(module))
+        {
+            let text = fs::read_to_string(&file).unwrap();
+            violations.extend(
+                find_kinds(&text, &kinds)
+                    .iter()
+                    .map(|kind| format!("{}: {kind}", relative.display())),
+            );
+        }
+    }
+    assert!(
+        violations.is_empty(),
+        "use the traits in model/hooks.rs instead:\n{}",
+        violations.join("\n")
+    );
+}
+
+#[test]
+fn every_way_to_name_a_kind_is_found() {
+    let kinds = other_kinds();
+    for source in [
+        "use crate::kinds::Swap;",
+        "use crate::kinds::{\n    File, Swap,\n};",
+        "use crate::kinds::*;",
+        "use crate::{kinds::Swap, model};",
+        "entry.as_kind::<crate::Swap>()",
+        "id.kind == \"core.swap\"",
+    ] {
+        assert!(find_kinds(source, &kinds).contains(&"Swap"), "{source}");
+    }
+    assert_eq!(
+        find_kinds("use crate::kinds::File; Effect::User(name)", &kinds),
+        [""; 0]
+    );
+}
+
 /// The engine must not mention Mesos software. Public names are exempt if they were released before the engine became a
 /// separate crate.
 #[test]

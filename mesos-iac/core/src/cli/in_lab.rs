@@ -7,20 +7,12 @@ use super::selection;
 use crate::compile::CompiledHost;
 use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
 use crate::model::Cluster;
+use crate::model::hooks::Simulation;
 use crate::words::fold_names;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::OnceLock;
-
-/// Resource kinds that download from URLs. The lab allows its hosts to reach the servers in these URLs.
-const DOWNLOADING_KINDS: [&str; 5] = [
-    "core.apt-repository",
-    "core.yum-repository",
-    "core.download",
-    "core.unverified-download",
-    "core.archive",
-];
 
 /// Original network namespace of this process. Set when the main thread enters the lab's namespace.
 static ORIGINAL_NAMESPACE: OnceLock<Namespace> = OnceLock::new();
@@ -174,11 +166,11 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
 fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     let mut simulated = BTreeSet::new();
     for CompiledHost { catalog, .. } in hosts {
-        let sysctls = catalog
+        let simulations = catalog
             .entries
             .iter()
-            .filter(|entry| entry.id.kind.as_str() == "core.sysctl");
-        let names: Vec<&str> = sysctls.map(|entry| entry.id.key.as_str()).collect();
+            .filter_map(|entry| entry.resource.behavior().simulation());
+        let names: Vec<&str> = simulations.filter_map(Simulation::kernel_parameter).collect();
         if !names.is_empty() {
             simulated.extend(lab.make_sysctls_writable(&catalog.host, &names)?);
         }
@@ -196,7 +188,13 @@ fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
 /// resources.
 fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
     let entries = hosts.iter().flat_map(|host| &host.catalog.entries);
-    let downloads = entries.filter(|entry| DOWNLOADING_KINDS.contains(&entry.id.kind.as_str()));
+    let downloads = entries.filter(|entry| {
+        entry
+            .resource
+            .behavior()
+            .simulation()
+            .is_some_and(Simulation::downloads)
+    });
     let mut values: Vec<Value> = downloads
         .filter_map(|entry| serde_json::to_value(&entry.resource).ok())
         .collect();

@@ -1,8 +1,7 @@
 use super::node::{Node, OrderEdge};
-use crate::kinds::{AssembledFile, Assertion, WaitFor};
+use crate::model::hooks::Compilation;
 use crate::model::{Effect, Effects, Reason};
 use crate::words::AbsPath;
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// Builder for the automatic edges, which follow from what the resources read, own and provide. See `edges.md` for the
@@ -98,14 +97,12 @@ impl<'a> AutomaticEdgeBuilder<'a> {
         }
     }
 
-    /// If the node at `index` is an `Assertion` or `WaitFor` that expects a path to be absent, orders it after the
+    /// If the node at `index` expects a path to be absent, orders it after the
     /// resources that remove the path or an ancestor. A resource that creates the path gets no edge, because it may
     /// need to run after the check.
     fn order_absence_check_after_removals(&mut self, index: usize) {
         let nodes = self.nodes;
-        let resource: &dyn Any = &*nodes[index].draft.parts.resource;
-        let asserted = resource.downcast_ref().map(Assertion::absent_paths);
-        let absent = asserted.or_else(|| resource.downcast_ref().map(WaitFor::absent_paths));
+        let absent = nodes[index].rules().map(Compilation::absent_paths);
         for path in absent.unwrap_or_default() {
             for removed in std::iter::once(path.clone()).chain(path.ancestors()) {
                 if let Some(&first) = self.paths.get(&removed)
@@ -200,11 +197,9 @@ impl<'a> AutomaticEdgeBuilder<'a> {
         if reads_repositories && !owned.removes && is_repository(owned) && is_repository(read) {
             return;
         }
-        // If `owner` removes a fragment of an `AssembledFile`, keep `owner` first. Otherwise the assembled file would
-        // still contain that fragment.
-        let resource: &dyn Any = &*self.nodes[reader].draft.parts.resource;
-        let reads_fragment = reason == Reason::Path && resource.is::<AssembledFile>();
-        let is_reversed = owned.removes && !reads_repositories && !reads_fragment;
+        let reads_after_removal =
+            reason == Reason::Path && self.nodes[reader].rules().is_some_and(Compilation::reads_after_removal);
+        let is_reversed = owned.removes && !reads_repositories && !reads_after_removal;
         let (first, then) = if is_reversed { (reader, owner) } else { (owner, reader) };
         if first != then && !self.declared.contains(&(first, then)) {
             self.edges.insert(OrderEdge { first, then, reason });

@@ -2,7 +2,7 @@
 
 use super::conflicts::conflict_error;
 use super::node::{Node, OrderEdge};
-use crate::kinds::{Edit, SynchronizedDirectory};
+use crate::kinds::Edit;
 use crate::model::{Effect, Expression, Problems, Reason};
 use crate::words::{AbsPath, HostName};
 use std::any::Any;
@@ -66,13 +66,10 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     problems
 }
 
-/// Finds a synchronized directory that would overwrite an edited file. Returns the edit and the directory.
+/// Finds a tree that would overwrite an edited file. Returns the edit and the tree.
 fn find_overwritten_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Node]) -> Option<(&'n Node, &'n Node)> {
     nodes.iter().find_map(|tree| {
-        let resource: &dyn Any = &*tree.draft.parts.resource;
-        resource
-            .downcast_ref::<SynchronizedDirectory>()
-            .filter(|directory| directory.has_file(path))?;
+        tree.rules().filter(|rules| rules.overwrites(path))?;
         Some((*edits.iter().find(|edit| may_both_apply(edit, tree))?, tree))
     })
 }

@@ -1,3 +1,4 @@
+use crate::model::hooks::Compilation;
 use crate::model::{Branch, Draft, Effects, Reason, Subscription};
 use crate::words::{Location, ResourceId};
 use std::collections::BTreeSet;
@@ -34,6 +35,11 @@ impl Node {
             alternatives: Vec::new(),
             anchor: None,
         }
+    }
+
+    /// Returns the rules that the kind of the resource adds.
+    pub(super) fn rules(&self) -> Option<&dyn Compilation> {
+        self.draft.parts.resource.behavior().compilation()
     }
 
     pub(super) const fn id(&self) -> &ResourceId {

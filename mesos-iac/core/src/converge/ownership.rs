@@ -1,7 +1,8 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::{CopiedPath, File, HttpRequest, Package, is_package_maintenance};
+use crate::kinds::Package;
+use crate::model::hooks::Pruning;
 use crate::model::{
     Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
 };
@@ -43,8 +44,11 @@ impl<'c> Run<'c, '_> {
     /// Prevents pruning from deleting a file or copy that is declared with `.only_if_missing()`. Pruning deletes a file
     /// by applying the inverse resource stored in the ledger, so this function clears that inverse.
     pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
-        let is_kept = entry.as_kind().is_some_and(File::writes_only_if_missing)
-            || entry.as_kind().is_some_and(CopiedPath::writes_only_if_missing);
+        let is_kept = entry
+            .resource
+            .behavior()
+            .pruning()
+            .is_some_and(Pruning::writes_only_if_missing);
         let owned = self.store.ledger().owned.get(&entry.id);
         let Some(ownership) = owned
             .filter(|owned| is_kept && owned.inverse.is_some())
@@ -129,14 +133,9 @@ impl<'c> Run<'c, '_> {
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn initial_ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
-    // A resource that writes nothing on the host is normally `Transient`, so pruning ignores it. An HTTP request with
-    // an undo request is an exception, because pruning must send the undo request.
-    let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
-    if is_package_maintenance(&entry.id) {
-        // Package maintenance, such as an upgrade of all packages, creates nothing that pruning could remove. Record it
-        // as `Created` anyway, so that pruning can tell the user why the maintenance is not undone.
-        Ownership::Created
-    } else if behavior.effects().writes.is_empty() && !has_undo {
+    if let Some(ownership) = behavior.pruning().and_then(|rules| rules.ownership(creates)) {
+        ownership
+    } else if behavior.effects().writes.is_empty() {
         Ownership::Transient
     } else if creates {
         Ownership::Created

@@ -4,9 +4,10 @@ use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use crate::kinds::Edit;
 use crate::model::{
-    Catalog, Check, Effect, Entry, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
+    Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Result, System,
+    SystemError,
 };
-use crate::plan::{Bounds, call_kind_catching_panics, share_authorized_keys_file};
+use crate::plan::{Bounds, call_kind_catching_panics, share_edited_file};
 use crate::state::Store;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +60,7 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         return OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned());
     }
     let Some(inverse) = &orphan.inverse else {
-        return OrphanOutcome::Released(crate::kinds::reason_to_keep(&orphan.id).to_owned());
+        return OrphanOutcome::Released(KindRegistration::reason_to_keep(orphan.id.kind.as_str()).to_owned());
     };
     let inverse = match inverse.resource() {
         Ok(inverse) => inverse,
@@ -159,8 +160,7 @@ impl Run<'_, '_> {
         let intact: Vec<&Entry> = catalog
             .resources()
             .filter(|entry| {
-                owns_object && entry.id.kind == orphan.id.kind
-                    || share_authorized_keys_file(&*inverse, &*entry.resource, system)
+                owns_object && entry.id.kind == orphan.id.kind || share_edited_file(&*inverse, &*entry.resource, system)
             })
             .filter_map(|entry| match entry.depends_on_observed_values() {
                 true => self.values.resolved.get(&entry.id).copied(),
@@ -226,7 +226,9 @@ impl Run<'_, '_> {
             } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
                 OrphanOutcome::Kept(reason)
             } else if let Some(successor) = crate::plan::find_resource_needing_orphan(&orphan, catalog, self.system) {
-                OrphanOutcome::Released(crate::kinds::reason_to_keep_needed_orphan(&orphan.id, successor))
+                let pruning = successor.resource.behavior().pruning();
+                let reason = pruning.and_then(|rules| rules.reason_to_keep(&successor.id, &orphan.id));
+                OrphanOutcome::Released(reason.unwrap_or_else(|| format!("{} manages it now", successor.id)))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {

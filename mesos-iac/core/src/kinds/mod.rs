@@ -31,5 +31,4 @@ pub use packages::*;
 pub use services::*;
 pub use steps::*;
 pub use storage::*;
-pub(crate) use support::*;
 pub use tls::*;

@@ -2,13 +2,21 @@
 //! rules, so that they agree.
 
 use super::prerequisites::{PlannedAccounts, PlannedDirectories};
-use crate::kinds::{Edit, PackageUpgrade, User};
+use crate::kinds::Edit;
+use crate::model::hooks::{Prediction, Simulation};
 use crate::model::{Catalog, Diff, Effect, Entry, Error, ReadSystem, SystemError, Work};
 
 /// Returns whether the entry can install or upgrade packages, and thereby create arbitrary paths.
 pub(crate) fn may_install_packages(entry: &Entry) -> bool {
-    entry.as_kind::<PackageUpgrade>().is_some()
-        || matches!(entry.resource.behavior().work(&Diff::new()), Work::Install(_))
+    upgrades_packages(entry) || matches!(entry.resource.behavior().work(&Diff::new()), Work::Install(_))
+}
+
+pub(super) fn upgrades_packages(entry: &Entry) -> bool {
+    entry
+        .resource
+        .behavior()
+        .prediction()
+        .is_some_and(Prediction::upgrades_packages)
 }
 
 /// Returns whether the entry installs a package that the host lacks.
@@ -52,8 +60,8 @@ pub(crate) fn check_lacks_prerequisite(entry: &Entry, error: &Error, system: &dy
 }
 
 fn lacks_account(entry: &Entry, system: &dyn ReadSystem) -> bool {
-    // A fake host lets users join any group, because it does not know the groups that packages create.
-    if system.is_simulated() && entry.as_kind::<User>().is_some() {
+    let simulation = entry.resource.behavior().simulation();
+    if system.is_simulated() && simulation.is_some_and(Simulation::accepts_missing_accounts) {
         return false;
     }
     let effects = entry.resource.behavior().effects();

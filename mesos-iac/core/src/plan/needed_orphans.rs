@@ -1,17 +1,17 @@
 //! Finds declared resources that still need the files or objects of an orphan (a managed resource that was removed from
 //! the definition).
 
-use crate::kinds::{AuthorizedKeys, Container, CopiedPath, Edit, File, SynchronizedDirectory};
+use crate::kinds::{Edit, File};
+use crate::model::hooks::Pruning;
 use crate::model::{Catalog, Effect, Entry, Orphan, PathKind, ReadSystem, Resource};
-use crate::words::{AbsPath, ResourceId};
-use std::any::Any;
+use crate::words::AbsPath;
 
 /// Returns a declared resource that still needs an object or path of the orphan. Pruning must then leave that object or
 /// path in place.
 ///
 /// A resource needs the orphan if it:
 /// - provides the orphan's object (for example, a set of SSH keys contains a key that used to be a separate resource);
-/// - is a container, and the orphan is an object that the container uses, such as an image or a network;
+/// - keeps the objects that it uses, as a container keeps its image and its networks;
 /// - writes or edits the orphan's path, or a path in the orphan's tree;
 /// - is a directory tree that contains the orphan's path;
 /// - manages the whole content of a file that the orphan edited.
@@ -19,18 +19,22 @@ pub(crate) fn find_resource_needing_orphan<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
     system: &dyn ReadSystem,
-) -> Option<&'c ResourceId> {
+) -> Option<&'c Entry> {
     let inverse = orphan.inverse.as_ref()?.resource().ok()?;
-    let any: &dyn Any = &*inverse;
-    let is_tree = any.is::<CopiedPath>() || any.is::<SynchronizedDirectory>();
+    let is_tree = inverse.behavior().pruning().is_some_and(Pruning::is_tree);
     let removed = inverse.behavior().effects().writes;
     let is_successor = |entry: &&Entry| {
         removed.iter().any(|effect| match effect {
             Effect::Object(..) => {
                 let effects = entry.resource.behavior().effects();
-                let is_used =
-                    entry.as_kind::<Container>().is_some() && !effects.removes && effects.reads.contains(effect);
-                is_used || effects.provides.contains(effect) || declares_removed_ssh_keys(entry, &*inverse, system)
+                let is_used = entry
+                    .resource
+                    .behavior()
+                    .pruning()
+                    .is_some_and(Pruning::keeps_objects_in_use)
+                    && !effects.removes
+                    && effects.reads.contains(effect);
+                is_used || effects.provides.contains(effect) || declares_removed_part(entry, &*inverse, system)
             }
             Effect::Path(path) => {
                 takes_over_path(entry, path, system)
@@ -41,7 +45,7 @@ pub(crate) fn find_resource_needing_orphan<'c>(
             _ => false,
         })
     };
-    catalog.resources().find(is_successor).map(|entry| &entry.id)
+    catalog.resources().find(is_successor)
 }
 
 /// Returns whether `entry` edits the path `orphaned`, or now owns that path. A path can get a new owner when only the
@@ -54,40 +58,36 @@ fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -
         Effect::FilePart(path, _) => resolves_to(path, orphaned, system),
         _ => false,
     };
-    // If `entry` manages a user's SSH keys, it edits a key file that `effects` does not list, because the file's path
-    // depends on the user's home directory. So look up that file separately.
-    let edits_key_file = authorized_keys_file(&*entry.resource, system).is_some_and(|file| {
+    let edits_file = edited_file(&*entry.resource, system).is_some_and(|file| {
         resolves_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system)
     });
-    !effects.removes && (edits_key_file || effects.writes.iter().any(is_same))
+    !effects.removes && (edits_file || effects.writes.iter().any(is_same))
 }
 
 fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
     matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
 }
 
-/// Returns whether `entry` manages the file from which `removal` would delete SSH keys, and declares content that
-/// includes those keys. The keys must then stay: if the file has `.only_if_missing()`, no run would restore them.
-fn declares_removed_ssh_keys(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
-    let any: &dyn Any = removal;
-    let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
+/// Returns whether `entry` manages the file from which `removal` would delete a part, and declares content that
+/// includes that part. The part must then stay: if the file has `.only_if_missing()`, no run would restore it.
+fn declares_removed_part(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
+    let (Some(rules), Some(file)) = (removal.behavior().pruning(), entry.as_kind::<File>()) else {
         return false;
     };
-    authorized_keys_file(removal, system).is_some_and(|path| resolves_to(&path, file.path(), system))
-        && file.text().is_some_and(|text| keys.are_all_keys_in(&text))
+    edited_file(removal, system).is_some_and(|path| resolves_to(&path, file.path(), system))
+        && file.text().is_some_and(|text| rules.removes_part_of(&text))
 }
 
-/// Returns the file in which a resource manages SSH keys, or `None` for a resource of another kind.
-fn authorized_keys_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath> {
-    let any: &dyn Any = resource;
-    any.downcast_ref::<AuthorizedKeys>()?.unresolved_path(system).ok()?
+/// Returns a file that a resource edits but that its effects do not list, such as the SSH key file of a user.
+fn edited_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath> {
+    resource.behavior().pruning()?.edited_file(system)
 }
 
-/// Returns whether one of the two resources manages SSH keys, and the other writes the key file or a directory above
+/// Returns whether one of the two resources has an [`edited_file`], and the other writes that file or a directory above
 /// it.
-pub(crate) fn share_authorized_keys_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
-    [(one, other), (other, one)].into_iter().any(|(keys, writer)| {
-        authorized_keys_file(keys, system).is_some_and(|file| {
+pub(crate) fn share_edited_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
+    [(one, other), (other, one)].into_iter().any(|(editor, writer)| {
+        edited_file(editor, system).is_some_and(|file| {
             let contains_file = |effect: &Effect| match effect {
                 Effect::Path(path) | Effect::FilePart(path, _) => is_within(&file, path, system),
                 _ => false,
@@ -142,19 +142,15 @@ fn writes_within(entry: &Entry, top: &AbsPath, system: &dyn ReadSystem) -> bool 
         Effect::Path(path) | Effect::FilePart(path, _) => is_within(path, top, system),
         _ => false,
     };
-    let edits_key_file =
-        authorized_keys_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
-    !effects.removes && (edits_key_file || effects.writes.iter().any(is_in_tree))
+    let edits_file = edited_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
+    !effects.removes && (edits_file || effects.writes.iter().any(is_in_tree))
 }
 
 fn managed_tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
-    let (copy, directory) = (entry.as_kind::<CopiedPath>(), entry.as_kind::<SynchronizedDirectory>());
-    if copy.is_none() && directory.is_none() {
+    let Some(tree) = entry.resource.behavior().pruning().filter(|rules| rules.is_tree()) else {
         return false;
-    }
-    let contains = |path: &AbsPath| {
-        copy.is_some_and(|copy| copy.contains(path, system)) || directory.is_some_and(|tree| tree.contains(path))
     };
+    let contains = |path: &AbsPath| tree.contains(path, system);
     let contains_through_link = |effect: &Effect| match effect {
         Effect::Path(top) => rewrite_path_below(top, path, system).is_some_and(|path| contains(&path)),
         _ => false,

@@ -1,12 +1,10 @@
 use super::FakeCluster;
 use crate::compile::CompiledHost;
 use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, TurnOutcome, TurnResult, converge};
-use crate::kinds::{Archive, ArchiveFiles};
 use crate::model::{Cluster, Effect, Facts};
 use crate::state::Store;
 use crate::system::FakeSystem;
 use crate::words::{AbsPath, ResourceId, SecretSource};
-use std::any::Any;
 
 /// A simulated in-memory host to which a catalog can be applied.
 #[derive(Debug)]
@@ -50,18 +48,11 @@ impl FakeHost {
             .into_iter()
             .fold(system.with_facts(facts), with_placeholder_secret);
         let system = system.with_directories_of(&paths).with_successful_downloads();
-        let archives = host.catalog.entries.iter().filter_map(|entry| {
-            let resource: &dyn Any = &*entry.resource;
-            let shared = || {
-                resource
-                    .downcast_ref::<ArchiveFiles>()
-                    .map(ArchiveFiles::archive_path_and_digest)
-            };
-            resource
-                .downcast_ref::<Archive>()
-                .map(Archive::archive_path_and_digest)
-                .or_else(shared)
-        });
+        let archives = host
+            .catalog
+            .entries
+            .iter()
+            .filter_map(|entry| entry.resource.behavior().simulation()?.archive());
         // Create the archive files that the catalog extracts but does not write itself. On a real host, a package or
         // the machine image provides them.
         let system = archives

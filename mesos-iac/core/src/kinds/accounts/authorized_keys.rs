@@ -9,6 +9,7 @@ const WRITABLE_BY_OTHERS: u32 = 0o022;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.authorized-keys", key = name)]
+#[resource(keep = "removing all keys could lock the user out")]
 pub struct AuthorizedKeys {
     pub(super) name: String,
     user: String,
@@ -148,14 +149,6 @@ impl AuthorizedKeys {
         Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
     }
 
-    /// Returns whether the text of a key file contains all keys of this resource, with the same options.
-    pub(crate) fn are_all_keys_in(&self, text: &str) -> bool {
-        let entries = || text.lines().filter(|line| is_entry(line));
-        self.lines
-            .iter()
-            .all(|line| entries().any(|entry| ssh_key::grants_same_access(entry, line)))
-    }
-
     /// Returns the path of the key file with its links resolved. Returns `None` if no path is declared and the user
     /// does not exist.
     fn key_file_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
@@ -165,7 +158,7 @@ impl AuthorizedKeys {
 
     /// Returns the path of the key file without resolving links. Returns `None` if no path is declared and the user
     /// does not exist.
-    pub(crate) fn unresolved_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+    fn unresolved_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         Ok(match (&self.path, system.user(&self.user)?) {
             (Some(path), _) => Some(path.clone()),
             (None, Some(account)) => Some(AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?),
@@ -331,6 +324,28 @@ impl Converge for AuthorizedKeys {
         }
         effects.writes.extend(keys);
         effects
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for AuthorizedKeys {
+    fn edited_file(&self, system: &dyn ReadSystem) -> Option<AbsPath> {
+        self.unresolved_path(system).ok()?
+    }
+
+    /// Returns whether the text contains all keys of this resource, with the same options.
+    fn removes_part_of(&self, text: &str) -> bool {
+        let entries = || text.lines().filter(|line| is_entry(line));
+        self.lines
+            .iter()
+            .all(|line| entries().any(|entry| ssh_key::grants_same_access(entry, line)))
+    }
+
+    fn reason_to_keep(&self, own: &ResourceId, orphan: &ResourceId) -> Option<String> {
+        (orphan.kind != own.kind).then(|| format!("check it for other SSH keys, which stay valid; {own} needs it now"))
     }
 }
 

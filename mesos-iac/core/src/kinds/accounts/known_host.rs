@@ -298,4 +298,20 @@ impl Converge for KnownHost {
             .read(Effect::Path(self.path.clone()))
             .write(Effect::FilePart(self.path.clone(), format!("host {}", self.name)))
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for KnownHost {
+    fn shared_path(&self) -> Option<&AbsPath> {
+        Some(&self.path)
+    }
+
+    fn conflict_with(&self, owner: &dyn Resource) -> Option<(String, String)> {
+        let message = format!("edits {}, but {} manages the whole file", self.path, owner.id().ok()?);
+        let hint = "make the change in that resource, or declare the file without content";
+        crate::kinds::Edit::owner_prevents_edits(owner).then(|| (message, hint.to_owned()))
+    }
 }

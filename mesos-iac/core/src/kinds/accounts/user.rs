@@ -378,4 +378,15 @@ impl Converge for User {
             _ => effects,
         }
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for User {
+    /// A fake host lets users join any group, because it does not know the groups that packages create.
+    fn accepts_missing_accounts(&self) -> bool {
+        true
+    }
 }

@@ -859,4 +859,18 @@ impl Converge for Container {
         }
         effects
     }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for Container {
+    fn keeps_objects_in_use(&self) -> bool {
+        true
+    }
+
+    fn reason_to_keep(&self, own: &ResourceId, _: &ResourceId) -> Option<String> {
+        Some(format!("{own} still uses it"))
+    }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.container-volume", key = key)]
+#[resource(keep = "it may hold data; to delete the volume, declare it with `.absent()`")]
 pub struct ContainerVolume {
     key: String,
     name: String,

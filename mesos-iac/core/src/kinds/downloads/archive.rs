@@ -8,6 +8,7 @@ use crate::model::Unpack;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.archive", key = path)]
+#[resource(keep = "its directory may hold data; remove it with `directory(…).absent().recursive()`")]
 pub struct Archive {
     path: AbsPath,
     from: AbsPath,
@@ -133,12 +134,6 @@ impl Archive {
         &self.path
     }
 
-    /// Returns the path of the archive file and its digest.
-    #[cfg(feature = "testing")]
-    pub(crate) const fn archive_path_and_digest(&self) -> (&AbsPath, &Sha256Digest) {
-        (&self.from, &self.sha256)
-    }
-
     fn unpack_parameters(&self) -> Unpack<'_> {
         Unpack {
             archive: &self.from,
@@ -234,5 +229,15 @@ impl Converge for Archive {
             .read(Effect::Package("tar".to_owned()))
             .read_if(self.attributes.owner.clone().map(Effect::User))
             .read_if(self.attributes.group.clone().map(Effect::Group))
+    }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for Archive {
+    fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
+        Some((&self.from, &self.sha256))
     }
 }

@@ -11,6 +11,7 @@ const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.archive-files", key = name)]
+#[resource(keep = "its files share their directory with others; remove them with `file(…).absent()`")]
 pub struct ArchiveFiles {
     name: String,
     from: AbsPath,
@@ -142,12 +143,6 @@ impl Declare for ArchiveFilesBuilder {
 }
 
 impl ArchiveFiles {
-    /// Returns the path of the archive file and its digest.
-    #[cfg(feature = "testing")]
-    pub(crate) const fn archive_path_and_digest(&self) -> (&AbsPath, &Sha256Digest) {
-        (&self.from, &self.sha256)
-    }
-
     fn cache_directory(&self) -> Result<AbsPath> {
         Ok(AbsPath::new(CACHE_DIRECTORY)?.join(&self.name)?)
     }
@@ -265,5 +260,15 @@ impl Converge for ArchiveFiles {
         effects
             .read(Effect::Path(self.from.clone()))
             .read(Effect::Path(self.to.clone()))
+    }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for ArchiveFiles {
+    fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
+        Some((&self.from, &self.sha256))
     }
 }

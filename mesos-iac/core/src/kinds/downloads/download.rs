@@ -220,6 +220,16 @@ impl Converge for Download {
     fn effects(&self) -> Effects {
         download_effects(&self.path, &self.attributes)
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for Download {
+    fn downloads(&self) -> bool {
+        true
+    }
 }
 
 /// Compares a downloaded file with its desired state. Calls `compare_content` to compare the content, and passes `true`

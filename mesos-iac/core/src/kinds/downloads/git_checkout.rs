@@ -25,6 +25,7 @@ const GIT_WITH_KEY_SCRIPT: &str =
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.git-checkout", key = path)]
+#[resource(keep = "a checkout may contain local changes and data; remove it with `directory(…).absent().recursive()`")]
 pub struct GitCheckout {
     path: AbsPath,
     url: String,

@@ -181,6 +181,16 @@ impl Converge for UnverifiedDownload {
     fn effects(&self) -> Effects {
         download_effects(&self.path, &self.attributes)
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for UnverifiedDownload {
+    fn downloads(&self) -> bool {
+        true
+    }
 }
 
 #[cfg(test)]

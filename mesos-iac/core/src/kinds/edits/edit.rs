@@ -6,7 +6,6 @@ use super::ini_setting::Setting;
 use super::line::Line;
 use super::replacement;
 use super::text::{Lines, Pattern};
-use crate::kinds::files::copy::CopiedPath;
 use crate::kinds::files::existing_entry::require_lasting_target;
 use crate::kinds::files::file::{File, path_digest};
 use crate::kinds::files::symlink::Symlink;
@@ -343,7 +342,10 @@ impl Edit {
     pub(crate) fn owner_prevents_edits(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
-            || any.downcast_ref().is_some_and(CopiedPath::writes_only_if_missing);
+            || owner
+                .behavior()
+                .pruning()
+                .is_some_and(|owner| owner.is_tree() && owner.writes_only_if_missing());
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 

@@ -201,7 +201,7 @@ impl Acl {
 
     /// Returns the mode that the path needs for this entry to take full effect, or `None` if `mode` is sufficient. The
     /// group bits of a mode are the ACL mask, so they must include the entry's permissions.
-    pub(crate) fn required_mode(&self, mode: Mode) -> Option<Mode> {
+    fn required_mode(&self, mode: Mode) -> Option<Mode> {
         let bits = mode.bits() | u32::from(self.permissions.filter(|_| !self.is_default)?) << 3;
         Mode::new(bits).ok().filter(|required| *required != mode)
     }
@@ -332,6 +332,24 @@ impl Converge for Acl {
             .read(Effect::Path(self.path.clone()))
             .read_if(account)
             .removing(self.permissions.is_none())
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Acl {
+    fn shared_path(&self) -> Option<&AbsPath> {
+        Some(&self.path)
+    }
+
+    fn conflict_with(&self, owner: &dyn Resource) -> Option<(String, String)> {
+        let required = self.required_mode(owner.behavior().compilation()?.mode()?)?;
+        Some((
+            format!("needs permissions that the mode of {} removes", owner.id().ok()?),
+            format!("set the mode {required}, because its group bits limit all ACL entries"),
+        ))
     }
 }
 

@@ -272,4 +272,15 @@ impl Converge for AssembledFile {
             .read(Effect::Path(self.from.clone()))
             .read(Effect::Tree(self.from.clone()))
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for AssembledFile {
+    /// A fragment must be removed first, or the file would still contain it.
+    fn reads_after_removal(&self) -> bool {
+        true
+    }
 }

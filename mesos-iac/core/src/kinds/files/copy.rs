@@ -8,6 +8,7 @@ use crate::kinds::prelude::*;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.copy", key = path)]
+#[resource(keep = "it was declared with `.only_if_missing()` and may have been edited since")]
 pub struct CopiedPath {
     path: AbsPath,
     from: AbsPath,
@@ -136,20 +137,6 @@ fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
 }
 
 impl CopiedPath {
-    /// Returns whether files that already exist at the destination keep their content.
-    pub(crate) fn writes_only_if_missing(&self) -> bool {
-        self.existing == ExistingEntryPolicy::Keep
-    }
-
-    /// Returns whether the copy will contain `path`: the corresponding source entry must exist and must not be
-    /// excluded. An unreadable source entry counts as existing.
-    pub(crate) fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
-        tree::relative_name(path, &self.path).is_some_and(|name| {
-            let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));
-            name.is_empty() || !(self.options.excludes(name) || self.from.join(name).is_ok_and(is_missing))
-        })
-    }
-
     fn read_source_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         Ok(Tree {
             path: &self.path,
@@ -247,5 +234,27 @@ impl Converge for CopiedPath {
             .read(Effect::Path(self.from.clone()))
             .read(Effect::Tree(self.from.clone()))
             .removing(!self.present)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for CopiedPath {
+    fn writes_only_if_missing(&self) -> bool {
+        self.existing == ExistingEntryPolicy::Keep
+    }
+
+    fn is_tree(&self) -> bool {
+        true
+    }
+
+    /// The source entry must exist and must not be excluded. An unreadable source entry counts as existing.
+    fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
+        tree::relative_name(path, &self.path).is_some_and(|name| {
+            let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));
+            name.is_empty() || !(self.options.excludes(name) || self.from.join(name).is_ok_and(is_missing))
+        })
     }
 }

@@ -422,4 +422,14 @@ impl Converge for Directory {
             .read_if(self.attributes.group.clone().map(Effect::Group))
             .removing(!self.present)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Directory {
+    fn mode(&self) -> Option<Mode> {
+        self.attributes.mode
+    }
 }

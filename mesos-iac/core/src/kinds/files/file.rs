@@ -12,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.file", key = path, version = 2)]
+#[resource(keep = "it was declared with `.only_if_missing()` and may have been edited since")]
 pub struct File {
     path: AbsPath,
     present: bool,
@@ -213,11 +214,6 @@ impl File {
     #[must_use]
     pub fn text(&self) -> Option<String> {
         self.content.as_ref().and_then(Content::redacted)
-    }
-
-    /// Returns whether this resource writes its content only when the file is missing.
-    pub(crate) const fn writes_only_if_missing(&self) -> bool {
-        self.only_if_missing
     }
 
     /// Returns whether an existing file keeps its content.
@@ -566,6 +562,26 @@ impl Converge for File {
             Some(command) => effects.run(command),
             None => effects,
         }
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for File {
+    fn mode(&self) -> Option<Mode> {
+        self.attributes.mode
+    }
+}
+
+impl Pruning for File {
+    fn writes_only_if_missing(&self) -> bool {
+        self.only_if_missing
     }
 }
 

@@ -202,17 +202,6 @@ fn read_source_entry(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
 }
 
 impl SynchronizedDirectory {
-    /// Returns whether the source directory has an entry that is copied to `path` on the host.
-    pub(crate) fn contains(&self, path: &AbsPath) -> bool {
-        tree::relative_name(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
-    }
-
-    /// Returns whether the source directory has a regular file that is copied to `path` on the host.
-    pub(crate) fn has_file(&self, path: &AbsPath) -> bool {
-        let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
-        matches!(entry, Some(Entry::File { .. }))
-    }
-
     fn to_tree(&self) -> Result<Tree<'_>> {
         let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
         let items = [("", &Entry::Directory)]
@@ -309,5 +298,30 @@ impl Converge for SynchronizedDirectory {
 
     fn effects(&self) -> Effects {
         tree::managed_tree_effects(&self.path, &self.options, self.existing).removing(!self.present)
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for SynchronizedDirectory {
+    fn is_tree(&self) -> bool {
+        true
+    }
+
+    fn contains(&self, path: &AbsPath, _: &dyn ReadSystem) -> bool {
+        tree::relative_name(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
+    }
+}
+
+impl Compilation for SynchronizedDirectory {
+    fn overwrites(&self, path: &AbsPath) -> bool {
+        let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
+        matches!(entry, Some(Entry::File { .. }))
     }
 }

@@ -1,9 +1,12 @@
+use super::FirewalldRule;
 use super::firewall::resolve_all;
 use super::firewalld_zone::{
     BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_config_command, prerequisites,
     read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect,
 };
 use crate::kinds::prelude::*;
+use crate::model::hooks::Adjuster;
+use std::any::Any;
 
 /// The default zone of firewalld; see [`firewalld_default_zone()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -89,6 +92,22 @@ impl Converge for FirewalldDefaultZone {
             .read(rules_effect(&self.name))
             .write(zone_effect(None))
             .provide(zone_effect(None))
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for FirewalldDefaultZone {
+    /// Assigns this zone to each rule without a zone. Such a rule then goes into the right zone even while firewalld
+    /// still has its old default.
+    fn adjuster(&self) -> Option<Adjuster> {
+        let zone = self.name.clone();
+        Some(Box::new(move |resource| {
+            let rule = (resource as &mut dyn Any).downcast_mut::<FirewalldRule>();
+            rule.map(|rule| rule.set_zone_if_missing(&zone)).is_some()
+        }))
     }
 }
 

@@ -305,7 +305,7 @@ impl FirewalldRule {
     }
 
     /// Assigns the rule to `zone`, unless the rule already has a zone.
-    pub(crate) fn set_zone_if_missing(&mut self, zone: &str) {
+    pub(super) fn set_zone_if_missing(&mut self, zone: &str) {
         self.zone.get_or_insert_with(|| zone.to_owned());
     }
 

@@ -12,6 +12,7 @@ const GENERATED_PROPERTY: &str = "generated";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.locale", key = name)]
+#[resource(keep = "logins may need it; to remove it, declare it with `.absent()`")]
 pub struct Locale {
     name: String,
     present: bool,

@@ -226,6 +226,16 @@ impl Converge for Sysctl {
             .write(Effect::Path(self.file.path().clone()))
             .read(Effect::Package("procps".to_owned()))
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for Sysctl {
+    fn kernel_parameter(&self) -> Option<&str> {
+        Some(&self.name)
+    }
 }
 
 #[cfg(test)]

@@ -456,6 +456,16 @@ impl Converge for AptRepository {
             .read_if(self.signed_by.clone().map(Effect::Path))
             .removing(!self.present)
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for AptRepository {
+    fn downloads(&self) -> bool {
+        true
+    }
 }
 
 #[cfg(test)]

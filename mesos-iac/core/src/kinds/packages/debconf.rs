@@ -10,6 +10,7 @@ const PASSWORDS_FILE: &str = "/var/cache/debconf/passwords.dat";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.debconf", key = package)]
+#[resource(keep = "the earlier answers are not known; purging the package removes its answers")]
 pub struct Debconf {
     package: String,
     answers: Vec<Answer>,

@@ -224,6 +224,16 @@ impl Converge for DpkgDivert {
             .read_if(self.path.parent().map(Effect::Path))
             .removing(!self.present)
     }
+
+    fn prediction(&self) -> Option<&dyn Prediction> {
+        Some(self)
+    }
+}
+
+impl Prediction for DpkgDivert {
+    fn moves_files(&self) -> bool {
+        true
+    }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use crate::model::PackageMaintenance;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.package-autoremove", key = name)]
+#[resource(keep = "removed packages are not reinstalled; declare the packages that you need")]
 pub struct PackageAutoremove {
     name: String,
     purges: bool,
@@ -107,5 +108,16 @@ impl Converge for PackageAutoremove {
         // Run after the declared packages are installed or removed. Reading only `Effect::Packages` would order this
         // resource before package removals. Reading `Effect::Repositories` too prevents that.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for PackageAutoremove {
+    /// Nothing is created, but pruning must tell the user why the change is not undone.
+    fn ownership(&self, _: bool) -> Option<Ownership> {
+        Some(Ownership::Created)
     }
 }

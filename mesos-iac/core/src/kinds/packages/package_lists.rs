@@ -10,6 +10,7 @@ const STAMP_FILE: &str = "/var/cache/mesos-iac-package-lists";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.package-lists", key = name)]
+#[resource(keep = "the earlier package lists no longer exist")]
 pub struct PackageLists {
     name: String,
     max_age: HumanDuration,
@@ -80,5 +81,16 @@ impl Converge for PackageLists {
         let mut effects = depend_on_repositories(Effects::none()).provide(Effect::Repositories);
         effects.writes.extend(AbsPath::new(STAMP_FILE).map(Effect::Path));
         effects
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for PackageLists {
+    /// Nothing is created, but pruning must tell the user why the change is not undone.
+    fn ownership(&self, _: bool) -> Option<Ownership> {
+        Some(Ownership::Created)
     }
 }

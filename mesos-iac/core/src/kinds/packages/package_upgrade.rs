@@ -7,6 +7,7 @@ use crate::words::check_rpm_name;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.package-upgrade", key = name)]
+#[resource(keep = "upgrades are not undone; to downgrade a package, declare its `.version(…)`")]
 pub struct PackageUpgrade {
     name: String,
     except: Vec<String>,
@@ -140,5 +141,26 @@ impl Converge for PackageUpgrade {
         depend_on_repositories(Effects::none())
             .read(Effect::Packages)
             .provide(Effect::Packages)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
+    fn prediction(&self) -> Option<&dyn Prediction> {
+        Some(self)
+    }
+}
+
+impl Prediction for PackageUpgrade {
+    fn upgrades_packages(&self) -> bool {
+        true
+    }
+}
+
+impl Pruning for PackageUpgrade {
+    /// Nothing is created, but pruning must tell the user why the change is not undone.
+    fn ownership(&self, _: bool) -> Option<Ownership> {
+        Some(Ownership::Created)
     }
 }

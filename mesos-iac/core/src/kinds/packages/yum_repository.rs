@@ -367,4 +367,14 @@ impl Converge for YumRepository {
             })
             .removing(!self.present)
     }
+
+    fn simulation(&self) -> Option<&dyn Simulation> {
+        Some(self)
+    }
+}
+
+impl Simulation for YumRepository {
+    fn downloads(&self) -> bool {
+        true
+    }
 }

@@ -131,11 +131,6 @@ impl Declare for AssertionBuilder {
 }
 
 impl Assertion {
-    /// Returns the paths that must not exist.
-    pub(crate) fn absent_paths(&self) -> &[AbsPath] {
-        &self.absent
-    }
-
     /// Describes the first requirement that the host does not meet.
     fn find_violation(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         for (condition, description) in &self.conditions {
@@ -209,5 +204,15 @@ impl Converge for Assertion {
         invocations.fold(paths.fold(Effects::none(), Effects::read), |effects, invocation| {
             effects.program(&invocation.command).surroundings(invocation)
         })
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Assertion {
+    fn absent_paths(&self) -> &[AbsPath] {
+        &self.absent
     }
 }

@@ -504,4 +504,21 @@ impl Converge for HttpRequest {
             undo: None,
         }))
     }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+}
+
+impl Pruning for HttpRequest {
+    /// A request writes nothing on the host, but pruning must send its undo request.
+    fn ownership(&self, creates: bool) -> Option<Ownership> {
+        self.inverse().map(|_| {
+            if creates {
+                Ownership::Created
+            } else {
+                Ownership::Adopted
+            }
+        })
+    }
 }

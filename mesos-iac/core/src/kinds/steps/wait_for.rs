@@ -367,17 +367,6 @@ fn format_excerpt(bytes: &[u8], system: &dyn ReadSystem) -> String {
     }
 }
 
-impl WaitFor {
-    /// Returns the path whose removal this resource waits for, as a one-element slice. The slice is empty for any other
-    /// condition.
-    pub(crate) const fn absent_paths(&self) -> &[AbsPath] {
-        match &self.target {
-            WaitCondition::Absent(path) => std::slice::from_ref(path),
-            _ => &[],
-        }
-    }
-}
-
 impl Converge for WaitFor {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if !system.runs_commands() {
@@ -429,6 +418,19 @@ impl Converge for WaitFor {
             WaitCondition::Command(guard) => guard.add_effects(Effects::none()),
             WaitCondition::Present(path) => Effects::none().read(Effect::Path(path.clone())),
             _ => Effects::none(),
+        }
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for WaitFor {
+    fn absent_paths(&self) -> &[AbsPath] {
+        match &self.target {
+            WaitCondition::Absent(path) => std::slice::from_ref(path),
+            _ => &[],
         }
     }
 }

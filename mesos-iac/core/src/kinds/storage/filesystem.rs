@@ -64,6 +64,7 @@ static TOOLS: [FilesystemTools; 6] = [
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.filesystem", key = device)]
+#[resource(keep = "it may hold data; to erase the file system, run `wipefs`")]
 pub struct Filesystem {
     device: String,
     fstype: String,

@@ -6,6 +6,7 @@ use crate::kinds::prelude::*;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.logical-volume", key = name)]
+#[resource(keep = "it may hold data; to delete the volume, run `lvremove`")]
 pub struct LogicalVolume {
     /// The name in the form `GROUP/VOLUME`.
     name: String,

@@ -5,6 +5,7 @@ use crate::kinds::prelude::*;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.volume-group", key = name)]
+#[resource(keep = "it may hold data; to delete the group, run `vgremove`")]
 pub struct VolumeGroup {
     name: String,
     devices: Vec<String>,

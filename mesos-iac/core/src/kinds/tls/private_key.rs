@@ -139,10 +139,6 @@ impl Declare for PrivateKeyBuilder {
 }
 
 impl PrivateKey {
-    pub(crate) const fn attributes(&self) -> &PathAttributes {
-        self.file.attributes()
-    }
-
     fn algorithm_for_new_key(&self) -> Algorithm {
         self.algorithm.unwrap_or(Algorithm::Ecdsa(256))
     }
@@ -210,5 +206,15 @@ impl Converge for PrivateKey {
 
     fn effects(&self) -> Effects {
         openssl::depend_on_openssl(self.file.effects())
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for PrivateKey {
+    fn mode(&self) -> Option<Mode> {
+        self.file.attributes().mode
     }
 }

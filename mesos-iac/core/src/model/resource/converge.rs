@@ -1,3 +1,4 @@
+use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation};
 use crate::model::{
     Check, Diff, Effects, Error, FileDraft, OwnedPaths, PackageRequest, ReadSystem, Result, RunContext, Shown, Step,
     System,
@@ -282,6 +283,26 @@ pub trait Converge {
 
     /// Returns the resource that undoes this one during pruning, or `None` if this resource can't be removed.
     fn inverse(&self) -> Option<Box<dyn Resource>> {
+        None
+    }
+
+    /// Returns the rules of the kind for order and conflicts.
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        None
+    }
+
+    /// Returns the properties of a change that plans need.
+    fn prediction(&self) -> Option<&dyn Prediction> {
+        None
+    }
+
+    /// Returns the rules of the kind for `apply --prune`.
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        None
+    }
+
+    /// Returns the requirements of the resource on the lab and on fake hosts.
+    fn simulation(&self) -> Option<&dyn Simulation> {
         None
     }
 }

@@ -1,0 +1,46 @@
+//! Applies the rules that kinds add through [`Compilation`](crate::model::hooks::Compilation).
+
+use super::conflicts::conflict_error;
+use super::edits::may_both_apply;
+use super::graph::EffectsFn;
+use super::node::Node;
+use crate::model::{Effect, Problems};
+use crate::words::HostName;
+
+/// Lets each resource without a condition adjust the other resources of its host.
+pub(super) fn apply_adjusters(nodes: &mut [Node], effects_of: EffectsFn) {
+    let unconditional = nodes.iter().filter(|node| node.draft.guard.is_none());
+    let adjusters: Vec<_> = unconditional.filter_map(|node| node.rules()?.adjuster()).collect();
+    for adjust in adjusters {
+        for node in &mut *nodes {
+            for alternative in node
+                .alternatives
+                .iter_mut()
+                .filter_map(|branch| branch.alternative.as_mut())
+            {
+                adjust(&mut **alternative);
+            }
+            if adjust(&mut *node.draft.parts.resource) {
+                node.effects = effects_of(&*node.draft.parts.resource);
+            }
+        }
+    }
+}
+
+/// Finds resources that change part of a file or directory whose owner would undo the change in every run.
+pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
+    let mut problems = Problems::new();
+    for node in nodes {
+        let Some((rules, path)) = node.rules().and_then(|rules| Some((rules, rules.shared_path()?))) else {
+            continue;
+        };
+        let effect = Effect::Path(path.clone());
+        let is_owner = |owner: &&Node| owner.effects.writes.contains(&effect) && may_both_apply(node, owner);
+        for owner in nodes.iter().filter(is_owner) {
+            if let Some((message, hint)) = rules.conflict_with(&*owner.draft.parts.resource) {
+                problems.push(conflict_error(node, owner, message, host).hint(hint));
+            }
+        }
+    }
+    problems
+}

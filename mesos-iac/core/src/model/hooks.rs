@@ -1,0 +1,137 @@
+//! Optional traits with which a kind takes part in compilation, plans, pruning and simulations.
+//!
+//! The engine knows only the base kinds: files, directories, links, edits, packages, services, commands and reboots.
+//! It asks every other kind through these traits. Implement a trait, and return `Some(self)` from the function of
+//! [`Converge`](super::Converge) that has its name. Every function has a default.
+
+use super::{Ownership, ReadSystem, Resource, Sha256Digest};
+use crate::words::{AbsPath, Mode, ResourceId};
+
+/// A function that changes another resource of the same host, and returns whether it may have.
+pub type Adjuster = Box<dyn Fn(&mut dyn Resource) -> bool>;
+
+/// Rules for order and conflicts that [`Effects`](super::Effects) cannot express.
+pub trait Compilation {
+    /// Returns the paths that must not exist. The resource comes after the resources that remove them.
+    fn absent_paths(&self) -> &[AbsPath] {
+        &[]
+    }
+
+    /// Returns whether the resource comes after the removal of a path that it reads. By default, it comes before.
+    fn reads_after_removal(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the resource writes the content of a file that its effects do not list, such as a file in a
+    /// tree. An edit of that file is then a conflict.
+    fn overwrites(&self, _file: &AbsPath) -> bool {
+        false
+    }
+
+    /// Returns the mode that the resource gives to its path.
+    fn mode(&self) -> Option<Mode> {
+        None
+    }
+
+    /// Returns a path of which the resource changes a part, although another resource may own it.
+    fn shared_path(&self) -> Option<&AbsPath> {
+        None
+    }
+
+    /// Returns a message and a hint if `owner`, which owns the [shared path](Self::shared_path), would undo the changes
+    /// of this resource.
+    fn conflict_with(&self, _owner: &dyn Resource) -> Option<(String, String)> {
+        None
+    }
+
+    /// Returns a function that is applied to every resource of the host. Ignored if this resource is declared under a
+    /// condition on an observed value, because the condition may be false.
+    fn adjuster(&self) -> Option<Adjuster> {
+        None
+    }
+}
+
+/// Properties of a change that let a plan predict the results of later resources.
+pub trait Prediction {
+    /// Returns whether the change can install or upgrade packages, and thereby create arbitrary paths.
+    fn upgrades_packages(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the change moves files away, so that the checks of dependent resources may no longer hold.
+    fn moves_files(&self) -> bool {
+        false
+    }
+}
+
+/// Rules for `apply --prune`, in addition to [`Converge::inverse`](super::Converge::inverse).
+///
+/// To tell users why a resource without an inverse stays, write `#[resource(…, keep = "REASON")]`.
+pub trait Pruning {
+    /// Returns how the ledger records the resource after its first change. By default, pruning ignores a resource that
+    /// writes nothing.
+    fn ownership(&self, _creates: bool) -> Option<Ownership> {
+        None
+    }
+
+    /// Returns whether the resource leaves existing content alone, so that it may have been edited. Pruning then
+    /// discards the inverse that an earlier declaration stored.
+    fn writes_only_if_missing(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the resource manages the entries below its path too.
+    fn is_tree(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the [tree](Self::is_tree) has an entry at `path`. An orphan at that path stays.
+    fn contains(&self, _path: &AbsPath, _system: &dyn ReadSystem) -> bool {
+        false
+    }
+
+    /// Returns a file that the resource edits but that its effects do not list, because the path depends on the host.
+    /// An orphan at that path stays.
+    fn edited_file(&self, _system: &dyn ReadSystem) -> Option<AbsPath> {
+        None
+    }
+
+    /// Returns whether `text`, the declared content of the [edited file](Self::edited_file), has what this inverse
+    /// would remove. The orphan then stays.
+    fn removes_part_of(&self, _text: &str) -> bool {
+        false
+    }
+
+    /// Returns whether orphans stay as long as this resource reads their [objects](super::Effect::Object).
+    fn keeps_objects_in_use(&self) -> bool {
+        false
+    }
+
+    /// Returns the reason that reports give for an orphan that stays because of this resource, whose ID is `own`.
+    fn reason_to_keep(&self, _own: &ResourceId, _orphan: &ResourceId) -> Option<String> {
+        None
+    }
+}
+
+/// Requirements of a resource on hosts of the lab, and on fake hosts.
+pub trait Simulation {
+    /// Returns whether the resource downloads from the URLs in its fields. The lab lets its hosts reach those servers.
+    fn downloads(&self) -> bool {
+        false
+    }
+
+    /// Returns the kernel parameter that the resource sets. The lab makes it writable.
+    fn kernel_parameter(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns a file that the resource unpacks, with its digest. A fake host has the file unless a resource writes it.
+    fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
+        None
+    }
+
+    /// Returns whether a fake host applies the resource although it names users or groups that the host lacks.
+    fn accepts_missing_accounts(&self) -> bool {
+        false
+    }
+}
