@@ -3,7 +3,7 @@
 
 use crate::calling_crate::CallingCrate;
 use crate::errors::Errors;
-use crate::{attributes, hosts, resource, role, template};
+use crate::{attributes, builder, hosts, resource, role, template};
 use proc_macro2::{TokenStream, TokenTree};
 
 /// Asserts that a macro expansion has no errors and matches the snapshot `expand__{name}.snap`.
@@ -114,6 +114,50 @@ fn resource_derive_matches_snapshot() {
 }
 
 #[test]
+fn builder_derive_uses_absolute_paths() {
+    let dir = r#"
+        #[resource(kind = "hdfs.dir", key = name)]
+        #[builder(hdfs_dir, check = validate)]
+        pub struct HdfsDir { #[param(argument, named_on)] name: String, mode: Option<Mode>, users: List }
+    "#;
+    let (tokens, errors) = builder::derive(parse(dir));
+    assert_eq!(errors.messages(), [""; 0]);
+    assert_absolute_paths(tokens);
+}
+
+#[test]
+fn builder_derive_explains_mistakes() {
+    for (builder, field, expected) in [
+        ("", "", "missing function"),
+        ("#[builder(dir, chek = a)]", "", "did you mean `check`?"),
+        ("#[builder(dir, standalone, finish)]", "", "`standalone` excludes"),
+        ("#[builder(dir)]", "#[param(skp)] a: u8", "did you mean `skip`?"),
+        ("#[builder(dir)]", "#[param(skip, argument)] a: u8", "only one of"),
+        ("#[builder(dir)]", "#[param(skip, absent)] a: bool", "need a setter"),
+        (
+            "#[builder(dir)]",
+            "#[param(argument, default = 1)] a: u8",
+            "cannot have a default",
+        ),
+        (
+            "#[builder(dir)]",
+            "#[param(argument, named_on)] a: String",
+            "only to the key",
+        ),
+        ("#[builder(dir)]", "#[param(each = b)] a: u8", "`each` needs"),
+        ("#[builder(dir)]", "a: BTreeMap<u8, u8>", "a map needs"),
+    ] {
+        let input =
+            format!(r#"#[resource(kind = "a.b", key = name)] {builder} struct Dir {{ name: String, {field} }}"#);
+        let messages = builder::derive(parse(&input)).1.messages();
+        assert!(
+            matches!(&messages[..], [only] if only.contains(expected)),
+            "{input}: {messages:?}"
+        );
+    }
+}
+
+#[test]
 fn hosts_derive_matches_snapshot() {
     let machines = r#"
         pub enum Machines {
@@ -218,6 +262,8 @@ fn invalid_input_does_not_panic() {
         for name in [
             "attributes",
             "attr",
+            "builder",
+            "param",
             "role",
             "resource",
             "include",
@@ -235,6 +281,7 @@ fn invalid_input_does_not_panic() {
                     };
                     attributes::derive(tokens.clone());
                     resource::derive(tokens.clone());
+                    builder::derive(tokens.clone());
                     hosts::derive(tokens.clone());
                     role::derive(tokens.clone(), &calling_crate);
                     template::derive(tokens, &calling_crate);

@@ -5,6 +5,7 @@
 //! of `mesos-iac` by absolute paths. Users can therefore write the same code by hand instead of using a derive.
 
 mod attributes;
+mod builder;
 mod calling_crate;
 mod condition;
 mod derive_input;
@@ -14,6 +15,7 @@ mod expand;
 mod hosts;
 mod names;
 mod pattern;
+mod reference;
 mod resource;
 mod role;
 mod source_digest;
@@ -40,6 +42,20 @@ pub fn derive_role(input: TokenStream) -> TokenStream {
 #[proc_macro_derive(Resource, attributes(resource))]
 pub fn derive_resource(input: TokenStream) -> TokenStream {
     join_tokens_and_errors(resource::derive(input.into()))
+}
+
+#[doc = include_str!("../docs/builder.md")]
+#[proc_macro_derive(Builder, attributes(builder, param))]
+pub fn derive_builder(input: TokenStream) -> TokenStream {
+    join_tokens_and_errors(builder::derive(input.into()))
+}
+
+/// Adds hand-written parts of a builder to the output of the command `reference`.
+///
+/// Put it on an `impl` block to list its `pub` methods, or on a function that returns a builder.
+#[proc_macro_attribute]
+pub fn reference(arguments: TokenStream, input: TokenStream) -> TokenStream {
+    join_tokens_and_errors(reference::expand(&arguments.into(), &input.into()))
 }
 
 #[doc = include_str!("../docs/hosts.md")]

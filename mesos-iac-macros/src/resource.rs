@@ -35,6 +35,15 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     (generate_impl(&input, &args), errors)
 }
 
+/// Returns the name of the key field. Ignores invalid arguments, which `#[derive(Resource)]` reports.
+pub(crate) fn key_field(input: &DeriveInput) -> Option<syn::Ident> {
+    let Data::Struct(data) = &input.data else { return None };
+    match parse_args(input, data, &mut Errors::default()).key? {
+        Member::Named(name) => Some(name),
+        Member::Unnamed(_) => None,
+    }
+}
+
 fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> ResourceArgs {
     let mut args = ResourceArgs::default();
     let mut keys = KeyValueParser::new("resource", &["kind", "key", "version", "keep"]);

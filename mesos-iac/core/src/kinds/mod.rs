@@ -16,7 +16,7 @@ mod prelude;
 mod services;
 mod steps;
 mod storage;
-mod support;
+pub mod support;
 mod tls;
 
 pub use accounts::*;

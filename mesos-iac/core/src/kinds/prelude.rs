@@ -3,15 +3,15 @@
 pub(super) use super::support::*;
 pub(super) use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation};
 pub(super) use crate::model::{
-    ByFamily, COMMAND_TIME_OUT, Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Ended, Error,
-    Family, FileWrite, HostView, IntoContent, Invocation, Kind, Output, OwnedPaths, Ownership, PathAttributes,
-    PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, RefreshAction, Refreshed, Resource, Restart,
-    Result, Revert, RunContext, Sha256Digest, Shown, Step, System, SystemError, Work, by_family, find_placeholders,
-    full_unit_name, hex, invoke, probe, with_sample_values,
+    ByFamily, COMMAND_TIME_OUT, Check, Content, ContentSource, Converge, Declare, DeferredError, Diff, Effect, Effects,
+    Ended, Error, Family, FileWrite, HostView, IntoContent, Invocation, Kind, Output, OwnedPaths, Ownership,
+    PathAttributes, PathChange, PathEntry, PathKind, PrivateData, Probe, ReadSystem, RefreshAction, Refreshed,
+    Resource, Restart, Result, Revert, RunContext, Sha256Digest, Shown, Step, System, SystemError, Work, by_family,
+    find_placeholders, full_unit_name, hex, invoke, probe, with_sample_values,
 };
 pub(super) use crate::words::{
     AbsPath, CommandLine, HumanDuration, Mode, ResourceId, Secret, Text, Words, check_account_name,
     check_new_account_name, check_package_name, visible,
 };
-pub(super) use mesos_iac_macros::Resource;
+pub(super) use mesos_iac_macros::{Builder, Resource, reference};
 pub(super) use serde::{Deserialize, Serialize};

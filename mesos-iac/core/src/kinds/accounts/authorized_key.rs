@@ -2,18 +2,6 @@ use super::authorized_keys::{AuthorizedKeys, KeyRequirement};
 use super::ssh_key;
 use crate::kinds::prelude::*;
 
-/// Builder for one SSH key; see [`authorized_key()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct AuthorizedKeyBuilder {
-    user: String,
-    key: String,
-    options: Vec<String>,
-    path: Option<AbsPath>,
-    scope: KeyRequirement,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a user can log in with an SSH key. Keeps the user's other keys. The key's existing restrictions, such
 /// as `from=` or `command=`, are removed unless you declare them as options.
 ///
@@ -29,31 +17,26 @@ pub struct AuthorizedKeyBuilder {
 /// `key` is a line from a `.pub` file. If the key is already authorized with different options or a different comment,
 /// its line is replaced. To remove all undeclared keys, use [`authorized_keys`](crate::kinds::authorized_keys()). That
 /// function's documentation also describes how the key file is created.
-pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> AuthorizedKeyBuilder {
-    AuthorizedKeyBuilder {
-        user: user.into(),
-        key: key.into().trim().to_owned(),
-        options: Vec::new(),
-        path: None,
-        scope: KeyRequirement::Present,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(authorized_key, standalone)]
+pub struct AuthorizedKeyBuilder {
+    #[param(argument)]
+    user: String,
+    #[param(argument, map = |key: String| key.trim().to_owned())]
+    key: String,
+    /// Adds an `sshd` option to the key, such as `restrict` or `command="/usr/bin/backup"`.
+    #[param(each = option)]
+    options: Vec<String>,
+    /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`.
+    path: Option<AbsPath>,
+    #[param(skip, default = KeyRequirement::Present)]
+    scope: KeyRequirement,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl AuthorizedKeyBuilder {
-    /// Adds an `sshd` option to the key, such as `restrict` or `command="/usr/bin/backup"`.
-    pub fn option(mut self, option: impl Into<String>) -> Self {
-        self.options.push(option.into());
-        self
-    }
-
-    /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`.
-    pub fn path<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.path = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
     /// Ensures that the user cannot log in with the key.
     pub const fn absent(mut self) -> Self {
         self.scope = KeyRequirement::Absent;

@@ -54,6 +54,7 @@ pub struct AuthorizedKeysBuilder {
 /// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
 /// `~/.ssh/authorized_keys` is missing, it is created for the user with mode 0600. An existing file keeps its owner,
 /// and all other users lose write permission. A symbolic link in the path is an error, unless root owns the link.
+#[reference]
 pub fn authorized_keys<K: AsRef<str>>(
     user: impl AsRef<str>,
     keys: impl IntoIterator<Item = K>,
@@ -76,6 +77,7 @@ pub fn authorized_keys<K: AsRef<str>>(
     }
 }
 
+#[reference]
 impl AuthorizedKeysBuilder {
     /// Sets the path of the key file, for hosts whose `sshd` does not read `~/.ssh/authorized_keys`. The directory of
     /// the file must exist. A new file belongs to root and has mode 0644.

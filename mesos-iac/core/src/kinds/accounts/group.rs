@@ -1,27 +1,6 @@
 use crate::kinds::prelude::*;
 use crate::model::Observed;
 
-/// A group on a host; see [`group()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.group", key = name)]
-pub struct Group {
-    name: String,
-    present: bool,
-    gid: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    observed_gid: Option<String>,
-    system: bool,
-}
-
-/// Builder for a [`Group`]; see [`group()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct GroupBuilder {
-    group: Group,
-    names: ByFamily<String>,
-}
-
 /// Ensures that a group exists.
 ///
 /// Members are managed with [`user(…).groups(…)`](crate::kinds::UserBuilder::groups) or
@@ -34,71 +13,40 @@ pub struct GroupBuilder {
 /// # Ok(())
 /// # }
 /// ```
-pub fn group(name: impl Into<String>) -> GroupBuilder {
-    GroupBuilder {
-        group: Group {
-            name: name.into(),
-            present: true,
-            gid: None,
-            observed_gid: None,
-            system: false,
-        },
-        names: by_family(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.group", key = name)]
+#[builder(group, check = check_options)]
+pub struct Group {
+    #[param(argument, named_on)]
+    name: String,
+    /// Ensures that the group does not exist.
+    #[param(absent)]
+    present: bool,
+    /// Sets the numeric ID. Unmanaged by default.
+    gid: Option<u32>,
+    #[param(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    observed_gid: Option<String>,
+    /// Creates a system group, with an ID from the range for system accounts. Has no effect on an existing group.
+    system: bool,
 }
 
+#[reference]
 impl GroupBuilder {
-    named_on_method!("name");
-
-    /// Sets the numeric ID. Unmanaged by default.
-    pub const fn gid(mut self, gid: u32) -> Self {
-        self.group.gid = Some(gid);
-        self
-    }
-
     /// Sets the numeric ID to an observed value, such as the ID of the same group on a file server.
     pub fn observed_gid(mut self, gid: &Observed<u32>) -> Self {
-        self.group.gid = None;
-        self.group.observed_gid = Some(gid.to_string());
+        self.resource.gid = None;
+        self.resource.observed_gid = Some(gid.to_string());
         self
-    }
-
-    /// Creates a system group, with an ID from the range for system accounts. Has no effect on an existing group.
-    pub const fn system(mut self) -> Self {
-        self.group.system = true;
-        self
-    }
-
-    /// Ensures that the group does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.group.present = false;
-        self
-    }
-}
-
-impl Declare for GroupBuilder {
-    type Out = Group;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.group", &*self.group.name)?)
-    }
-
-    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
-        match self.names.get(host)? {
-            Some(name) => Ok(ResourceId::new("core.group", name)?),
-            None => self.identity(),
-        }
-    }
-
-    fn build(mut self, host: &HostView<'_>) -> Result<Group> {
-        self.group.name = self.names.get(host)?.unwrap_or(self.group.name);
-        validate_new_account_name(&self.group.name)?;
-        Ok(self.group)
     }
 }
 
 impl Group {
+    fn check_options(&self) -> Result<()> {
+        validate_new_account_name(&self.name)
+    }
+
     /// Returns the name.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -144,15 +92,7 @@ impl Converge for Group {
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        self.present.then(|| {
-            Box::new(Self {
-                name: self.name.clone(),
-                present: false,
-                gid: None,
-                observed_gid: None,
-                system: false,
-            }) as _
-        })
+        self.present.then(|| Box::new(group(&self.name).absent().resource) as _)
     }
 
     fn effects(&self) -> Effects {

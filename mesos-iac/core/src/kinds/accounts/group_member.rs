@@ -1,22 +1,6 @@
 use crate::kinds::prelude::*;
 use crate::model::AccountChange;
 
-/// The membership of a user in a group; see [`group_member()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.group-member", key = name)]
-pub struct GroupMember {
-    name: String,
-    group: String,
-    user: String,
-    present: bool,
-}
-
-/// Builder for a [`GroupMember`]; see [`group_member()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct GroupMemberBuilder(GroupMember);
-
 /// Ensures that a user is a member of a group. Keeps the user's other groups.
 ///
 /// ```
@@ -31,36 +15,20 @@ pub struct GroupMemberBuilder(GroupMember);
 /// Several roles may each add the same user to a different group. `user(…).groups(…)` does not remove a membership that
 /// `group_member` declares. If a package creates the group, add `.after(package)`. The membership takes effect at the
 /// user's next login.
-pub fn group_member(group: impl Into<String>, user: impl Into<String>) -> GroupMemberBuilder {
-    let (group, user) = (group.into(), user.into());
-    GroupMemberBuilder(GroupMember {
-        name: format!("{group}:{user}"),
-        group,
-        user,
-        present: true,
-    })
-}
-
-impl GroupMemberBuilder {
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.group-member", key = name)]
+#[builder(group_member, check = validate)]
+pub struct GroupMember {
+    #[param(computed = key)]
+    name: String,
+    #[param(argument)]
+    group: String,
+    #[param(argument)]
+    user: String,
     /// Ensures that the user is not a member of the group.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-}
-
-impl Declare for GroupMemberBuilder {
-    type Out = GroupMember;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<GroupMember> {
-        self.0.validate()?;
-        Ok(self.0)
-    }
+    #[param(absent)]
+    present: bool,
 }
 
 /// Returns the effect that represents the membership of `user` in `group`. Every `group_member` resource writes this
@@ -73,6 +41,12 @@ pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
 /// The `user` resource looks for it to detect a conflict with `.groups(…)`.
 pub(super) fn absent_membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
+}
+
+impl GroupMember {
+    fn key(&self) -> String {
+        format!("{}:{}", self.group, self.user)
+    }
 }
 
 impl Converge for GroupMember {
@@ -124,8 +98,12 @@ impl Converge for GroupMember {
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        self.present
-            .then(|| Box::new(group_member(&self.group, &self.user).absent().0) as _)
+        self.present.then(|| {
+            Box::new(Self {
+                present: false,
+                ..self.clone()
+            }) as _
+        })
     }
 
     fn effects(&self) -> Effects {

@@ -27,19 +27,6 @@ pub struct KnownHost {
     is_hashed: bool,
 }
 
-/// Builder for a [`KnownHost`]; see [`known_host()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct KnownHostBuilder {
-    host: String,
-    port: u16,
-    path: String,
-    keys: Vec<ContentSource>,
-    is_hashed: bool,
-    present: bool,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that SSH clients know the public keys of a server. Keeps the entries of other servers.
 ///
 /// ```
@@ -57,26 +44,32 @@ pub struct KnownHostBuilder {
 ///
 /// If the file is missing, it is created with owner root and mode 0644. To manage a user's `known_hosts` file, also
 /// declare `file(PATH).owner(…)`.
-pub fn known_host(host: impl Into<String>) -> KnownHostBuilder {
-    KnownHostBuilder {
-        host: host.into().to_ascii_lowercase(),
-        port: 22,
-        path: "/etc/ssh/ssh_known_hosts".to_owned(),
-        keys: Vec::new(),
-        is_hashed: false,
-        present: true,
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl KnownHostBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(known_host, standalone)]
+pub struct KnownHostBuilder {
+    #[param(argument, map = |host: String| host.to_ascii_lowercase())]
+    host: String,
+    #[param(skip, default = 22)]
+    port: u16,
+    /// Sets the path of the `known_hosts` file. Defaults to `/etc/ssh/ssh_known_hosts`, which applies to all users.
+    #[param(default = "/etc/ssh/ssh_known_hosts")]
+    path: String,
     /// Adds public keys, given as text or as an observed value. Accepts the content of a `.pub` file or the output of
     /// `ssh-keyscan`.
-    pub fn key(mut self, key: impl IntoContent) -> Self {
-        self.keys.push(key.into_content());
-        self
-    }
+    #[param(each = key)]
+    keys: Vec<ContentSource>,
+    /// Hashes the server's name in newly added lines, like the SSH option `HashKnownHosts`.
+    #[param(method = hashed)]
+    is_hashed: bool,
+    /// Ensures that the file has no key for the server.
+    #[param(absent)]
+    present: bool,
+    deferred_error: DeferredError,
+}
 
+#[reference]
+impl KnownHostBuilder {
     /// Sets the port of the server. Defaults to 22.
     pub fn port(mut self, port: u16) -> Self {
         if port == 0 {
@@ -84,24 +77,6 @@ impl KnownHostBuilder {
             self.deferred_error.catch(Err::<(), _>(error));
         }
         self.port = port;
-        self
-    }
-
-    /// Sets the path of the `known_hosts` file. Defaults to `/etc/ssh/ssh_known_hosts`, which applies to all users.
-    pub fn path(mut self, path: impl Into<String>) -> Self {
-        self.path = path.into();
-        self
-    }
-
-    /// Hashes the server's name in newly added lines, like the SSH option `HashKnownHosts`.
-    pub const fn hashed(mut self) -> Self {
-        self.is_hashed = true;
-        self
-    }
-
-    /// Ensures that the file has no key for the server.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
         self
     }
 

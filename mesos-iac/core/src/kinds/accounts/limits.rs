@@ -25,16 +25,6 @@ const LIMIT_NAMES: [&str; 19] = [
     "stack",
 ];
 
-/// Builder for resource limits; see [`limits()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct LimitsBuilder {
-    name: String,
-    present: bool,
-    lines: Vec<String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that login sessions have resource limits. Declares the [`File`](crate::kinds::File)
 /// `/etc/security/limits.d/NAME.conf`.
 ///
@@ -49,15 +39,21 @@ pub struct LimitsBuilder {
 /// ```
 ///
 /// The limits apply from the next login. They do not affect systemd services: set `LimitNOFILE` in the unit instead.
-pub fn limits(name: impl Into<String>) -> LimitsBuilder {
-    LimitsBuilder {
-        name: name.into(),
-        present: true,
-        lines: Vec::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(limits, standalone)]
+pub struct LimitsBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the file with these limits does not exist.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    lines: Vec<String>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl LimitsBuilder {
     /// Sets a soft limit, which users may raise up to the hard limit. `domain` is a user, a `@group`, or `*` for all
     /// users. `item` is a resource such as `nofile`. `value` is a number or `unlimited`.
@@ -79,12 +75,6 @@ impl LimitsBuilder {
         let domain = domain.as_text();
         let item = item.as_text();
         self.add_limit(domain, "-", item, &value.to_string())
-    }
-
-    /// Ensures that the file with these limits does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
     }
 
     fn add_limit(mut self, domain: &str, kind: &str, item: &str, value: &str) -> Self {

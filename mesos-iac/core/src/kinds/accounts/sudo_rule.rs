@@ -2,20 +2,6 @@ use crate::kinds::files::rendered::root_owned_file;
 use crate::kinds::prelude::*;
 use crate::kinds::{File, file};
 
-/// Builder for a `sudo` rule; see [`sudo_rule()`].
-#[derive(Debug, Clone, Default)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct SudoRuleBuilder {
-    name: String,
-    is_absent: bool,
-    users: Vec<String>,
-    run_as: Vec<String>,
-    tags: Vec<&'static str>,
-    commands: Vec<String>,
-    lines: Vec<String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that users may run commands with `sudo`. Declares the [`File`] `/etc/sudoers.d/NAME`.
 ///
 /// ```
@@ -34,13 +20,34 @@ pub struct SudoRuleBuilder {
 ///
 /// The rule takes effect only if `/etc/sudoers` contains `@includedir /etc/sudoers.d` or `#includedir /etc/sudoers.d`.
 /// The resource neither checks nor adds that line.
-pub fn sudo_rule(name: impl Into<String>) -> SudoRuleBuilder {
-    SudoRuleBuilder {
-        name: name.into(),
-        ..SudoRuleBuilder::default()
-    }
+#[derive(Debug, Clone, Default, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(sudo_rule, standalone)]
+pub struct SudoRuleBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the file with this rule does not exist.
+    #[param(method = absent)]
+    is_absent: bool,
+    #[param(skip)]
+    users: Vec<String>,
+    /// Allows the commands to run as this user, or as any user with `ALL`. The default is root.
+    #[param(each = run_as(user), parse = |user| format_account("", user))]
+    run_as: Vec<String>,
+    #[param(skip)]
+    tags: Vec<&'static str>,
+    /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
+    /// arguments are allowed. `*` matches any text.
+    #[param(each = command, parse = escape_command)]
+    commands: Vec<String>,
+    /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
+    /// rule.
+    #[param(each = line, parse = |line| validate_single_line("sudoers line", line))]
+    lines: Vec<String>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl SudoRuleBuilder {
     /// Adds a user to whom the rule applies.
     pub fn user<D>(mut self, user: impl Text<D>) -> Self {
@@ -56,21 +63,6 @@ impl SudoRuleBuilder {
         self
     }
 
-    /// Allows the commands to run as this user, or as any user with `ALL`. The default is root.
-    pub fn run_as<D>(mut self, user: impl Text<D>) -> Self {
-        let user = user.as_text();
-        self.run_as.extend(self.deferred_error.catch(format_account("", user)));
-        self
-    }
-
-    /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
-    /// arguments are allowed. `*` matches any text.
-    pub fn command<D>(mut self, command: impl Text<D>) -> Self {
-        let command = command.as_text();
-        self.commands.extend(self.deferred_error.catch(escape_command(command)));
-        self
-    }
-
     /// Allows the commands without a password (`NOPASSWD`).
     pub fn no_password(mut self) -> Self {
         self.tags.push("NOPASSWD: ");
@@ -80,21 +72,6 @@ impl SudoRuleBuilder {
     /// Lets the user set environment variables for the commands (`SETENV`).
     pub fn set_env(mut self) -> Self {
         self.tags.push("SETENV: ");
-        self
-    }
-
-    /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
-    /// rule.
-    pub fn line<D>(mut self, line: impl Text<D>) -> Self {
-        let line = line.as_text();
-        self.lines
-            .extend(self.deferred_error.catch(validate_single_line("sudoers line", line)));
-        self
-    }
-
-    /// Ensures that the file with this rule does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.is_absent = true;
         self
     }
 

@@ -4,36 +4,6 @@ use super::password::{PASSWORD_PROPERTY, Password};
 use crate::kinds::prelude::*;
 use crate::model::{AccountChange, Observed};
 
-/// A user account; see [`user()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.user", key = name)]
-pub struct User {
-    name: String,
-    present: bool,
-    uid: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    observed_uid: Option<String>,
-    group: Option<String>,
-    groups: Option<Vec<String>>,
-    comment: Option<String>,
-    home: Option<AbsPath>,
-    shell: Option<AbsPath>,
-    system: bool,
-    create_home: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    password: Option<Password>,
-}
-
-/// Builder for a [`User`]; see [`user()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct UserBuilder {
-    user: User,
-    names: ByFamily<String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a user exists with the given ID, groups, home directory and shell.
 ///
 /// ```
@@ -45,48 +15,48 @@ pub struct UserBuilder {
 /// ```
 ///
 /// Properties that are not set are left unchanged. A sandbox stores no passwords, so the password is not checked there.
-pub fn user(name: impl Into<String>) -> UserBuilder {
-    UserBuilder {
-        user: User {
-            name: name.into(),
-            present: true,
-            uid: None,
-            observed_uid: None,
-            group: None,
-            groups: None,
-            comment: None,
-            home: None,
-            shell: None,
-            system: false,
-            create_home: false,
-            password: None,
-        },
-        deferred_error: DeferredError::default(),
-        names: by_family(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.user", key = name)]
+#[builder(user, check = check_options)]
+pub struct User {
+    #[param(argument, named_on)]
+    name: String,
+    /// Ensures that the user does not exist. The home directory is kept.
+    #[param(absent)]
+    present: bool,
+    /// Sets the numeric ID. Unmanaged by default.
+    uid: Option<u32>,
+    #[param(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    observed_uid: Option<String>,
+    /// Sets the primary group. By default, a new user gets a group named after the user.
+    #[param(parse = validate_account_name)]
+    group: Option<String>,
+    #[param(skip)]
+    groups: Option<Vec<String>>,
+    /// Sets the account's comment field, which holds the user's full name. Unmanaged by default.
+    comment: Option<String>,
+    /// Sets the path of the home directory. Use [`create_home`](Self::create_home) to create it.
+    home: Option<AbsPath>,
+    /// Sets the login shell. Unmanaged by default.
+    shell: Option<AbsPath>,
+    /// Creates a system account, with an ID from the range for system accounts. Has no effect on an existing user.
+    system: bool,
+    /// Creates the home directory if it does not exist, and fills it with the files from `/etc/skel`.
+    create_home: bool,
+    #[param(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    password: Option<Password>,
 }
 
+#[reference]
 impl UserBuilder {
-    named_on_method!("name");
-
-    /// Sets the numeric ID. Unmanaged by default.
-    pub const fn uid(mut self, uid: u32) -> Self {
-        self.user.uid = Some(uid);
-        self
-    }
-
     /// Sets the numeric user ID to a value that is observed during the run, such as the ID that the same user has on a
     /// file server.
     pub fn observed_uid(mut self, uid: &Observed<u32>) -> Self {
-        self.user.uid = None;
-        self.user.observed_uid = Some(uid.to_string());
-        self
-    }
-
-    /// Sets the primary group. By default, a new user gets a group named after the user.
-    pub fn group<D>(mut self, group: impl Text<D>) -> Self {
-        let group = group.as_text();
-        self.user.group = self.deferred_error.catch(validate_account_name(group));
+        self.resource.uid = None;
+        self.resource.observed_uid = Some(uid.to_string());
         self
     }
 
@@ -94,7 +64,7 @@ impl UserBuilder {
     /// [`group_member`](crate::kinds::group_member()) declares the membership. By default, the groups are not managed.
     pub fn groups<'a>(mut self, groups: impl IntoIterator<Item = &'a str>) -> Self {
         let names: Result<Vec<String>> = groups.into_iter().map(validate_account_name).collect();
-        self.user.groups = self.deferred_error.catch(names).map(|mut names| {
+        self.resource.groups = self.deferred_error.catch(names).map(|mut names| {
             names.sort();
             names.dedup();
             names
@@ -102,89 +72,32 @@ impl UserBuilder {
         self
     }
 
-    /// Sets the account's comment field, which holds the user's full name. Unmanaged by default.
-    pub fn comment(mut self, comment: impl Into<String>) -> Self {
-        self.user.comment = Some(comment.into());
-        self
-    }
-
-    /// Sets the path of the home directory. Use [`create_home`](Self::create_home) to create it.
-    pub fn home<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.user.home = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
-    /// Creates the home directory if it does not exist, and fills it with the files from `/etc/skel`.
-    pub const fn create_home(mut self) -> Self {
-        self.user.create_home = true;
-        self
-    }
-
-    /// Sets the login shell. Unmanaged by default.
-    pub fn shell<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.user.shell = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
     /// Sets the password hash, such as the output of `openssl passwd -6`. The hash never appears in command-line
     /// arguments, plans or logs. Unmanaged by default.
     pub fn password_hash(mut self, hash: Secret) -> Self {
-        self.user.password = Some(Password::Hash(hash));
+        self.resource.password = Some(Password::Hash(hash));
         self
     }
 
     /// Sets the password hash only if the user has no password yet. A password that the user sets later is kept.
     pub fn initial_password_hash(mut self, hash: Secret) -> Self {
-        self.user.password = Some(Password::InitialHash(hash));
+        self.resource.password = Some(Password::InitialHash(hash));
         self
     }
 
     /// Locks the password, instead of setting a hash. SSH keys still work if `sshd` uses PAM.
     pub fn lock_password(mut self) -> Self {
-        self.user.password = Some(Password::Locked);
+        self.resource.password = Some(Password::Locked);
         self
-    }
-
-    /// Creates a system account, with an ID from the range for system accounts. Has no effect on an existing user.
-    pub const fn system(mut self) -> Self {
-        self.user.system = true;
-        self
-    }
-
-    /// Ensures that the user does not exist. The home directory is kept.
-    pub const fn absent(mut self) -> Self {
-        self.user.present = false;
-        self
-    }
-}
-
-impl Declare for UserBuilder {
-    type Out = User;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.user", &*self.user.name)?)
-    }
-
-    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
-        match self.names.get(host)? {
-            Some(name) => Ok(ResourceId::new("core.user", name)?),
-            None => self.identity(),
-        }
-    }
-
-    fn build(mut self, host: &HostView<'_>) -> Result<User> {
-        self.user.name = self.names.get(host)?.unwrap_or(self.user.name);
-        self.deferred_error.check()?;
-        validate_new_account_name(&self.user.name)?;
-        self.user.validate()?;
-        Ok(self.user)
     }
 }
 
 impl User {
+    fn check_options(&self) -> Result<()> {
+        validate_new_account_name(&self.name)?;
+        self.validate()
+    }
+
     /// Returns the name of the user.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -265,9 +178,9 @@ impl Converge for User {
     merge_method!({
         name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,
         group: either, groups: either, comment: either, home: either, shell: either, password: either,
-    }, |user, host| {
+    }, |user, _host| {
         require_one_id(user.uid, user.observed_uid.as_deref())?;
-        UserBuilder { user, ..self::user("") }.build(host)
+        user.check_options().map(|()| user)
     });
 
     fn validate(&self) -> Result<()> {
@@ -340,7 +253,7 @@ impl Converge for User {
         self.present.then(|| {
             Box::new(Self {
                 present: false,
-                ..user(&*self.name).user
+                ..user(&*self.name).resource
             }) as _
         })
     }

@@ -1,5 +1,4 @@
-use super::engine::engine_methods;
-use super::engine::{Engine, id_without_prefix, json_text, short_id};
+use super::engine::{Engine, engine_methods, id_without_prefix, json_text, short_id};
 use crate::kinds::prelude::*;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -41,19 +40,6 @@ struct ProjectRecord {
     containers: BTreeMap<String, String>,
 }
 
-/// Builder for a [`ComposeProject`]; see [`compose_project()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ComposeProjectBuilder {
-    name: String,
-    engine: Engine,
-    present: bool,
-    inputs: ProjectInputs,
-    tool: ToolEnvironment,
-    variables: VariableSources,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that the services of a Compose project are running.
 ///
 /// Runs `compose up` if the resolved configuration or an image has changed, or if a container has been stopped, removed
@@ -69,21 +55,29 @@ pub struct ComposeProjectBuilder {
 /// ```
 ///
 /// `--prune` removes the containers and networks of the project, and keeps its volumes and images.
-pub fn compose_project(name: impl Into<String>) -> ComposeProjectBuilder {
-    ComposeProjectBuilder {
-        name: name.into(),
-        engine: Engine::default(),
-        present: true,
-        inputs: ProjectInputs::default(),
-        tool: ToolEnvironment::default(),
-        variables: VariableSources::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(compose_project, standalone)]
+pub struct ComposeProjectBuilder {
+    #[param(argument)]
+    name: String,
+    #[param(skip)]
+    engine: Engine,
+    /// Removes the containers and networks of the project, but keeps its volumes and images. No Compose file is
+    /// required.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    inputs: ProjectInputs,
+    #[param(skip)]
+    tool: ToolEnvironment,
+    #[param(skip)]
+    variables: VariableSources,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl ComposeProjectBuilder {
-    engine_methods!();
-
     /// Adds a Compose file, given by its path on the host. Later files override earlier ones. The directory of the
     /// first file is the project directory.
     pub fn file<D>(mut self, path: impl Text<D>) -> Self {
@@ -116,14 +110,9 @@ impl ComposeProjectBuilder {
         self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
         self
     }
-
-    /// Removes the containers and networks of the project, but keeps its volumes and images. No Compose file is
-    /// required.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
 }
+
+engine_methods!(ComposeProjectBuilder);
 
 impl Declare for ComposeProjectBuilder {
     type Out = ComposeProject;

@@ -1,6 +1,5 @@
-use super::engine::engine_methods;
 use super::engine::{
-    Engine, id_without_prefix, json_items, json_text, short_id, validate_object_name, with_default_tag,
+    Engine, engine_methods, id_without_prefix, json_items, json_text, short_id, validate_object_name, with_default_tag,
 };
 use super::settings::{Settings, is_network_mode};
 use super::sidecars::{compare_parents, has_outdated_namespace, restart_sidecars};
@@ -38,20 +37,6 @@ enum DesiredState {
     Absent,
 }
 
-/// Builder for a [`Container`]; see [`container()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ContainerBuilder {
-    name: String,
-    engine: Engine,
-    state: DesiredState,
-    settings: Settings,
-    variables: VariableSources,
-    waits_until_healthy: bool,
-    timeout: Option<HumanDuration>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a Docker or Podman container is running.
 ///
 /// The container is recreated only if its declaration or its image changes. If the new container does not start, the
@@ -74,22 +59,31 @@ pub struct ContainerBuilder {
 ///
 /// Recreating or pruning a container deletes the files that were written inside it. Keep data in named volumes or in
 /// directories of the host.
-pub fn container(name: impl Into<String>) -> ContainerBuilder {
-    ContainerBuilder {
-        name: name.into(),
-        engine: Engine::default(),
-        state: DesiredState::Running,
-        settings: Settings::default(),
-        variables: VariableSources::new(),
-        waits_until_healthy: false,
-        timeout: None,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(container, standalone)]
+pub struct ContainerBuilder {
+    #[param(argument)]
+    name: String,
+    #[param(skip)]
+    engine: Engine,
+    #[param(skip, default = DesiredState::Running)]
+    state: DesiredState,
+    #[param(skip)]
+    settings: Settings,
+    #[param(skip)]
+    variables: VariableSources,
+    /// Ensures that the container is healthy. After each start, mesos-iac waits until the health check passes. An
+    /// unhealthy container is restarted.
+    #[param(method = wait_until_healthy)]
+    waits_until_healthy: bool,
+    #[param(skip)]
+    timeout: Option<HumanDuration>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl ContainerBuilder {
-    engine_methods!();
-
     /// Sets the image, such as `nginx:1.27`. Required unless the container is absent.
     pub fn image(self, image: impl Into<String>) -> Self {
         self.set_option("image", [with_default_tag(image.into())])
@@ -274,13 +268,6 @@ impl ContainerBuilder {
         self.set_option("health retries", [count.to_string()])
     }
 
-    /// Ensures that the container is healthy. After each start, mesos-iac waits until the health check passes. An
-    /// unhealthy container is restarted.
-    pub const fn wait_until_healthy(mut self) -> Self {
-        self.waits_until_healthy = true;
-        self
-    }
-
     /// Treats the container as a job that must exit with status 0, such as a database migration. The job runs again
     /// only after a failure, or when the container is recreated or restarted. By default, `.restart_on(…)` reruns the
     /// job at the end of the run. Add `.immediately()` to rerun it before the resources that depend on it are applied.
@@ -350,6 +337,8 @@ impl ContainerBuilder {
         self
     }
 }
+
+engine_methods!(ContainerBuilder);
 
 impl Declare for ContainerBuilder {
     type Out = Container;

@@ -313,19 +313,22 @@ pub(super) fn with_default_tag(image: String) -> String {
 
 /// Defines the builder methods `podman` and `socket`. The builder needs the fields `engine` and `deferred_error`.
 macro_rules! engine_methods {
-    () => {
-        /// Uses Podman instead of Docker. Podman runs as root, and the systemd unit `podman.socket` must be active.
-        pub fn podman(mut self) -> Self {
-            self.engine.is_podman = true;
-            self
-        }
+    ($builder:ident $(, $resource:ident)?) => {
+        #[reference]
+        impl $builder {
+            /// Uses Podman instead of Docker. Podman runs as root, and the systemd unit `podman.socket` must be active.
+            pub fn podman(mut self) -> Self {
+                self$(.$resource)?.engine.is_podman = true;
+                self
+            }
 
-        /// Sets the Unix socket of Docker or Podman, such as the socket of a rootless engine. Defaults to the
-        /// system-wide socket.
-        pub fn socket<D>(mut self, path: impl crate::words::Text<D>) -> Self {
-            let path = path.as_text();
-            self.engine.socket = self.deferred_error.catch(crate::words::AbsPath::new(path));
-            self
+            /// Sets the Unix socket of Docker or Podman, such as the socket of a rootless engine. Defaults to the
+            /// system-wide socket.
+            pub fn socket<D>(mut self, path: impl Text<D>) -> Self {
+                let path = path.as_text();
+                self$(.$resource)?.engine.socket = self.deferred_error.catch(AbsPath::new(path));
+                self
+            }
         }
     };
 }

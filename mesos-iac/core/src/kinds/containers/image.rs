@@ -1,38 +1,11 @@
-use super::engine::engine_methods;
 use super::engine::{
-    CHANGE_TIMEOUT, Engine, id_without_prefix, json_items, json_text, short_id, validate_image_name, with_default_tag,
+    CHANGE_TIMEOUT, Engine, engine_methods, id_without_prefix, json_items, json_text, short_id, validate_image_name,
+    with_default_tag,
 };
 use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
 use serde_json::json;
-
-/// A Docker or Podman image; see [`container_image()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.container-image", key = key)]
-pub struct ContainerImage {
-    key: String,
-    name: String,
-    engine: Engine,
-    present: bool,
-    archive: Option<AbsPath>,
-    follows_tag: bool,
-    login: Option<(String, Content)>,
-}
-
-/// Builder for a [`ContainerImage`]; see [`container_image()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ContainerImageBuilder {
-    name: String,
-    engine: Engine,
-    present: bool,
-    archive: Option<AbsPath>,
-    follows_tag: bool,
-    login: Option<(String, Content)>,
-    deferred_error: DeferredError,
-}
 
 /// Ensures that Docker or Podman has an image.
 ///
@@ -47,63 +20,49 @@ pub struct ContainerImageBuilder {
 /// # Ok(())
 /// # }
 /// ```
-pub fn container_image(name: impl Into<String>) -> ContainerImageBuilder {
-    ContainerImageBuilder {
-        name: with_default_tag(name.into()),
-        engine: Engine::default(),
-        present: true,
-        archive: None,
-        follows_tag: false,
-        login: None,
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl ContainerImageBuilder {
-    engine_methods!();
-
-    /// Loads the image from a file that `docker save` wrote. The image is loaded again whenever the file contains a
-    /// different image.
-    pub fn archive<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.archive = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
-    /// Keeps the image up to date with its tag. Every plan and every run queries the registry. If the tag points to a
-    /// different image, a run pulls that image. Requires Docker.
-    pub const fn follow_tag(mut self) -> Self {
-        self.follows_tag = true;
-        self
-    }
-
-    /// Logs in to the registry for this image. The password is never written to a file.
-    pub fn login(mut self, user: impl Into<String>, password: Secret) -> Self {
-        self.login = Some((user.into(), Content::secret(password.source().clone())));
-        self
-    }
-
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container-image", key = key)]
+#[builder(container_image, check = check_options)]
+pub struct ContainerImage {
+    #[param(computed = key)]
+    key: String,
+    #[param(argument, map = with_default_tag)]
+    name: String,
+    #[param(skip)]
+    engine: Engine,
     /// Removes this name from the local images. Removing the last name of an image deletes the image, which fails if a
     /// container uses it.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
+    #[param(absent)]
+    present: bool,
+    /// Loads the image from a file that `docker save` wrote. The image is loaded again whenever the file contains a
+    /// different image.
+    archive: Option<AbsPath>,
+    /// Keeps the image up to date with its tag. Every plan and every run queries the registry. If the tag points to a
+    /// different image, a run pulls that image. Requires Docker.
+    #[param(method = follow_tag)]
+    follows_tag: bool,
+    #[param(skip)]
+    login: Option<(String, Content)>,
+}
+
+#[reference]
+impl ContainerImageBuilder {
+    /// Logs in to the registry for this image. The password is never written to a file.
+    pub fn login(mut self, user: impl Into<String>, password: Secret) -> Self {
+        self.resource.login = Some((user.into(), Content::secret(password.source().clone())));
         self
     }
 }
 
-impl Declare for ContainerImageBuilder {
-    type Out = ContainerImage;
-    crate::amendable!();
+engine_methods!(ContainerImageBuilder, resource);
 
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new(
-            "core.container-image",
-            self.engine.resource_key(&self.name),
-        )?)
+impl ContainerImage {
+    fn key(&self) -> String {
+        self.engine.resource_key(&self.name)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<ContainerImage> {
-        self.deferred_error.check()?;
+    fn check_options(&self) -> Result<()> {
         validate_image_name(&self.name)?;
         let invalid = |problem: &str| Err(Error::message(format!("invalid image {}: {problem}", self.name)));
         if self.archive.is_some() && (self.follows_tag || self.login.is_some()) {
@@ -112,19 +71,9 @@ impl Declare for ContainerImageBuilder {
         if self.follows_tag && self.engine.is_podman {
             return invalid("`.follow_tag()` needs Docker; with Podman, declare a new tag or a digest");
         }
-        Ok(ContainerImage {
-            key: self.engine.resource_key(&self.name),
-            name: self.name,
-            engine: self.engine,
-            present: self.present,
-            archive: self.archive,
-            follows_tag: self.follows_tag,
-            login: self.login,
-        })
+        Ok(())
     }
-}
 
-impl ContainerImage {
     /// Returns the registry credentials, encoded for the header `X-Registry-Auth`.
     fn encode_credentials(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let Some((user, password)) = &self.login else {

@@ -1,42 +1,8 @@
-use super::engine::engine_methods;
-use super::engine::{Engine, json_items, json_text, validate_object_name};
+use super::engine::{Engine, engine_methods, json_items, json_text, validate_object_name};
 use crate::kinds::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-
-/// A Docker or Podman network; see [`container_network()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.container-network", key = key)]
-pub struct ContainerNetwork {
-    key: String,
-    name: String,
-    engine: Engine,
-    present: bool,
-    settings: Settings,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Settings {
-    driver: Option<String>,
-    subnets: Vec<String>,
-    gateways: Vec<String>,
-    is_internal: bool,
-    options: BTreeMap<String, String>,
-}
-
-/// Builder for a [`ContainerNetwork`]; see [`container_network()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ContainerNetworkBuilder {
-    name: String,
-    engine: Engine,
-    present: bool,
-    settings: Settings,
-    deferred_error: DeferredError,
-}
 
 /// Ensures that a Docker or Podman network exists.
 ///
@@ -50,81 +16,69 @@ pub struct ContainerNetworkBuilder {
 ///
 /// An existing network whose settings differ from the declared ones is replaced. The replacement fails while containers
 /// use the network.
-pub fn container_network(name: impl Into<String>) -> ContainerNetworkBuilder {
-    ContainerNetworkBuilder {
-        name: name.into(),
-        engine: Engine::default(),
-        present: true,
-        settings: Settings::default(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container-network", key = key)]
+#[builder(container_network, check = validate)]
+pub struct ContainerNetwork {
+    #[param(computed = key)]
+    key: String,
+    #[param(argument)]
+    name: String,
+    #[param(skip)]
+    engine: Engine,
+    /// Ensures that the network does not exist.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    settings: Settings,
 }
 
-impl ContainerNetworkBuilder {
-    engine_methods!();
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Settings {
+    driver: Option<String>,
+    subnets: Vec<String>,
+    gateways: Vec<String>,
+    is_internal: bool,
+    options: BTreeMap<String, String>,
+}
 
+#[reference]
+impl ContainerNetworkBuilder {
     /// Sets the driver, such as `macvlan`. Defaults to `bridge`.
     pub fn driver(mut self, driver: impl Into<String>) -> Self {
-        self.settings.driver = Some(driver.into());
+        self.resource.settings.driver = Some(driver.into());
         self
     }
 
     /// Adds an IPv4 or IPv6 subnet, such as `172.30.0.0/24`. By default, the engine chooses an IPv4 subnet.
     pub fn subnet(mut self, subnet: impl Into<String>) -> Self {
-        self.settings.subnets.push(subnet.into());
+        self.resource.settings.subnets.push(subnet.into());
         self
     }
 
     /// Makes `address` the gateway of the subnet that contains it. By default, the gateway is the first address of the
     /// subnet.
     pub fn gateway(mut self, address: impl Into<String>) -> Self {
-        self.settings.gateways.push(address.into());
+        self.resource.settings.gateways.push(address.into());
         self
     }
 
     /// Isolates the network, so that it has no route to other networks.
     pub const fn internal(mut self) -> Self {
-        self.settings.is_internal = true;
+        self.resource.settings.is_internal = true;
         self
     }
 
     /// Sets a driver option, such as `parent`.
     pub fn option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        self.settings.options.insert(name.into(), value.into());
-        self
-    }
-
-    /// Ensures that the network does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
+        self.resource.settings.options.insert(name.into(), value.into());
         self
     }
 }
 
-impl Declare for ContainerNetworkBuilder {
-    type Out = ContainerNetwork;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new(
-            "core.container-network",
-            self.engine.resource_key(&self.name),
-        )?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<ContainerNetwork> {
-        self.deferred_error.check()?;
-        let network = ContainerNetwork {
-            key: self.engine.resource_key(&self.name),
-            name: self.name,
-            engine: self.engine,
-            present: self.present,
-            settings: self.settings,
-        };
-        network.validate()?;
-        Ok(network)
-    }
-}
+engine_methods!(ContainerNetworkBuilder, resource);
 
 /// Returns the network address as a number: the first `length` bits of `address`, followed by zeros.
 fn network_address(address: IpAddr, length: u32) -> Option<u128> {
@@ -150,6 +104,10 @@ fn subnet_contains(subnet: &str, address: &str) -> bool {
 }
 
 impl ContainerNetwork {
+    fn key(&self) -> String {
+        self.engine.resource_key(&self.name)
+    }
+
     fn compare_settings(&self, network: &Value, diff: &mut Diff) {
         let settings = &self.settings;
         diff.compare(

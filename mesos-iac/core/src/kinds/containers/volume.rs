@@ -1,34 +1,7 @@
-use super::engine::engine_methods;
-use super::engine::{Engine, json_text, validate_object_name};
+use super::engine::{Engine, engine_methods, json_text, validate_object_name};
 use crate::kinds::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
-
-/// A Docker or Podman volume; see [`container_volume()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.container-volume", key = key)]
-#[resource(keep = "it may hold data; to delete the volume, declare it with `.absent()`")]
-pub struct ContainerVolume {
-    key: String,
-    name: String,
-    engine: Engine,
-    present: bool,
-    driver: Option<String>,
-    options: BTreeMap<String, String>,
-}
-
-/// Builder for a [`ContainerVolume`]; see [`container_volume()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ContainerVolumeBuilder {
-    name: String,
-    engine: Engine,
-    present: bool,
-    driver: Option<String>,
-    options: BTreeMap<String, String>,
-    deferred_error: DeferredError,
-}
 
 /// Ensures that a Docker or Podman volume exists.
 ///
@@ -42,61 +15,37 @@ pub struct ContainerVolumeBuilder {
 ///
 /// Only [`absent`](ContainerVolumeBuilder::absent) deletes a volume. `--prune` keeps the volume. The resource fails if
 /// the driver or options of an existing volume differ from the declared ones.
-pub fn container_volume(name: impl Into<String>) -> ContainerVolumeBuilder {
-    ContainerVolumeBuilder {
-        name: name.into(),
-        engine: Engine::default(),
-        present: true,
-        driver: None,
-        options: BTreeMap::new(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl ContainerVolumeBuilder {
-    engine_methods!();
-
-    /// Sets the driver. Defaults to `local`.
-    pub fn driver(mut self, driver: impl Into<String>) -> Self {
-        self.driver = Some(driver.into());
-        self
-    }
-
-    /// Sets a driver option, such as `type` or `device`.
-    pub fn option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        self.options.insert(name.into(), value.into());
-        self
-    }
-
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.container-volume", key = key)]
+#[resource(keep = "it may hold data; to delete the volume, declare it with `.absent()`")]
+#[builder(container_volume, check = check_options)]
+pub struct ContainerVolume {
+    #[param(computed = key)]
+    key: String,
+    #[param(argument)]
+    name: String,
+    #[param(skip)]
+    engine: Engine,
     /// Deletes the volume with its data. Fails while a container uses the volume.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    #[param(absent)]
+    present: bool,
+    /// Sets the driver. Defaults to `local`.
+    driver: Option<String>,
+    /// Sets a driver option, such as `type` or `device`.
+    #[param(each = option)]
+    options: BTreeMap<String, String>,
 }
 
-impl Declare for ContainerVolumeBuilder {
-    type Out = ContainerVolume;
-    crate::amendable!();
+engine_methods!(ContainerVolumeBuilder, resource);
 
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new(
-            "core.container-volume",
-            self.engine.resource_key(&self.name),
-        )?)
+impl ContainerVolume {
+    fn key(&self) -> String {
+        self.engine.resource_key(&self.name)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<ContainerVolume> {
-        self.deferred_error.check()?;
-        validate_object_name("volume", &self.name)?;
-        Ok(ContainerVolume {
-            key: self.engine.resource_key(&self.name),
-            name: self.name,
-            engine: self.engine,
-            present: self.present,
-            driver: self.driver,
-            options: self.options,
-        })
+    fn check_options(&self) -> Result<()> {
+        validate_object_name("volume", &self.name)
     }
 }
 

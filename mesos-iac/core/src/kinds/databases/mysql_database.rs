@@ -1,25 +1,5 @@
-use super::sql::{EXISTS_PROPERTY, Mysql, existence_diff, impl_declare, not_empty_error, option_file_method};
+use super::sql::{EXISTS_PROPERTY, Mysql, existence_diff, not_empty_error, option_file_method};
 use crate::kinds::prelude::*;
-
-/// A MySQL or MariaDB database; see [`mysql_database()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.mysql-database", key = key)]
-pub struct MysqlDatabase {
-    key: String,
-    server: Mysql,
-    name: String,
-    present: bool,
-    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
-    keeps_data: bool,
-    encoding: Option<String>,
-    collation: Option<String>,
-}
-
-/// Builder for [`MysqlDatabase`]; see [`mysql_database()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct MysqlDatabaseBuilder(MysqlDatabase);
 
 /// Ensures that a MySQL or MariaDB database exists.
 ///
@@ -33,37 +13,30 @@ pub struct MysqlDatabaseBuilder(MysqlDatabase);
 /// # Ok(())
 /// # }
 /// ```
-pub fn mysql_database(name: impl Into<String>) -> MysqlDatabaseBuilder {
-    MysqlDatabaseBuilder(MysqlDatabase {
-        name: name.into(),
-        present: true,
-        ..MysqlDatabase::default()
-    })
-}
-
-impl MysqlDatabaseBuilder {
-    /// Sets the character set, such as `utf8mb4`. Unmanaged by default.
-    pub fn encoding(mut self, encoding: impl Into<String>) -> Self {
-        self.0.encoding = Some(encoding.into());
-        self
-    }
-
-    /// Sets the collation, such as `utf8mb4_bin`. Unmanaged by default.
-    pub fn collation(mut self, collation: impl Into<String>) -> Self {
-        self.0.collation = Some(collation.into());
-        self
-    }
-
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-database", key = key)]
+#[builder(mysql_database, check = validate)]
+pub struct MysqlDatabase {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Mysql,
+    #[param(argument)]
+    name: String,
     /// Drops the database with all its data.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    option_file_method!();
+    #[param(absent)]
+    present: bool,
+    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
+    #[param(skip)]
+    keeps_data: bool,
+    /// Sets the character set, such as `utf8mb4`. Unmanaged by default.
+    encoding: Option<String>,
+    /// Sets the collation, such as `utf8mb4_bin`. Unmanaged by default.
+    collation: Option<String>,
 }
 
-impl_declare!(MysqlDatabaseBuilder, MysqlDatabase);
+option_file_method!(MysqlDatabaseBuilder);
 
 impl MysqlDatabase {
     fn key(&self) -> String {

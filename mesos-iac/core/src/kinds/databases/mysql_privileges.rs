@@ -1,6 +1,5 @@
 use super::sql::{
-    Mysql, account_host_method, impl_declare, option_file_method, privilege_methods, require_converged,
-    unknown_object_error,
+    Mysql, account_host_method, option_file_method, privilege_methods, require_converged, unknown_object_error,
 };
 use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
 use crate::kinds::prelude::*;
@@ -31,25 +30,6 @@ const PRIVILEGES: [&str; 20] = [
 ];
 const TABLE_PRIVILEGE_COUNT: usize = 13;
 
-/// The privileges of a MySQL or MariaDB account on a server, database or table; see [`mysql_privileges()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.mysql-privileges", key = key)]
-pub struct MysqlPrivileges {
-    key: String,
-    server: Mysql,
-    user: String,
-    host: String,
-    database: String,
-    table: Option<String>,
-    privileges: Privileges,
-}
-
-/// Builder for [`MysqlPrivileges`]; see [`mysql_privileges()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct MysqlPrivilegesBuilder(MysqlPrivileges);
-
 /// Ensures that a MySQL or MariaDB account has or lacks privileges on a database, a table or the server.
 ///
 /// Pass `*` as the database to select the whole server. In a database name, `_` and `%` are not wildcards. The check
@@ -63,30 +43,31 @@ pub struct MysqlPrivilegesBuilder(MysqlPrivileges);
 /// # Ok(())
 /// # }
 /// ```
-pub fn mysql_privileges(user: impl Into<String>, database: impl Into<String>) -> MysqlPrivilegesBuilder {
-    MysqlPrivilegesBuilder(MysqlPrivileges {
-        user: user.into(),
-        host: "localhost".to_owned(),
-        database: database.into(),
-        ..MysqlPrivileges::default()
-    })
-}
-
-impl MysqlPrivilegesBuilder {
-    account_host_method!();
-
-    privilege_methods!();
-
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-privileges", key = key)]
+#[builder(mysql_privileges, check = validate)]
+pub struct MysqlPrivileges {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Mysql,
+    #[param(argument)]
+    user: String,
+    #[param(skip, default = "localhost")]
+    host: String,
+    #[param(argument)]
+    database: String,
     /// Selects one table or view of the database.
-    pub fn on_table(mut self, name: impl Into<String>) -> Self {
-        self.0.table = Some(name.into());
-        self
-    }
-
-    option_file_method!();
+    #[param(method = on_table(name))]
+    table: Option<String>,
+    #[param(skip)]
+    privileges: Privileges,
 }
 
-impl_declare!(MysqlPrivilegesBuilder, MysqlPrivileges);
+account_host_method!(MysqlPrivilegesBuilder);
+privilege_methods!(MysqlPrivilegesBuilder);
+option_file_method!(MysqlPrivilegesBuilder);
 
 impl MysqlPrivileges {
     fn key(&self) -> String {

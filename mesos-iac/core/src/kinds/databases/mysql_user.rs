@@ -1,32 +1,11 @@
 use super::sql::{
-    EXISTS_PROPERTY, Mysql, Rows, account_host_method, existence_diff, impl_declare, option_file_method,
-    require_converged,
+    EXISTS_PROPERTY, Mysql, Rows, account_host_method, existence_diff, option_file_method, require_converged,
 };
 use super::sql_password::{Password, redact_hash};
 use crate::kinds::prelude::*;
 
 const NATIVE_PLUGIN: &str = "mysql_native_password";
 const SHA2_PLUGIN: &str = "caching_sha2_password";
-
-/// A MySQL or MariaDB account; see [`mysql_user()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.mysql-user", key = key)]
-pub struct MysqlUser {
-    key: String,
-    server: Mysql,
-    name: String,
-    host: String,
-    present: bool,
-    password: Option<Secret>,
-    unix_socket: bool,
-    connection_limit: Option<u32>,
-}
-
-/// Builder for [`MysqlUser`]; see [`mysql_user()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct MysqlUserBuilder(MysqlUser);
 
 /// Ensures that a MySQL or MariaDB account exists.
 ///
@@ -41,46 +20,42 @@ pub struct MysqlUserBuilder(MysqlUser);
 /// # Ok(())
 /// # }
 /// ```
-pub fn mysql_user(name: impl Into<String>) -> MysqlUserBuilder {
-    MysqlUserBuilder(MysqlUser {
-        name: name.into(),
-        host: "localhost".to_owned(),
-        present: true,
-        ..MysqlUser::default()
-    })
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.mysql-user", key = key)]
+#[builder(mysql_user, check = validate)]
+pub struct MysqlUser {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Mysql,
+    #[param(argument)]
+    name: String,
+    #[param(skip, default = "localhost")]
+    host: String,
+    /// Drops the account.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    password: Option<Secret>,
+    /// Lets the system user of the same name log in over the socket, without a password.
+    unix_socket: bool,
+    /// Sets the maximum number of connections, or 0 for the default of the server. Unmanaged by default.
+    #[param(method = connection_limit(limit))]
+    connection_limit: Option<u32>,
 }
 
+#[reference]
 impl MysqlUserBuilder {
-    account_host_method!();
-
     /// Sets the password. The server receives only its hash.
     pub fn password(mut self, password: &Secret) -> Self {
-        self.0.password = Some(password.clone());
+        self.resource.password = Some(password.clone());
         self
     }
-
-    /// Lets the system user of the same name log in over the socket, without a password.
-    pub const fn unix_socket(mut self) -> Self {
-        self.0.unix_socket = true;
-        self
-    }
-
-    /// Sets the maximum number of connections, or 0 for the default of the server. Unmanaged by default.
-    pub const fn connection_limit(mut self, limit: u32) -> Self {
-        self.0.connection_limit = Some(limit);
-        self
-    }
-
-    /// Drops the account.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    option_file_method!();
 }
 
-impl_declare!(MysqlUserBuilder, MysqlUser);
+account_host_method!(MysqlUserBuilder);
+option_file_method!(MysqlUserBuilder);
 
 impl MysqlUser {
     fn key(&self) -> String {

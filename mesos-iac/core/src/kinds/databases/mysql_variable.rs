@@ -1,4 +1,4 @@
-use super::sql::{Mysql, impl_declare, option_file_method, require_converged};
+use super::sql::{Mysql, option_file_method, require_converged};
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 
@@ -19,7 +19,9 @@ pub struct MysqlVariable {
 /// Builder for a [`MysqlVariable`]; see [`mysql_variable()`].
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct MysqlVariableBuilder(MysqlVariable);
+pub struct MysqlVariableBuilder {
+    resource: MysqlVariable,
+}
 
 /// Ensures that a global variable has the given value on a running MySQL or MariaDB server.
 ///
@@ -35,26 +37,36 @@ pub struct MysqlVariableBuilder(MysqlVariable);
 /// The value lasts until the server restarts. To make it permanent, also write it to an option file, as in the example.
 /// Give sizes in bytes. The resource fails if the server reports a different value after the change, for example a
 /// rounded one. `--prune` does not reset the variable.
+#[reference]
 pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVariableBuilder {
-    MysqlVariableBuilder(MysqlVariable {
-        key: String::new(),
-        name: name.into().to_ascii_lowercase().replace('-', "_"),
-        value: value.to_string(),
-        server: Mysql::default(),
-    })
+    let name = name.into().to_ascii_lowercase().replace('-', "_");
+    MysqlVariableBuilder {
+        resource: MysqlVariable {
+            key: name.clone(),
+            name,
+            value: value.to_string(),
+            server: Mysql::default(),
+        },
+    }
 }
 
-impl MysqlVariableBuilder {
-    option_file_method!();
-}
+option_file_method!(MysqlVariableBuilder);
 
-impl_declare!(MysqlVariableBuilder, MysqlVariable);
+impl Declare for MysqlVariableBuilder {
+    type Out = MysqlVariable;
+    crate::amendable!();
 
-impl MysqlVariable {
-    fn key(&self) -> String {
-        self.name.clone()
+    fn identity(&self) -> Result<ResourceId> {
+        Ok(self.resource.id()?)
     }
 
+    fn build(self, _: &HostView<'_>) -> Result<MysqlVariable> {
+        self.resource.validate()?;
+        Ok(self.resource)
+    }
+}
+
+impl MysqlVariable {
     fn current_value(&self, system: &dyn ReadSystem) -> Result<String> {
         let query = |sql: &str| self.server.client(system)?.query(system, sql);
         let key = format!("MySQL variables {:?}", self.server.option_file);

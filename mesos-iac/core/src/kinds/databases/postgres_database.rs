@@ -1,31 +1,5 @@
-use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
-};
+use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, not_empty_error, port_method, unknown_object_error};
 use crate::kinds::prelude::*;
-
-/// A PostgreSQL database; see [`postgres_database()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.postgres-database", key = key)]
-pub struct PostgresDatabase {
-    key: String,
-    server: Postgres,
-    name: String,
-    present: bool,
-    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
-    keeps_data: bool,
-    owner: Option<String>,
-    encoding: Option<String>,
-    lc_collate: Option<String>,
-    lc_ctype: Option<String>,
-    template: Option<String>,
-    connection_limit: Option<i32>,
-}
-
-/// Builder for [`PostgresDatabase`]; see [`postgres_database()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PostgresDatabaseBuilder(PostgresDatabase);
 
 /// Ensures that a PostgreSQL database exists.
 ///
@@ -39,68 +13,53 @@ pub struct PostgresDatabaseBuilder(PostgresDatabase);
 /// # Ok(())
 /// # }
 /// ```
-pub fn postgres_database(name: impl Into<String>) -> PostgresDatabaseBuilder {
-    PostgresDatabaseBuilder(PostgresDatabase {
-        name: name.into(),
-        present: true,
-        ..PostgresDatabase::default()
-    })
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-database", key = key)]
+#[builder(postgres_database, check = validate)]
+pub struct PostgresDatabase {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Postgres,
+    #[param(argument)]
+    name: String,
+    /// Drops the database with all its data.
+    #[param(absent)]
+    present: bool,
+    /// `true` if the database may be dropped only when it is empty. Pruning sets this flag to protect the data.
+    #[param(skip)]
+    keeps_data: bool,
+    /// Sets the user who owns the database. Unmanaged by default.
+    #[param(method = owner(user))]
+    owner: Option<String>,
+    /// Sets the encoding of a new database, such as `UTF8`.
+    encoding: Option<String>,
+    /// Sets the locale for the sort order of a new database.
+    #[param(method = lc_collate(locale))]
+    lc_collate: Option<String>,
+    /// Sets the locale for the character classes of a new database.
+    #[param(method = lc_ctype(locale))]
+    lc_ctype: Option<String>,
+    /// Sets the template database that a new database is copied from. Defaults to `template0` if an encoding or locale
+    /// is set.
+    #[param(method = template(database))]
+    template: Option<String>,
+    /// Sets the maximum number of connections, or -1 for no limit. Unmanaged by default.
+    #[param(method = connection_limit(limit))]
+    connection_limit: Option<i32>,
 }
 
+#[reference]
 impl PostgresDatabaseBuilder {
-    /// Sets the user who owns the database. Unmanaged by default.
-    pub fn owner(mut self, user: impl Into<String>) -> Self {
-        self.0.owner = Some(user.into());
-        self
-    }
-
-    /// Sets the encoding of a new database, such as `UTF8`.
-    pub fn encoding(mut self, encoding: impl Into<String>) -> Self {
-        self.0.encoding = Some(encoding.into());
-        self
-    }
-
     /// Sets both `lc_collate` and `lc_ctype` to one locale, such as `en_US.UTF-8`.
     pub fn locale<D>(self, locale: impl Text<D>) -> Self {
         let locale = locale.as_text();
         self.lc_collate(locale).lc_ctype(locale)
     }
-
-    /// Sets the locale for the sort order of a new database.
-    pub fn lc_collate(mut self, locale: impl Into<String>) -> Self {
-        self.0.lc_collate = Some(locale.into());
-        self
-    }
-
-    /// Sets the locale for the character classes of a new database.
-    pub fn lc_ctype(mut self, locale: impl Into<String>) -> Self {
-        self.0.lc_ctype = Some(locale.into());
-        self
-    }
-
-    /// Sets the template database that a new database is copied from. Defaults to `template0` if an encoding or locale
-    /// is set.
-    pub fn template(mut self, database: impl Into<String>) -> Self {
-        self.0.template = Some(database.into());
-        self
-    }
-
-    /// Sets the maximum number of connections, or -1 for no limit. Unmanaged by default.
-    pub const fn connection_limit(mut self, limit: i32) -> Self {
-        self.0.connection_limit = Some(limit);
-        self
-    }
-
-    /// Drops the database with all its data.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    port_method!();
 }
 
-impl_declare!(PostgresDatabaseBuilder, PostgresDatabase);
+port_method!(PostgresDatabaseBuilder);
 
 impl PostgresDatabase {
     fn key(&self) -> String {

@@ -1,29 +1,5 @@
-use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
-};
+use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, not_empty_error, port_method, unknown_object_error};
 use crate::kinds::prelude::*;
-
-/// An extension in a PostgreSQL database; see [`postgres_extension()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.postgres-extension", key = key)]
-pub struct PostgresExtension {
-    key: String,
-    server: Postgres,
-    name: String,
-    database: String,
-    present: bool,
-    /// `true` if the extension may be dropped only when it has no tables. Pruning sets this flag to protect the data.
-    keeps_data: bool,
-    schema: Option<String>,
-    version: Option<String>,
-    cascade: bool,
-}
-
-/// Builder for [`PostgresExtension`]; see [`postgres_extension()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PostgresExtensionBuilder(PostgresExtension);
 
 /// Ensures that an extension is installed in a PostgreSQL database.
 ///
@@ -36,45 +12,35 @@ pub struct PostgresExtensionBuilder(PostgresExtension);
 /// # Ok(())
 /// # }
 /// ```
-pub fn postgres_extension(name: impl Into<String>, database: impl Into<String>) -> PostgresExtensionBuilder {
-    PostgresExtensionBuilder(PostgresExtension {
-        name: name.into(),
-        database: database.into(),
-        present: true,
-        ..PostgresExtension::default()
-    })
-}
-
-impl PostgresExtensionBuilder {
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-extension", key = key)]
+#[builder(postgres_extension, check = validate)]
+pub struct PostgresExtension {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Postgres,
+    #[param(argument)]
+    name: String,
+    #[param(argument)]
+    database: String,
+    /// Drops the extension.
+    #[param(absent)]
+    present: bool,
+    /// `true` if the extension may be dropped only when it has no tables. Pruning sets this flag to protect the data.
+    #[param(skip)]
+    keeps_data: bool,
     /// Sets the schema that holds the extension's objects. By default, a new extension uses its own default schema, or
     /// `public` if it has none.
-    pub fn schema(mut self, schema: impl Into<String>) -> Self {
-        self.0.schema = Some(schema.into());
-        self
-    }
-
+    schema: Option<String>,
     /// Installs this version, or updates to it. Unmanaged by default.
-    pub fn version(mut self, version: impl Into<String>) -> Self {
-        self.0.version = Some(version.into());
-        self
-    }
-
+    version: Option<String>,
     /// Also installs the extensions that this one requires.
-    pub const fn cascade(mut self) -> Self {
-        self.0.cascade = true;
-        self
-    }
-
-    /// Drops the extension.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    port_method!();
+    cascade: bool,
 }
 
-impl_declare!(PostgresExtensionBuilder, PostgresExtension);
+port_method!(PostgresExtensionBuilder);
 
 impl PostgresExtension {
     fn key(&self) -> String {

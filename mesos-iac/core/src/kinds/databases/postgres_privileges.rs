@@ -1,4 +1,4 @@
-use super::sql::{Postgres, impl_declare, port_method, privilege_methods, require_converged, unknown_object_error};
+use super::sql::{Postgres, port_method, privilege_methods, require_converged, unknown_object_error};
 use super::sql_privileges::{HeldPrivileges, Privileges};
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
@@ -56,24 +56,6 @@ impl Target {
     }
 }
 
-/// The privileges of a PostgreSQL user on some objects; see [`postgres_privileges()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.postgres-privileges", key = key)]
-pub struct PostgresPrivileges {
-    key: String,
-    server: Postgres,
-    user: String,
-    database: String,
-    target: Target,
-    privileges: Privileges,
-}
-
-/// Builder for [`PostgresPrivileges`]; see [`postgres_privileges()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PostgresPrivilegesBuilder(PostgresPrivileges);
-
 /// Ensures that a PostgreSQL user has or lacks privileges on a database, or on objects in it.
 ///
 /// The privileges apply to the database itself, unless an `on_…` method selects other objects. The user `PUBLIC` means
@@ -89,65 +71,72 @@ pub struct PostgresPrivilegesBuilder(PostgresPrivileges);
 /// # Ok(())
 /// # }
 /// ```
-pub fn postgres_privileges(user: impl Into<String>, database: impl Into<String>) -> PostgresPrivilegesBuilder {
-    PostgresPrivilegesBuilder(PostgresPrivileges {
-        user: Some(user.into())
-            .filter(|user| user != "public")
-            .unwrap_or_else(|| PUBLIC.to_owned()),
-        database: database.into(),
-        ..PostgresPrivileges::default()
-    })
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-privileges", key = key)]
+#[builder(postgres_privileges, check = validate)]
+pub struct PostgresPrivileges {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Postgres,
+    #[param(argument, map = normalize_user)]
+    user: String,
+    #[param(argument)]
+    database: String,
+    #[param(skip)]
+    target: Target,
+    #[param(skip)]
+    privileges: Privileges,
 }
 
+#[reference]
 impl PostgresPrivilegesBuilder {
-    privilege_methods!();
-
     /// Applies the privileges to a schema.
     pub fn on_schema(mut self, schema: impl Into<String>) -> Self {
-        self.0.target = Target::Schema(schema.into());
+        self.resource.target = Target::Schema(schema.into());
         self
     }
 
     /// Applies the privileges to a table or view.
     pub fn on_table(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
-        self.0.target = Target::One(RelationKind::Table, schema.into(), name.into());
+        self.resource.target = Target::One(RelationKind::Table, schema.into(), name.into());
         self
     }
 
     /// Applies the privileges to a sequence.
     pub fn on_sequence(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
-        self.0.target = Target::One(RelationKind::Sequence, schema.into(), name.into());
+        self.resource.target = Target::One(RelationKind::Sequence, schema.into(), name.into());
         self
     }
 
     /// Applies the privileges to all tables and views that a schema has at the time of the run.
     pub fn on_all_tables(mut self, schema: impl Into<String>) -> Self {
-        self.0.target = Target::All(RelationKind::Table, schema.into());
+        self.resource.target = Target::All(RelationKind::Table, schema.into());
         self
     }
 
     /// Applies the privileges to all sequences that a schema has at the time of the run.
     pub fn on_all_sequences(mut self, schema: impl Into<String>) -> Self {
-        self.0.target = Target::All(RelationKind::Sequence, schema.into());
+        self.resource.target = Target::All(RelationKind::Sequence, schema.into());
         self
     }
 
     /// Sets the default privileges for tables that the user `creator` creates in a schema.
     pub fn on_future_tables(mut self, schema: impl Into<String>, creator: impl Into<String>) -> Self {
-        self.0.target = Target::Future(RelationKind::Table, schema.into(), creator.into());
+        self.resource.target = Target::Future(RelationKind::Table, schema.into(), creator.into());
         self
     }
 
     /// Sets the default privileges for sequences that the user `creator` creates in a schema.
     pub fn on_future_sequences(mut self, schema: impl Into<String>, creator: impl Into<String>) -> Self {
-        self.0.target = Target::Future(RelationKind::Sequence, schema.into(), creator.into());
+        self.resource.target = Target::Future(RelationKind::Sequence, schema.into(), creator.into());
         self
     }
-
-    port_method!();
 }
 
-impl_declare!(PostgresPrivilegesBuilder, PostgresPrivileges);
+privilege_methods!(PostgresPrivilegesBuilder);
+port_method!(PostgresPrivilegesBuilder);
 
 impl PostgresPrivileges {
     fn key(&self) -> String {
@@ -333,4 +322,8 @@ impl Converge for PostgresPrivileges {
     fn programs(&self) -> Vec<&str> {
         vec!["psql"]
     }
+}
+
+fn normalize_user(user: String) -> String {
+    if user == "public" { PUBLIC.to_owned() } else { user }
 }

@@ -1,23 +1,5 @@
-use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, unknown_object_error};
+use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, port_method, unknown_object_error};
 use crate::kinds::prelude::*;
-
-/// A schema in a PostgreSQL database; see [`postgres_schema()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.postgres-schema", key = key)]
-pub struct PostgresSchema {
-    key: String,
-    server: Postgres,
-    name: String,
-    database: String,
-    present: bool,
-    owner: Option<String>,
-}
-
-/// Builder for a [`PostgresSchema`]; see [`postgres_schema()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PostgresSchemaBuilder(PostgresSchema);
 
 /// Ensures that a schema exists in a PostgreSQL database.
 ///
@@ -31,32 +13,28 @@ pub struct PostgresSchemaBuilder(PostgresSchema);
 ///
 /// A schema is dropped only if it is empty. This resource is applied before the `postgres_privileges` resources of the
 /// same database. If an extension uses the schema, order the extension after the schema with `.after(…)`.
-pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> PostgresSchemaBuilder {
-    PostgresSchemaBuilder(PostgresSchema {
-        name: name.into(),
-        database: database.into(),
-        present: true,
-        ..PostgresSchema::default()
-    })
-}
-
-impl PostgresSchemaBuilder {
-    /// Sets the user who owns the schema. By default, `postgres` owns a new schema.
-    pub fn owner(mut self, user: impl Into<String>) -> Self {
-        self.0.owner = Some(user.into());
-        self
-    }
-
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-schema", key = key)]
+#[builder(postgres_schema, check = validate)]
+pub struct PostgresSchema {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Postgres,
+    #[param(argument)]
+    name: String,
+    #[param(argument)]
+    database: String,
     /// Drops the schema, which must be empty.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    port_method!();
+    #[param(absent)]
+    present: bool,
+    /// Sets the user who owns the schema. By default, `postgres` owns a new schema.
+    #[param(method = owner(user))]
+    owner: Option<String>,
 }
 
-impl_declare!(PostgresSchemaBuilder, PostgresSchema);
+port_method!(PostgresSchemaBuilder);
 
 impl PostgresSchema {
     fn key(&self) -> String {

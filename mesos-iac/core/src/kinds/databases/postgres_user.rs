@@ -1,32 +1,8 @@
 use super::postgres_catalog::ROLE_ATTRIBUTES;
-use super::sql::{
-    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, port_method, require_converged, unknown_object_error,
-};
+use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, port_method, require_converged, unknown_object_error};
 use super::sql_password::{Password, redact_hash};
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
-
-/// A PostgreSQL role; see [`postgres_user()`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.postgres-user", key = key)]
-pub struct PostgresUser {
-    key: String,
-    server: Postgres,
-    name: String,
-    present: bool,
-    password: Option<Secret>,
-    /// The managed attributes of the role, by SQL keyword, such as `login`.
-    attributes: BTreeMap<String, bool>,
-    connection_limit: Option<i32>,
-    /// The managed memberships, by role: `true` if the user must be a member, `false` if it must not.
-    memberships: BTreeMap<String, bool>,
-}
-
-/// Builder for [`PostgresUser`]; see [`postgres_user()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PostgresUserBuilder(PostgresUser);
 
 /// Ensures that a PostgreSQL user or role exists.
 ///
@@ -41,73 +17,87 @@ pub struct PostgresUserBuilder(PostgresUser);
 /// # Ok(())
 /// # }
 /// ```
-pub fn postgres_user(name: impl Into<String>) -> PostgresUserBuilder {
-    PostgresUserBuilder(PostgresUser {
-        name: name.into(),
-        present: true,
-        ..PostgresUser::default()
-    })
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.postgres-user", key = key)]
+#[builder(postgres_user, check = validate)]
+pub struct PostgresUser {
+    #[param(computed = key)]
+    key: String,
+    #[param(skip)]
+    server: Postgres,
+    #[param(argument)]
+    name: String,
+    /// Drops the user.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    password: Option<Secret>,
+    /// The managed attributes of the role, by SQL keyword, such as `login`.
+    #[param(skip)]
+    attributes: BTreeMap<String, bool>,
+    /// Sets the maximum number of connections, or -1 for no limit.
+    #[param(method = connection_limit(limit))]
+    connection_limit: Option<i32>,
+    /// The managed memberships, by role: `true` if the user must be a member, `false` if it must not.
+    #[param(skip)]
+    memberships: BTreeMap<String, bool>,
 }
 
+#[reference]
 impl PostgresUserBuilder {
     /// Sets the password. The secret holds either plain text or a SCRAM or MD5 verifier (a password hash). The server
     /// receives only a verifier.
     pub fn password(mut self, password: &Secret) -> Self {
-        self.0.password = Some(password.clone());
+        self.resource.password = Some(password.clone());
         self
     }
 
     /// Sets whether the user can log in.
     pub fn login(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("login".to_owned(), is_on);
+        self.resource.attributes.insert("login".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user bypasses all permission checks.
     pub fn superuser(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("superuser".to_owned(), is_on);
+        self.resource.attributes.insert("superuser".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user can create databases.
     pub fn createdb(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("createdb".to_owned(), is_on);
+        self.resource.attributes.insert("createdb".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user can create and change roles.
     pub fn createrole(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("createrole".to_owned(), is_on);
+        self.resource.attributes.insert("createrole".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user can start replication.
     pub fn replication(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("replication".to_owned(), is_on);
+        self.resource.attributes.insert("replication".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user has the privileges of its roles without `SET ROLE`.
     pub fn inherit(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("inherit".to_owned(), is_on);
+        self.resource.attributes.insert("inherit".to_owned(), is_on);
         self
     }
 
     /// Sets whether the user bypasses row-level security.
     pub fn bypassrls(mut self, is_on: bool) -> Self {
-        self.0.attributes.insert("bypassrls".to_owned(), is_on);
-        self
-    }
-
-    /// Sets the maximum number of connections, or -1 for no limit.
-    pub const fn connection_limit(mut self, limit: i32) -> Self {
-        self.0.connection_limit = Some(limit);
+        self.resource.attributes.insert("bypassrls".to_owned(), is_on);
         self
     }
 
     /// Makes the user a member of these roles, and keeps other memberships.
     pub fn member_of(mut self, roles: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.0
+        self.resource
             .memberships
             .extend(roles.into_iter().map(|role| (role.into(), true)));
         self
@@ -115,22 +105,14 @@ impl PostgresUserBuilder {
 
     /// Removes the user from these roles.
     pub fn not_member_of(mut self, roles: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.0
+        self.resource
             .memberships
             .extend(roles.into_iter().map(|role| (role.into(), false)));
         self
     }
-
-    /// Drops the user.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-
-    port_method!();
 }
 
-impl_declare!(PostgresUserBuilder, PostgresUser);
+port_method!(PostgresUserBuilder);
 
 impl PostgresUser {
     fn key(&self) -> String {

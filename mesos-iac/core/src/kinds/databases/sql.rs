@@ -383,12 +383,15 @@ pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem
 
 /// Defines a builder's `port` method. The builder must wrap a resource that has a `server` field.
 macro_rules! port_method {
-    () => {
-        /// Selects the server by its port, if the host runs several servers. The port also identifies the server's Unix
-        /// socket, whose name contains the port number.
-        pub const fn port(mut self, port: u16) -> Self {
-            self.0.server.port = Some(port);
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Selects the server by its port, if the host runs several servers. The port also identifies the server's Unix
+            /// socket, whose name contains the port number.
+            pub const fn port(mut self, port: u16) -> Self {
+                self.resource.server.port = Some(port);
+                self
+            }
         }
     };
 }
@@ -396,12 +399,15 @@ pub(super) use port_method;
 
 /// Defines a builder's `option_file` method. The builder must wrap a resource that has a `server` field.
 macro_rules! option_file_method {
-    () => {
-        /// Makes the client read this option file in addition to the default ones. The file can set the socket, user
-        /// and password.
-        pub fn option_file(mut self, path: impl Into<String>) -> Self {
-            self.0.server.option_file = Some(path.into());
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Makes the client read this option file in addition to the default ones. The file can set the socket, user
+            /// and password.
+            pub fn option_file(mut self, path: impl Into<String>) -> Self {
+                self.resource.server.option_file = Some(path.into());
+                self
+            }
         }
     };
 }
@@ -409,11 +415,14 @@ pub(super) use option_file_method;
 
 /// Defines a builder's `host` method. The builder must wrap a resource that has a `host` field.
 macro_rules! account_host_method {
-    () => {
-        /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
-        pub fn host(mut self, host: impl Into<String>) -> Self {
-            self.0.host = host.into().to_lowercase();
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
+            pub fn host(mut self, host: impl Into<String>) -> Self {
+                self.resource.host = host.into().to_lowercase();
+                self
+            }
         }
     };
 }
@@ -422,61 +431,42 @@ pub(super) use account_host_method;
 /// Defines a builder's methods for granting and revoking privileges. The builder must wrap a resource that has a
 /// `privileges` field.
 macro_rules! privilege_methods {
-    () => {
-        /// Grants these privileges, such as `SELECT` or `ALL`.
-        pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-            self.0
-                .privileges
-                .grant
-                .extend(Privileges::normalize_names(privileges));
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Grants these privileges, such as `SELECT` or `ALL`.
+            pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+                self.resource
+                    .privileges
+                    .grant
+                    .extend(Privileges::normalize_names(privileges));
+                self
+            }
 
-        /// Revokes these privileges.
-        pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-            self.0
-                .privileges
-                .revoke
-                .extend(Privileges::normalize_names(privileges));
-            self
-        }
+            /// Revokes these privileges.
+            pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+                self.resource
+                    .privileges
+                    .revoke
+                    .extend(Privileges::normalize_names(privileges));
+                self
+            }
 
-        /// Revokes all privileges on the selected objects, except the privileges that this resource grants.
-        pub const fn revoke_others(mut self) -> Self {
-            self.0.privileges.revoke_others = true;
-            self
-        }
+            /// Revokes all privileges on the selected objects, except the privileges that this resource grants.
+            pub const fn revoke_others(mut self) -> Self {
+                self.resource.privileges.revoke_others = true;
+                self
+            }
 
-        /// Lets the user grant the privileges to others.
-        pub const fn with_grant_option(mut self) -> Self {
-            self.0.privileges.grant_option = true;
-            self
+            /// Lets the user grant the privileges to others.
+            pub const fn with_grant_option(mut self) -> Self {
+                self.resource.privileges.grant_option = true;
+                self
+            }
         }
     };
 }
 pub(super) use privilege_methods;
-
-/// Implements `Declare` for a builder. The builder must wrap a resource that has both a `key` field and a `key` method.
-macro_rules! impl_declare {
-    ($builder:ident, $resource:ident) => {
-        impl crate::model::Declare for $builder {
-            type Out = $resource;
-            crate::amendable!();
-
-            fn identity(&self) -> Result<crate::words::ResourceId> {
-                let kind = <$resource as crate::model::Kind>::KIND;
-                Ok(crate::words::ResourceId::new(kind, self.0.key())?)
-            }
-
-            fn build(mut self, _: &crate::model::HostView<'_>) -> Result<$resource> {
-                self.0.validate()?;
-                self.0.key = self.0.key();
-                Ok(self.0)
-            }
-        }
-    };
-}
-pub(super) use impl_declare;
 
 #[cfg(test)]
 mod tests {

@@ -17,18 +17,6 @@ pub struct Archive {
     attributes: PathAttributes,
 }
 
-/// Builder for an [`Archive`]; see [`archive()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ArchiveBuilder {
-    path: String,
-    from: Option<AbsPath>,
-    sha256: Option<Sha256Digest>,
-    strip: u32,
-    attributes: PathAttributes,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a directory contains the unpacked files of an archive. Each unpacking replaces the whole directory,
 /// which deletes all other files in it.
 ///
@@ -59,41 +47,27 @@ pub struct ArchiveBuilder {
 /// up to date, runs do not check the unpacked files, and the archive itself may be deleted. The directory is kept if
 /// the run is reverted or the resource is removed from the definition. Sandboxes do not unpack archives, and report the
 /// result as unknown.
-pub fn archive(path: impl Into<String>) -> ArchiveBuilder {
-    ArchiveBuilder {
-        path: path.into(),
-        from: None,
-        sha256: None,
-        strip: 0,
-        attributes: PathAttributes::default(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl ArchiveBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(archive, standalone)]
+pub struct ArchiveBuilder {
+    #[param(argument)]
+    path: String,
     /// Sets the path of the archive on the host. All formats that `tar` detects are supported.
-    pub fn from<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.from = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
+    from: Option<AbsPath>,
     /// Sets the SHA-256 digest of the archive, as printed by `sha256sum`.
-    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
-        let digest = digest.as_text();
-        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
-        self
-    }
-
+    #[param(method = sha256(digest), parse = str::parse::<Sha256Digest>)]
+    sha256: Option<Sha256Digest>,
     /// Removes this number of leading directories from each path in the archive. Use 1 if all files are in a directory
     /// such as `marathon-1.5.12/`.
-    pub const fn strip(mut self, directories: u32) -> Self {
-        self.strip = directories;
-        self
-    }
-
-    attribute_methods!();
+    #[param(method = strip(directories))]
+    strip: u32,
+    #[param(skip)]
+    attributes: PathAttributes,
+    deferred_error: DeferredError,
 }
+
+attribute_methods!(ArchiveBuilder);
 
 impl Declare for ArchiveBuilder {
     type Out = Archive;

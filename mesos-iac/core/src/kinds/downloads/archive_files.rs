@@ -1,6 +1,5 @@
 use crate::kinds::files::existing_entry::create_parents;
-use crate::kinds::files::tree::tree_methods;
-use crate::kinds::files::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within};
+use crate::kinds::files::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within, tree_methods};
 use crate::kinds::prelude::*;
 use crate::model::Unpack;
 
@@ -20,20 +19,6 @@ pub struct ArchiveFiles {
     strip: u32,
     only: Vec<String>,
     options: TreeOptions,
-}
-
-/// Builder for [`ArchiveFiles`]; see [`archive_files()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ArchiveFilesBuilder {
-    name: String,
-    from: Option<AbsPath>,
-    sha256: Option<Sha256Digest>,
-    to: Option<AbsPath>,
-    strip: u32,
-    only: Vec<String>,
-    options: TreeOptions,
-    deferred_error: DeferredError,
 }
 
 /// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
@@ -61,56 +46,33 @@ pub struct ArchiveFilesBuilder {
 /// [`copy`](crate::kinds::copy()) would copy them. Every run compares the copies with the unpacked files and repairs any
 /// differences. Existing directories keep their owner, group and mode. Copied files are never removed, even if a newer
 /// archive lacks them or the resource is removed from the definition. Sandboxes report the result as unknown.
-pub fn archive_files(name: impl Into<String>) -> ArchiveFilesBuilder {
-    ArchiveFilesBuilder {
-        name: name.into(),
-        from: None,
-        sha256: None,
-        to: None,
-        strip: 0,
-        only: Vec::new(),
-        options: TreeOptions::default(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl ArchiveFilesBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(archive_files, standalone)]
+pub struct ArchiveFilesBuilder {
+    #[param(argument)]
+    name: String,
     /// Sets the path of the archive on the host. All formats that `tar` detects are supported.
-    pub fn from<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.from = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
+    from: Option<AbsPath>,
     /// Sets the SHA-256 digest of the archive, as printed by `sha256sum`.
-    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
-        let digest = digest.as_text();
-        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
-        self
-    }
-
+    #[param(method = sha256(digest), parse = str::parse::<Sha256Digest>)]
+    sha256: Option<Sha256Digest>,
     /// Sets the directory that receives the files. Its parent must exist.
-    pub fn to<D>(mut self, directory: impl Text<D>) -> Self {
-        let directory = directory.as_text();
-        self.to = self.deferred_error.catch(AbsPath::new(directory));
-        self
-    }
-
+    #[param(method = to(directory))]
+    to: Option<AbsPath>,
     /// Removes this number of leading directories from each path in the archive.
-    pub const fn strip(mut self, directories: u32) -> Self {
-        self.strip = directories;
-        self
-    }
-
+    #[param(method = strip(directories))]
+    strip: u32,
     /// Copies only the listed files and directories, such as `bin/app`. Write each path without the leading directories
     /// that `.strip(…)` removes. Resources that use the listed paths are applied after this resource.
-    pub fn only<W: Into<String>>(mut self, paths: impl IntoIterator<Item = W>) -> Self {
-        self.only.extend(paths.into_iter().map(Into::into));
-        self
-    }
-
-    tree_methods!();
+    #[param(method = only(paths))]
+    only: Vec<String>,
+    #[param(skip)]
+    options: TreeOptions,
+    deferred_error: DeferredError,
 }
+
+tree_methods!(ArchiveFilesBuilder);
 
 impl Declare for ArchiveFilesBuilder {
     type Out = ArchiveFiles;

@@ -16,17 +16,6 @@ pub struct Download {
     attributes: PathAttributes,
 }
 
-/// Builder for a [`Download`]; see [`download()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct DownloadBuilder {
-    path: String,
-    url: Option<String>,
-    sha256: Option<Sha256Digest>,
-    attributes: PathAttributes,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a file is downloaded from a URL and has the given digest.
 ///
 /// ```
@@ -51,32 +40,26 @@ pub struct DownloadBuilder {
 ///
 /// Properties that are not set are left unchanged. A new file is owned by root and has mode 0644. The file is kept if
 /// the run is reverted. A sandbox has no network, so it reports the result as unknown if the file is missing.
-pub fn download(path: impl Into<String>) -> DownloadBuilder {
-    DownloadBuilder {
-        path: path.into(),
-        url: None,
-        sha256: None,
-        attributes: PathAttributes::default(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl DownloadBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(download, standalone)]
+pub struct DownloadBuilder {
+    #[param(argument)]
+    path: String,
     /// Sets the URL: `http://…` or `https://…`. A URL with a password is rejected, because all users of the host can
     /// see the URL in the process list.
-    pub fn url<D>(mut self, url: impl Text<D>) -> Self {
-        let url = url.as_text();
-        self.url = self.deferred_error.catch(validate_download_url(url));
-        self
-    }
-
+    #[param(parse = validate_download_url)]
+    url: Option<String>,
     /// Sets the SHA-256 digest of the file, as printed by `sha256sum`.
-    pub fn sha256<D>(mut self, digest: impl Text<D>) -> Self {
-        let digest = digest.as_text();
-        self.sha256 = self.deferred_error.catch(digest.parse::<Sha256Digest>());
-        self
-    }
+    #[param(method = sha256(digest), parse = str::parse::<Sha256Digest>)]
+    sha256: Option<Sha256Digest>,
+    #[param(skip)]
+    attributes: PathAttributes,
+    deferred_error: DeferredError,
+}
 
+#[reference]
+impl DownloadBuilder {
     /// Trusts the server and downloads the file only once. Add `.update_when_modified()` to download it again whenever
     /// it changes on the server.
     ///
@@ -84,9 +67,9 @@ impl DownloadBuilder {
     pub const fn without_digest(self) -> UnverifiedDownloadBuilder {
         UnverifiedDownloadBuilder::new(self)
     }
-
-    attribute_methods!();
 }
+
+attribute_methods!(DownloadBuilder);
 
 pub(super) fn validate_download_url(url: &str) -> Result<String> {
     let shown = without_login(url);

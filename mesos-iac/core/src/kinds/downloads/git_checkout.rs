@@ -89,6 +89,7 @@ pub struct GitCheckoutBuilder {
 ///
 /// Local changes are kept. An update fails if tracked files are modified, if it would overwrite untracked files, or if
 /// it would abandon local commits. `--prune` keeps the directory, because it may contain data.
+#[reference]
 pub fn git_checkout(path: impl Into<String>, url: impl Into<String>) -> GitCheckoutBuilder {
     GitCheckoutBuilder {
         path: path.into(),
@@ -99,6 +100,7 @@ pub fn git_checkout(path: impl Into<String>, url: impl Into<String>) -> GitCheck
     }
 }
 
+#[reference]
 impl GitCheckoutBuilder {
     /// Follows a branch, even after a forced push.
     pub fn branch(mut self, name: impl Into<String>) -> Self {
@@ -117,8 +119,6 @@ impl GitCheckoutBuilder {
         self.revisions.push(Revision::Commit(id.into()));
         self
     }
-
-    tool_methods!();
 
     /// Limits each fetch to this number of commits. Works with branches, tags and commits.
     pub const fn depth(mut self, commits: u32) -> Self {
@@ -170,6 +170,8 @@ impl GitCheckoutBuilder {
         self
     }
 }
+
+tool_methods!(GitCheckoutBuilder);
 
 impl Declare for GitCheckoutBuilder {
     type Out = GitCheckout;

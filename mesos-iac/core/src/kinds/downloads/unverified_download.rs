@@ -26,6 +26,7 @@ pub struct UnverifiedDownloadBuilder {
     follows_server: bool,
 }
 
+#[reference]
 impl UnverifiedDownloadBuilder {
     pub(super) const fn new(download: DownloadBuilder) -> Self {
         Self {

@@ -1,5 +1,4 @@
-use super::edit::{Edit, EditOptions, Rule};
-use super::edit::{create_method, position_methods, verify_method};
+use super::edit::{Edit, EditOptions, Rule, create_method, position_methods, verify_method};
 use super::text::{Lines, Position};
 use crate::kinds::prelude::*;
 
@@ -25,6 +24,7 @@ pub struct BlockBuilder {
 /// The markers are the lines `# BEGIN mesos-iac NAME` and `# END mesos-iac NAME`. An existing block is updated in
 /// place. If the file has only one of the markers, or repeats a marker, the resource fails because the block's extent
 /// is unknown.
+#[reference]
 pub fn block<D>(path: impl Into<String>, name: impl Text<D>) -> BlockBuilder {
     let name = name.as_text();
     let mut options = EditOptions::new(path.into());
@@ -40,6 +40,7 @@ pub fn block<D>(path: impl Into<String>, name: impl Text<D>) -> BlockBuilder {
     }
 }
 
+#[reference]
 impl BlockBuilder {
     /// Sets the lines between the markers: text, a secret, an observed value or a template.
     pub fn content(mut self, content: impl IntoContent) -> Self {
@@ -57,16 +58,16 @@ impl BlockBuilder {
         self
     }
 
-    position_methods!();
-    create_method!();
-    verify_method!();
-
     /// Ensures that the file contains neither the block nor its markers.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
         self
     }
 }
+
+position_methods!(BlockBuilder);
+create_method!(BlockBuilder);
+verify_method!(BlockBuilder);
 
 fn validate_single_line(noun: &str, text: &str) -> Result<()> {
     match text.trim().is_empty() || text.contains(['\n', '\r']) {

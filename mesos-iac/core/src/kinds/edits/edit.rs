@@ -470,13 +470,16 @@ impl Converge for Edit {
 
 /// Defines the method `verify` for the builder of a file edit. The builder needs the field `options`.
 macro_rules! verify_method {
-    () => {
-        /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
-        /// file: `.verify(["visudo", "-cf", "{}"])`.
-        pub fn verify<W: Into<String>>(mut self, command: impl crate::words::Words<W>) -> Self {
-            let command = crate::words::CommandLine::new(command.into_words());
-            self.options.verify = self.options.deferred_error.catch(command);
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
+            /// file: `.verify(["visudo", "-cf", "{}"])`.
+            pub fn verify<W: Into<String>>(mut self, command: impl Words<W>) -> Self {
+                let command = CommandLine::new(command.into_words());
+                self.options.verify = self.options.deferred_error.catch(command);
+                self
+            }
         }
     };
 }
@@ -484,12 +487,15 @@ pub(super) use verify_method;
 
 /// Defines the method `create` for the builder of a file edit. The builder needs the field `options`.
 macro_rules! create_method {
-    () => {
-        /// Creates the file if it is missing. The new file belongs to root and has mode 0644, or 0600 if this edit
-        /// contains a secret.
-        pub const fn create(mut self) -> Self {
-            self.options.create = true;
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Creates the file if it is missing. The new file belongs to root and has mode 0644, or 0600 if this edit
+            /// contains a secret.
+            pub const fn create(mut self) -> Self {
+                self.options.create = true;
+                self
+            }
         }
     };
 }
@@ -497,27 +503,30 @@ pub(super) use create_method;
 
 /// Defines the methods that choose where an edit inserts new lines. The builder needs the fields `options` and `rule`.
 macro_rules! position_methods {
-    () => {
-        /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
-        /// end of the file.
-        pub fn insert_after<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
-            let pattern = pattern.as_text();
-            self.rule.position = crate::kinds::edits::text::Position::After(self.options.parse_pattern(pattern));
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
+            /// end of the file.
+            pub fn insert_after<D>(mut self, pattern: impl Text<D>) -> Self {
+                let pattern = pattern.as_text();
+                self.rule.position = crate::kinds::edits::text::Position::After(self.options.parse_pattern(pattern));
+                self
+            }
 
-        /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
-        /// end of the file.
-        pub fn insert_before<D>(mut self, pattern: impl crate::words::Text<D>) -> Self {
-            let pattern = pattern.as_text();
-            self.rule.position = crate::kinds::edits::text::Position::Before(self.options.parse_pattern(pattern));
-            self
-        }
+            /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
+            /// end of the file.
+            pub fn insert_before<D>(mut self, pattern: impl Text<D>) -> Self {
+                let pattern = pattern.as_text();
+                self.rule.position = crate::kinds::edits::text::Position::Before(self.options.parse_pattern(pattern));
+                self
+            }
 
-        /// Adds new lines at the start of the file instead of the end.
-        pub fn insert_at_start(mut self) -> Self {
-            self.rule.position = crate::kinds::edits::text::Position::Start;
-            self
+            /// Adds new lines at the start of the file instead of the end.
+            pub fn insert_at_start(mut self) -> Self {
+                self.rule.position = crate::kinds::edits::text::Position::Start;
+                self
+            }
         }
     };
 }

@@ -1,17 +1,7 @@
-use super::edit::verify_method;
-use super::edit::{Edit, EditOptions, Rule, constant_bytes};
+use super::edit::{Edit, EditOptions, Rule, constant_bytes, verify_method};
 use super::text::Lines;
 use crate::kinds::prelude::*;
 use std::net::{IpAddr, Ipv6Addr};
-
-/// Builder for an entry of `/etc/hosts`; see [`hosts_entry()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct HostsEntryBuilder {
-    options: EditOptions,
-    name: String,
-    aliases: Vec<String>,
-}
 
 /// Ensures that `/etc/hosts` resolves a name to an address. Keeps the other entries.
 ///
@@ -26,28 +16,26 @@ pub struct HostsEntryBuilder {
 /// If a line maps the name or an alias to a different address, that name or alias is removed from the line. All other
 /// names are kept, including aliases that are no longer declared. IPv4 and IPv6 are independent: declare a name twice
 /// to give it an address of each type.
-pub fn hosts_entry(name: impl Into<String>) -> HostsEntryBuilder {
-    HostsEntryBuilder {
-        options: EditOptions::new("/etc/hosts".to_owned()),
-        name: name.into(),
-        aliases: Vec::new(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(hosts_entry, standalone)]
+pub struct HostsEntryBuilder {
+    #[param(skip, default = EditOptions::new("/etc/hosts".to_owned()))]
+    options: EditOptions,
+    #[param(argument)]
+    name: String,
+    /// Adds further names for the address.
+    #[param(method = aliases(names))]
+    aliases: Vec<String>,
 }
 
+#[reference]
 impl HostsEntryBuilder {
     /// Sets the IPv4 or IPv6 address: text, a secret or an observed value.
     pub fn address(mut self, address: impl IntoContent) -> Self {
         self.options.content = Some(address.into_content());
         self
     }
-
-    /// Adds further names for the address.
-    pub fn aliases<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
-        self.aliases.extend(names.into_iter().map(Into::into));
-        self
-    }
-
-    verify_method!();
 
     /// Ensures that the file contains neither the name nor its aliases. With `.address(…)`, the names are removed only
     /// from lines with that address.
@@ -61,6 +49,8 @@ impl HostsEntryBuilder {
         format!("host {}{}", self.name, if is_ipv6 { " (IPv6)" } else { "" })
     }
 }
+
+verify_method!(HostsEntryBuilder);
 
 impl Declare for HostsEntryBuilder {
     type Out = Edit;

@@ -1,5 +1,4 @@
-use super::edit::{Edit, EditOptions, Rule};
-use super::edit::{create_method, verify_method};
+use super::edit::{Edit, EditOptions, Rule, create_method, verify_method};
 use super::text::{Lines, is_line_break};
 use crate::kinds::prelude::*;
 
@@ -27,6 +26,7 @@ pub struct IniSettingBuilder {
 /// the last setting of the section. If indented lines follow that default or setting, the key is inserted after them. A
 /// missing section is added. Names are case-sensitive, and a value extends to the end of its line. The resource fails
 /// rather than change or remove a setting that continues over several lines, through backslashes or deeper indentation.
+#[reference]
 pub fn ini_setting<D, E>(path: impl Into<String>, section: impl Text<D>, key: impl Text<E>) -> IniSettingBuilder {
     let section = section.as_text();
     let key = key.as_text();
@@ -41,6 +41,7 @@ pub fn ini_setting<D, E>(path: impl Into<String>, section: impl Text<D>, key: im
     }
 }
 
+#[reference]
 impl IniSettingBuilder {
     /// Sets the value: text, a secret, an observed value or a template. It is written without quotes or escapes.
     pub fn value(mut self, value: impl IntoContent) -> Self {
@@ -60,9 +61,6 @@ impl IniSettingBuilder {
         self
     }
 
-    create_method!();
-    verify_method!();
-
     /// Ensures that the section does not contain the key.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
@@ -76,6 +74,9 @@ impl IniSettingBuilder {
         }
     }
 }
+
+create_method!(IniSettingBuilder);
+verify_method!(IniSettingBuilder);
 
 impl Declare for IniSettingBuilder {
     type Out = Edit;

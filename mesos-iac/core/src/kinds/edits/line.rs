@@ -1,5 +1,4 @@
-use super::edit::{Edit, EditOptions, Rule, constant_bytes};
-use super::edit::{create_method, position_methods, verify_method};
+use super::edit::{Edit, EditOptions, Rule, constant_bytes, create_method, position_methods, verify_method};
 use super::text::{Lines, Pattern, Position, expand_replacement, find_line, is_line_break};
 use crate::kinds::prelude::*;
 
@@ -24,6 +23,7 @@ pub struct LineBuilder {
 ///
 /// The content replaces the last line that matches the pattern or equals the content. If there is no such line, the
 /// content is added as a new line. Pruning removes the line if it was added, but keeps it if it replaced another line.
+#[reference]
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {
         options: EditOptions::new(path.into()),
@@ -36,6 +36,7 @@ pub fn line(path: impl Into<String>) -> LineBuilder {
     }
 }
 
+#[reference]
 impl LineBuilder {
     /// Sets the line: text, a secret, an observed value or a template. A final line break is ignored.
     pub fn content(mut self, content: impl IntoContent) -> Self {
@@ -62,10 +63,6 @@ impl LineBuilder {
         self.rule.backrefs = true;
         self
     }
-
-    position_methods!();
-    create_method!();
-    verify_method!();
 
     /// Ensures that no line matches the pattern or, without a pattern, that no line equals the content.
     pub const fn absent(mut self) -> Self {
@@ -105,6 +102,10 @@ impl LineBuilder {
         })
     }
 }
+
+position_methods!(LineBuilder);
+create_method!(LineBuilder);
+verify_method!(LineBuilder);
 
 impl Declare for LineBuilder {
     type Out = Edit;

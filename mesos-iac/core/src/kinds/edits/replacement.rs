@@ -1,5 +1,4 @@
-use super::edit::verify_method;
-use super::edit::{Edit, EditOptions, NEVER_CONVERGES_MESSAGE, Rule};
+use super::edit::{Edit, EditOptions, NEVER_CONVERGES_MESSAGE, Rule, verify_method};
 use super::text::{Lines, Pattern, expand_replacement};
 use crate::kinds::prelude::*;
 use regex::bytes::Captures;
@@ -24,6 +23,7 @@ pub struct ReplacementBuilder {
 ///
 /// A match may span lines; `^` and `$` match at the start and end of each line. It is an error if applying the
 /// replacement a second time would change the file again. Pruning does not undo the replacement.
+#[reference]
 pub fn replacement<D>(path: impl Into<String>, pattern: impl Text<D>) -> ReplacementBuilder {
     let pattern = pattern.as_text();
     let mut options = EditOptions::new(path.into());
@@ -33,6 +33,7 @@ pub fn replacement<D>(path: impl Into<String>, pattern: impl Text<D>) -> Replace
     }
 }
 
+#[reference]
 impl ReplacementBuilder {
     /// Sets the new text, in which `\1` to `\9` are the groups of the pattern. `\0` is the whole match, and `\\` is a
     /// backslash. Secrets and observed values are inserted unchanged.
@@ -41,12 +42,12 @@ impl ReplacementBuilder {
         self
     }
 
-    verify_method!();
-
     fn edit_label(&self) -> String {
         format!("replacement of {}", self.pattern.0)
     }
 }
+
+verify_method!(ReplacementBuilder);
 
 impl Declare for ReplacementBuilder {
     type Out = Edit;

@@ -43,15 +43,6 @@ enum EntryType {
     Other,
 }
 
-/// Builder for an [`Acl`]; see [`acl()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct AclBuilder {
-    path: String,
-    entry: String,
-    present: bool,
-}
-
 /// Ensures that the access control list of a file or directory contains `entry`. Other entries are kept.
 ///
 /// ```
@@ -78,22 +69,21 @@ pub struct AclBuilder {
 /// As long as a directory has any default entries, new files in it ignore the umask. So when the last default entry for
 /// a named user or group is removed, the remaining default entries are removed too, unless they differ from the
 /// directory's mode.
-pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
-    AclBuilder {
-        path: path.into(),
-        entry: entry.into(),
-        present: true,
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(acl, standalone)]
+pub struct AclBuilder {
+    #[param(argument)]
+    path: String,
+    #[param(argument)]
+    entry: String,
+    /// Ensures that the access control list has no entry for the user or group. The permissions may then be omitted, as
+    /// in `user:anna`.
+    #[param(absent)]
+    present: bool,
 }
 
 impl AclBuilder {
-    /// Ensures that the access control list has no entry for the user or group. The permissions may then be omitted, as
-    /// in `user:anna`.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
-
     fn parse(&self) -> Result<Acl> {
         let invalid = |expected| Error::message(format!("invalid ACL entry {:?}: expected {expected}", self.entry));
         let fields: Vec<&str> = self.entry.split(':').collect();

@@ -1,6 +1,5 @@
 use super::exclusive::matches_glob;
-use super::file::file_methods;
-use super::file::{File, FileBuilder, file};
+use super::file::{File, FileBuilder, file, file_methods};
 use super::generated::{self, converge_methods};
 use super::tree::missing_path_error;
 use crate::kinds::prelude::*;
@@ -60,6 +59,7 @@ pub struct AssembledFileBuilder {
 /// fragment or the fragment directory is not accessible to all users. In that case, the run also refuses to write to an
 /// existing world-readable file, unless a mode is declared. If no fragment matches, the run fails instead of emptying
 /// an existing file.
+#[reference]
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
     AssembledFileBuilder {
@@ -73,6 +73,7 @@ pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     }
 }
 
+#[reference]
 impl AssembledFileBuilder {
     /// Sets the directory with the fragments.
     pub fn from<D>(mut self, directory: impl Text<D>) -> Self {
@@ -93,8 +94,6 @@ impl AssembledFileBuilder {
         self
     }
 
-    file_methods!();
-
     /// Sets a command that validates the new file before the old file is replaced. In the command, `{}` is replaced
     /// with the path of the new file.
     pub fn verify<W: Into<String>>(mut self, command: impl Words<W>) -> Self {
@@ -102,6 +101,8 @@ impl AssembledFileBuilder {
         self
     }
 }
+
+file_methods!(AssembledFileBuilder);
 
 impl Declare for AssembledFileBuilder {
     type Out = AssembledFile;

@@ -1,7 +1,6 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
-use super::tree::tree_methods;
-use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions};
+use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, tree_methods};
 use crate::kinds::prelude::*;
 
 /// A copy of a file or directory on the same host; see [`copy()`].
@@ -15,18 +14,6 @@ pub struct CopiedPath {
     present: bool,
     options: TreeOptions,
     existing: ExistingEntryPolicy,
-}
-
-/// Builder for a [`CopiedPath`]; see [`copy()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct CopyBuilder {
-    path: String,
-    from: Option<AbsPath>,
-    options: TreeOptions,
-    is_exclusive: bool,
-    only_if_missing: bool,
-    deferred_error: DeferredError,
 }
 
 /// Ensures that a path is a copy of a file or directory on the same host.
@@ -50,41 +37,27 @@ pub struct CopyBuilder {
 ///
 /// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
 /// directory may have at most 50,000 entries.
-pub fn copy(path: impl Into<String>) -> CopyBuilder {
-    CopyBuilder {
-        path: path.into(),
-        from: None,
-        options: TreeOptions::default(),
-        is_exclusive: false,
-        only_if_missing: false,
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl CopyBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(copy, standalone)]
+pub struct CopyBuilder {
+    #[param(argument)]
+    path: String,
     /// Sets the source, which is a file or directory on the host. If `path` is a symbolic link, it is followed.
-    pub fn from<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.from = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
-    tree_methods!();
-
+    from: Option<AbsPath>,
+    #[param(skip)]
+    options: TreeOptions,
     /// Removes entries from the copy that do not exist in the source. Excluded entries and entries that other resources
     /// declare are kept.
-    pub const fn exclusive(mut self) -> Self {
-        self.is_exclusive = true;
-        self
-    }
-
+    #[param(method = exclusive)]
+    is_exclusive: bool,
     /// Copies only missing entries, and never changes the content of existing ones. With this option, `--prune` does
     /// not remove the copy.
-    pub const fn only_if_missing(mut self) -> Self {
-        self.only_if_missing = true;
-        self
-    }
+    only_if_missing: bool,
+    deferred_error: DeferredError,
 }
+
+tree_methods!(CopyBuilder);
 
 impl Declare for CopyBuilder {
     type Out = CopiedPath;

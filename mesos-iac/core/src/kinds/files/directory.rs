@@ -21,22 +21,6 @@ pub struct Directory {
     recursive: bool,
 }
 
-/// Builder for a [`Directory`]; see [`directory()`].
-#[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct DirectoryBuilder {
-    path: String,
-    names: ByFamily<String>,
-    present: bool,
-    attributes: PathAttributes,
-    is_exclusive: bool,
-    keeping: Vec<String>,
-    replace: bool,
-    recursive: bool,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a directory exists with the given owner, group and mode.
 ///
 /// ```
@@ -78,62 +62,43 @@ pub struct DirectoryBuilder {
 /// * Symbolic links are removed, not followed. The directory itself must not be a link.
 /// * `/`, top-level directories, home directories and shared directories such as `/etc/default`, `/usr/bin` and
 ///   `/var/lib` cannot be exclusive.
-pub fn directory(path: impl Into<String>) -> DirectoryBuilder {
-    DirectoryBuilder {
-        path: path.into(),
-        present: true,
-        attributes: PathAttributes::default(),
-        is_exclusive: false,
-        keeping: Vec::new(),
-        replace: false,
-        recursive: false,
-        deferred_error: DeferredError::default(),
-        names: by_family(),
-    }
-}
-
-impl DirectoryBuilder {
-    named_on_method!("path");
-
-    attribute_methods!();
-
-    /// Removes all files and subdirectories that the definition does not manage. The API reference of
-    /// [`directory`](directory()#exclusive-directories) describes the exceptions.
-    pub const fn exclusive(mut self) -> Self {
-        self.is_exclusive = true;
-        self
-    }
-
-    /// Keeps the unmanaged entries of an exclusive directory if their names match one of these patterns. In a pattern
-    /// such as `*.local`, `*` matches any text and `?` matches one character.
-    pub fn keeping<W: Into<String>>(mut self, names: impl IntoIterator<Item = W>) -> Self {
-        self.keeping.extend(names.into_iter().map(Into::into));
-        self
-    }
-
-    /// Replaces an existing file or symbolic link with the directory. Without this option, an existing file causes an
-    /// error, and a link is followed.
-    pub const fn replace_existing(mut self) -> Self {
-        self.replace = true;
-        self
-    }
-
+#[derive(Debug, Clone, Builder)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(directory, standalone)]
+pub struct DirectoryBuilder {
+    #[param(argument)]
+    path: String,
+    #[param(skip, default = by_family())]
+    names: ByFamily<String>,
     /// Ensures that the directory does not exist. Fails if the directory is not empty, unless
     /// [`recursive`](Self::recursive) is set.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
-
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    attributes: PathAttributes,
+    /// Removes all files and subdirectories that the definition does not manage. The API reference of
+    /// [`directory`](directory()#exclusive-directories) describes the exceptions.
+    #[param(method = exclusive)]
+    is_exclusive: bool,
+    /// Keeps the unmanaged entries of an exclusive directory if their names match one of these patterns. In a pattern
+    /// such as `*.local`, `*` matches any text and `?` matches one character.
+    #[param(method = keeping(names))]
+    keeping: Vec<String>,
+    /// Replaces an existing file or symbolic link with the directory. Without this option, an existing file causes an
+    /// error, and a link is followed.
+    #[param(method = replace_existing)]
+    replace: bool,
     /// Makes `.absent()` remove the directory with all its content. A plan shows the number of files and their size.
     /// The files cannot be restored, even with `--confirm`. Links are removed, not followed. If the directory contains
     /// a mount point, the resource fails and removes nothing. System directories and shared directories cannot be
     /// removed recursively or made exclusive.
-    pub const fn recursive(mut self) -> Self {
-        self.recursive = true;
-        self
-    }
+    recursive: bool,
+    deferred_error: DeferredError,
 }
+
+named_on_method!(DirectoryBuilder);
+attribute_methods!(DirectoryBuilder);
 
 impl Declare for DirectoryBuilder {
     type Out = Directory;

@@ -29,24 +29,6 @@ pub struct File {
     immutable: bool,
 }
 
-/// Builder for a [`File`]; see [`file()`].
-#[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FileBuilder {
-    path: String,
-    names: ByFamily<String>,
-    present: bool,
-    content: Option<ContentSource>,
-    attributes: PathAttributes,
-    verify: Option<CommandLine>,
-    replace: bool,
-    only_if_missing: bool,
-    backups: Option<u16>,
-    immutable: bool,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a file exists with the given content, owner, group and mode.
 ///
 /// ```
@@ -68,76 +50,47 @@ pub struct FileBuilder {
 /// a package or is lost at the next boot. For example, `/etc/resolv.conf` is often a link into `/run`. To replace the
 /// link with a file, add [`replace_existing`](FileBuilder::replace_existing). Links in `/etc/systemd/system` are always
 /// replaced, because following one would overwrite another unit.
-pub fn file(path: impl Into<String>) -> FileBuilder {
-    FileBuilder {
-        path: path.into(),
-        present: true,
-        content: None,
-        attributes: PathAttributes::default(),
-        verify: None,
-        replace: false,
-        only_if_missing: false,
-        backups: None,
-        immutable: false,
-        deferred_error: DeferredError::default(),
-        names: by_family(),
-    }
-}
-
-impl FileBuilder {
-    named_on_method!("path");
-
+#[derive(Debug, Clone, Builder)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(file, standalone)]
+pub struct FileBuilder {
+    #[param(argument)]
+    path: String,
+    #[param(skip, default = by_family())]
+    names: ByFamily<String>,
+    /// Ensures that the file does not exist.
+    #[param(absent)]
+    present: bool,
     /// Sets the content: text, bytes, a secret or a template. Unmanaged by default.
-    pub fn content(mut self, content: impl IntoContent) -> Self {
-        self.content = Some(content.into_content());
-        self
-    }
-
-    attribute_methods!();
-
+    content: Option<ContentSource>,
+    #[param(skip)]
+    attributes: PathAttributes,
     /// Sets a command that validates the new content before the file is replaced. `{}` is a placeholder for the new
     /// file's path: `.verify(["haproxy", "-c", "-f", "{}"])`. If the command's program is missing on the host, the run
     /// installs the declared packages before it writes the file.
-    pub fn verify<W: Into<String>>(mut self, command: impl Words<W>) -> Self {
-        self.verify = self.deferred_error.catch(CommandLine::new(command.into_words()));
-        self
-    }
-
+    #[param(method = verify(command))]
+    verify: Option<CommandLine>,
     /// Replaces a symbolic link or an empty directory at the path. Without this option, a link is followed, and a
     /// directory is an error.
-    pub const fn replace_existing(mut self) -> Self {
-        self.replace = true;
-        self
-    }
-
+    #[param(method = replace_existing)]
+    replace: bool,
     /// Writes the content only if the file does not exist. Owner, group and mode stay managed. `--prune` keeps the
     /// file, because a user or program may have edited it.
-    pub const fn only_if_missing(mut self) -> Self {
-        self.only_if_missing = true;
-        self
-    }
-
+    only_if_missing: bool,
     /// Backs up the file before it is replaced or removed, and keeps up to `limit` backups. The backups of
     /// `/etc/app.conf` are `/var/backups/mesos-iac/etc/app.conf/1`, `2` and so on. The highest number is the newest.
     /// Only root can read the backups.
-    pub const fn backups(mut self, limit: u16) -> Self {
-        self.backups = Some(limit);
-        self
-    }
-
+    #[param(method = backups(limit))]
+    backups: Option<u16>,
     /// Makes the file immutable, as `chattr +i` does. mesos-iac temporarily clears the flag to change or remove the
     /// file. `--confirm` cannot revert changes to an immutable file. Sandboxes ignore this option.
-    pub const fn immutable(mut self) -> Self {
-        self.immutable = true;
-        self
-    }
-
-    /// Ensures that the file does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    immutable: bool,
+    deferred_error: DeferredError,
 }
+
+named_on_method!(FileBuilder);
+attribute_methods!(FileBuilder);
 
 impl Declare for FileBuilder {
     type Out = File;
@@ -624,25 +577,28 @@ pub(in crate::kinds) fn resolve_location(
 /// Defines the builder methods `mode`, `owner` and `group`. They forward to the `FileBuilder` in the builder's field
 /// `file`.
 macro_rules! file_methods {
-    () => {
-        /// Sets the permission bits, such as `0o640`.
-        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
-            self.file = self.file.mode(mode);
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the permission bits, such as `0o640`.
+            pub fn mode<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M) -> Self {
+                self.file = self.file.mode(mode);
+                self
+            }
 
-        /// Sets the owner, by name or numeric ID. Unmanaged by default.
-        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
-            let user = user.as_text();
-            self.file = self.file.owner(user);
-            self
-        }
+            /// Sets the owner, by name or numeric ID. Unmanaged by default.
+            pub fn owner<D>(mut self, user: impl Text<D>) -> Self {
+                let user = user.as_text();
+                self.file = self.file.owner(user);
+                self
+            }
 
-        /// Sets the group, by name or numeric ID. Unmanaged by default.
-        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
-            let group = group.as_text();
-            self.file = self.file.group(group);
-            self
+            /// Sets the group, by name or numeric ID. Unmanaged by default.
+            pub fn group<D>(mut self, group: impl Text<D>) -> Self {
+                let group = group.as_text();
+                self.file = self.file.group(group);
+                self
+            }
         }
     };
 }

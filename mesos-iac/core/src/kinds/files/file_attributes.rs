@@ -16,25 +16,6 @@ const ATTRIBUTES: [(char, u32, &str); 7] = [
     ('S', 0x08, "synchronous updates"),
 ];
 
-/// The `chattr` attributes of a file or directory; see [`file_attributes()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.file-attributes", key = path)]
-pub struct FileAttributes {
-    path: AbsPath,
-    /// The managed attributes, keyed by `chattr` letter. `true` sets an attribute and `false` clears it.
-    letters: BTreeMap<char, bool>,
-}
-
-/// Builder for [`FileAttributes`]; see [`file_attributes()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FileAttributesBuilder {
-    path: String,
-    letters: BTreeMap<char, bool>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a file or directory has the given `chattr` attributes, such as immutable or append-only.
 ///
 /// ```
@@ -51,14 +32,19 @@ pub struct FileAttributesBuilder {
 ///
 /// While a path is immutable or append-only, other resources cannot change it. To manage the content of an immutable
 /// file, use [`file(…).immutable()`](crate::kinds::FileBuilder::immutable) instead.
-pub fn file_attributes(path: impl Into<String>) -> FileAttributesBuilder {
-    FileAttributesBuilder {
-        path: path.into(),
-        letters: BTreeMap::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.file-attributes", key = path)]
+#[builder(file_attributes, check = check_options)]
+pub struct FileAttributes {
+    #[param(argument)]
+    path: AbsPath,
+    /// The managed attributes, keyed by `chattr` letter. `true` sets an attribute and `false` clears it.
+    #[param(skip)]
+    letters: BTreeMap<char, bool>,
 }
 
+#[reference]
 impl FileAttributesBuilder {
     /// Prevents all changes, even by root (`chattr +i`).
     pub fn immutable(self) -> Self {
@@ -86,7 +72,7 @@ impl FileAttributesBuilder {
         for letter in letters.chars() {
             let problem = if ATTRIBUTES.iter().all(|(known, ..)| *known != letter) {
                 "expected one of the letters `aACdDiS`"
-            } else if self.letters.insert(letter, is_set) == Some(!is_set) {
+            } else if self.resource.letters.insert(letter, is_set) == Some(!is_set) {
                 "it is both set and cleared"
             } else {
                 continue;
@@ -98,31 +84,17 @@ impl FileAttributesBuilder {
     }
 }
 
-impl Declare for FileAttributesBuilder {
-    type Out = FileAttributes;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        let path = AbsPath::new(&self.path)?;
-        Ok(ResourceId::new("core.file-attributes", path.as_str())?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<FileAttributes> {
-        self.deferred_error.check()?;
-        let path = AbsPath::new(&self.path)?;
+impl FileAttributes {
+    fn check_options(&self) -> Result<()> {
         if self.letters.is_empty() {
             return Err(Error::message(format!(
-                "incomplete file attributes of {path}: expected at least one attribute, such as `.immutable()`"
+                "incomplete file attributes of {}: expected at least one attribute, such as `.immutable()`",
+                self.path
             )));
         }
-        Ok(FileAttributes {
-            path,
-            letters: self.letters,
-        })
+        Ok(())
     }
-}
 
-impl FileAttributes {
     /// Returns the kernel flag, the name and the desired state of each managed attribute.
     fn managed_attributes(&self) -> impl Iterator<Item = (u32, &'static str, bool)> {
         let attributes = ATTRIBUTES.into_iter();

@@ -23,18 +23,6 @@ pub struct FileCapabilities {
     is_effective: bool,
 }
 
-/// Builder for [`FileCapabilities`]; see [`file_capabilities()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FileCapabilitiesBuilder {
-    path: String,
-    permitted: u64,
-    inheritable: u64,
-    is_effective: bool,
-    present: bool,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a program has exactly the given Linux capabilities, like `setcap`.
 ///
 /// ```
@@ -50,17 +38,26 @@ pub struct FileCapabilitiesBuilder {
 ///
 /// A file loses its capabilities if a package replaces it. To restore them in the same run, declare them `.after(…)`
 /// the package.
-pub fn file_capabilities(path: impl Into<String>) -> FileCapabilitiesBuilder {
-    FileCapabilitiesBuilder {
-        path: path.into(),
-        permitted: 0,
-        inheritable: 0,
-        is_effective: true,
-        present: true,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(file_capabilities, standalone)]
+pub struct FileCapabilitiesBuilder {
+    #[param(argument)]
+    path: String,
+    #[param(skip)]
+    permitted: u64,
+    #[param(skip)]
+    inheritable: u64,
+    /// Omits the `setcap` flag `e` (effective). Use this for a program that activates its capabilities itself.
+    #[param(method = not_effective, value = false, default = true)]
+    is_effective: bool,
+    /// Ensures that the file has no capabilities.
+    #[param(absent)]
+    present: bool,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl FileCapabilitiesBuilder {
     /// Adds permitted capabilities (`p`), which every process that runs the program gets. Names are case-insensitive,
     /// and the prefix `cap_` is optional.
@@ -72,18 +69,6 @@ impl FileCapabilitiesBuilder {
     /// Adds capabilities that a process gets only if its parent can pass them on (the `setcap` flag `i`).
     pub fn inheritable(mut self, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
         self.inheritable |= self.parse_capabilities(names);
-        self
-    }
-
-    /// Omits the `setcap` flag `e` (effective). Use this for a program that activates its capabilities itself.
-    pub const fn not_effective(mut self) -> Self {
-        self.is_effective = false;
-        self
-    }
-
-    /// Ensures that the file has no capabilities.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
         self
     }
 

@@ -1,28 +1,7 @@
 use super::exclusive::reject_protected_permission_change;
-use super::tree::tree_methods;
-use super::tree::{TreeOptions, missing_path_error};
+use super::tree::{TreeOptions, missing_path_error, tree_methods};
 use crate::kinds::prelude::*;
 use crate::model::TreeAttributes;
-
-/// The owner, group and modes of everything in a directory; see [`recursive_permissions()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.recursive-permissions", key = path)]
-pub struct RecursivePermissions {
-    path: AbsPath,
-    options: TreeOptions,
-    content_only: bool,
-}
-
-/// Builder for [`RecursivePermissions`]; see [`recursive_permissions()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct RecursivePermissionsBuilder {
-    path: String,
-    options: TreeOptions,
-    content_only: bool,
-    deferred_error: DeferredError,
-}
 
 /// Ensures that a directory and everything in it have the given owner, group and modes. A subdirectory with its own
 /// `recursive_permissions` is skipped.
@@ -46,55 +25,35 @@ pub struct RecursivePermissionsBuilder {
 /// Mount points, devices, sockets and pipes are skipped. System directories such as `/etc` and `/var/lib` are rejected.
 /// A plan shows the number of entries that differ. The old attributes are not saved, so neither `--prune` nor a revert
 /// by `--confirm` restores them.
-pub fn recursive_permissions(path: impl Into<String>) -> RecursivePermissionsBuilder {
-    RecursivePermissionsBuilder {
-        path: path.into(),
-        options: TreeOptions::default(),
-        content_only: false,
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl RecursivePermissionsBuilder {
-    tree_methods!();
-
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.recursive-permissions", key = path)]
+#[builder(recursive_permissions, check = check_options)]
+pub struct RecursivePermissions {
+    #[param(argument)]
+    path: AbsPath,
+    #[param(skip)]
+    options: TreeOptions,
     /// Leaves the directory itself unchanged. Use this option if another resource gives the directory different
     /// attributes.
-    pub const fn content_only(mut self) -> Self {
-        self.content_only = true;
-        self
-    }
+    content_only: bool,
 }
 
-impl Declare for RecursivePermissionsBuilder {
-    type Out = RecursivePermissions;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        let path = AbsPath::new(&self.path)?;
-        Ok(ResourceId::new("core.recursive-permissions", path.as_str())?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<RecursivePermissions> {
-        self.deferred_error.check()?;
-        self.options.validate()?;
-        let permissions = RecursivePermissions {
-            path: AbsPath::new(&self.path)?,
-            options: self.options,
-            content_only: self.content_only,
-        };
-        reject_protected_permission_change(&permissions.path)?;
-        if permissions.describe().is_empty() {
-            return Err(Error::message(format!(
-                "incomplete permissions of {}: expected an owner, a group or a mode",
-                permissions.path
-            )));
-        }
-        Ok(permissions)
-    }
-}
+tree_methods!(RecursivePermissionsBuilder, resource);
 
 impl RecursivePermissions {
+    fn check_options(&self) -> Result<()> {
+        self.options.validate()?;
+        reject_protected_permission_change(&self.path)?;
+        if self.describe().is_empty() {
+            return Err(Error::message(format!(
+                "incomplete permissions of {}: expected an owner, a group or a mode",
+                self.path
+            )));
+        }
+        Ok(())
+    }
+
     fn describe(&self) -> String {
         let options = &self.options;
         let parts = [

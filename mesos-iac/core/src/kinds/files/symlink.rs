@@ -38,6 +38,7 @@ pub struct SymlinkBuilder {
 ///
 /// The resource fails if a file or directory already exists at `path`. To replace a file or an empty directory, add
 /// [`replace_existing`](SymlinkBuilder::replace_existing).
+#[reference]
 pub fn symlink(path: impl Into<String>, target: impl Into<String>) -> SymlinkBuilder {
     SymlinkBuilder {
         path: path.into(),
@@ -47,9 +48,8 @@ pub fn symlink(path: impl Into<String>, target: impl Into<String>) -> SymlinkBui
     }
 }
 
+#[reference]
 impl SymlinkBuilder {
-    named_on_method!("path");
-
     /// Replaces a file or an empty directory at the link's path. Without this option, the resource fails if either is
     /// in the way.
     pub const fn replace_existing(mut self) -> Self {
@@ -63,6 +63,8 @@ impl SymlinkBuilder {
         self
     }
 }
+
+named_on_method!(SymlinkBuilder);
 
 impl Declare for SymlinkBuilder {
     type Out = Symlink;

@@ -1,7 +1,6 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
-use super::tree::tree_methods;
-use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions};
+use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions, tree_methods};
 use crate::kinds::prelude::*;
 use crate::model::join_relative_path;
 use base64::Engine as _;
@@ -44,17 +43,6 @@ enum Entry {
     },
 }
 
-/// Builder for a [`SynchronizedDirectory`]; see [`synchronized_directory()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct SynchronizedDirectoryBuilder {
-    path: String,
-    from: Option<PathBuf>,
-    options: TreeOptions,
-    existing: ExistingEntryPolicy,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a directory contains the files of a directory on the controller.
 ///
 /// ```
@@ -79,25 +67,24 @@ pub struct SynchronizedDirectoryBuilder {
 /// regardless of the controller's umask. Existing entries keep their attributes, except that a file's execute
 /// permission follows the source file. Links are copied as links. Paths that other resources declare are left to those
 /// resources. The parent directory of `path` must exist.
-pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryBuilder {
-    SynchronizedDirectoryBuilder {
-        path: path.into(),
-        from: None,
-        options: TreeOptions::default(),
-        existing: ExistingEntryPolicy::Overwrite,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(synchronized_directory, standalone)]
+pub struct SynchronizedDirectoryBuilder {
+    #[param(argument)]
+    path: String,
+    /// Sets the source directory on the controller. A relative path is resolved against the working directory.
+    #[param(method = from(directory))]
+    from: Option<PathBuf>,
+    #[param(skip)]
+    options: TreeOptions,
+    #[param(skip, default = ExistingEntryPolicy::Overwrite)]
+    existing: ExistingEntryPolicy,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl SynchronizedDirectoryBuilder {
-    /// Sets the source directory on the controller. A relative path is resolved against the working directory.
-    pub fn from(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.from = Some(directory.into());
-        self
-    }
-
-    tree_methods!();
-
     /// Removes all entries on the host that are not in the source directory. Excluded entries and entries that other
     /// resources declare are kept.
     pub const fn exclusive(mut self) -> Self {
@@ -105,6 +92,8 @@ impl SynchronizedDirectoryBuilder {
         self
     }
 }
+
+tree_methods!(SynchronizedDirectoryBuilder);
 
 impl Declare for SynchronizedDirectoryBuilder {
     type Out = SynchronizedDirectory;

@@ -513,48 +513,51 @@ pub(in crate::kinds) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) 
 /// Defines the methods that the builders of directory trees share. The builder needs the fields `options` (a
 /// `TreeOptions`) and `deferred_error`.
 macro_rules! tree_methods {
-    () => {
-        /// Sets the owner of all files and directories, by name or numeric ID.
-        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
-            let user = user.as_text();
-            self.options.owner = self
-                .deferred_error
-                .catch(crate::kinds::support::validate_owner_or_group(user));
-            self
-        }
+    ($builder:ident $(, $resource:ident)?) => {
+        #[reference]
+        impl $builder {
+            /// Sets the owner of all files and directories, by name or numeric ID.
+            pub fn owner<D>(mut self, user: impl Text<D>) -> Self {
+                let user = user.as_text();
+                self$(.$resource)?.options.owner = self
+                    .deferred_error
+                    .catch(validate_owner_or_group(user));
+                self
+            }
 
-        /// Sets the group of all files and directories, by name or numeric ID.
-        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
-            let group = group.as_text();
-            self.options.group = self
-                .deferred_error
-                .catch(crate::kinds::support::validate_owner_or_group(group));
-            self
-        }
+            /// Sets the group of all files and directories, by name or numeric ID.
+            pub fn group<D>(mut self, group: impl Text<D>) -> Self {
+                let group = group.as_text();
+                self$(.$resource)?.options.group = self
+                    .deferred_error
+                    .catch(validate_owner_or_group(group));
+                self
+            }
 
-        /// Sets the mode of all files, such as `0o640`.
-        pub fn file_mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
-            self.options.file_mode = self.deferred_error.catch(mode.try_into());
-            self
-        }
+            /// Sets the mode of all files, such as `0o640`.
+            pub fn file_mode<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M) -> Self {
+                self$(.$resource)?.options.file_mode = self.deferred_error.catch(mode.try_into());
+                self
+            }
 
-        /// Sets the mode of all directories, such as `0o750`.
-        pub fn directory_mode<M>(mut self, mode: M) -> Self
-        where
-            M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>,
-        {
-            self.options.directory_mode = self.deferred_error.catch(mode.try_into());
-            self
-        }
+            /// Sets the mode of all directories, such as `0o750`.
+            pub fn directory_mode<M>(mut self, mode: M) -> Self
+            where
+                M: TryInto<Mode, Error: Into<Error>>,
+            {
+                self$(.$resource)?.options.directory_mode = self.deferred_error.catch(mode.try_into());
+                self
+            }
 
-        /// Ignores the files and directories that match a pattern, including everything in those directories. A pattern
-        /// without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and `a/b`, match
-        /// paths relative to the top directory.
-        pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
-            self.options
-                .excluding
-                .extend(patterns.into_iter().map(Into::into));
-            self
+            /// Ignores the files and directories that match a pattern, including everything in those directories. A pattern
+            /// without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and `a/b`, match
+            /// paths relative to the top directory.
+            pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
+                self$(.$resource)?.options
+                    .excluding
+                    .extend(patterns.into_iter().map(Into::into));
+                self
+            }
         }
     };
 }

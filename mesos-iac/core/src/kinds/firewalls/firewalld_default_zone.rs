@@ -8,19 +8,6 @@ use crate::kinds::prelude::*;
 use crate::model::hooks::Adjuster;
 use std::any::Any;
 
-/// The default zone of firewalld; see [`firewalld_default_zone()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.firewalld-default-zone", key = name)]
-pub struct FirewalldDefaultZone {
-    name: String,
-}
-
-/// Builder for a [`FirewalldDefaultZone`]; see [`firewalld_default_zone()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
-
 /// Ensures that the given zone is firewalld's default zone. The default zone applies to all interfaces that have no
 /// other zone.
 ///
@@ -37,25 +24,20 @@ pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 /// Rules without `.zone(…)` belong to this zone. The zone becomes the default only after the zone and all its rules
 /// have been applied successfully. A new zone admits no connections, so declare a rule for SSH. Keep that rule until
 /// another zone is the default: `--prune` would remove the rule, but would not restore the previous default zone.
-pub fn firewalld_default_zone(name: impl Into<String>) -> FirewalldDefaultZoneBuilder {
-    FirewalldDefaultZoneBuilder(FirewalldDefaultZone { name: name.into() })
-}
-
-impl Declare for FirewalldDefaultZoneBuilder {
-    type Out = FirewalldDefaultZone;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<FirewalldDefaultZone> {
-        validate_zone_name(&self.0.name)?;
-        Ok(self.0)
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.firewalld-default-zone", key = name)]
+#[builder(firewalld_default_zone, check = check_options)]
+pub struct FirewalldDefaultZone {
+    #[param(argument)]
+    name: String,
 }
 
 impl FirewalldDefaultZone {
+    fn check_options(&self) -> Result<()> {
+        validate_zone_name(&self.name).map(drop)
+    }
+
     /// Returns the name of the zone.
     #[must_use]
     pub fn name(&self) -> &str {

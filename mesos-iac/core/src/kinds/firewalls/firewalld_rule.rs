@@ -33,15 +33,6 @@ enum ZoneItem {
     Masquerade,
 }
 
-/// Builder for a [`FirewalldRule`]; see [`firewalld_rule()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FirewalldRuleBuilder {
-    present: bool,
-    zone: Option<String>,
-    items: Vec<Result<ZoneItem>>,
-}
-
 /// Ensures that a zone of firewalld has a port, service, source or rich rule, both in the permanent and in the runtime
 /// configuration.
 ///
@@ -60,14 +51,21 @@ pub struct FirewalldRuleBuilder {
 /// Each resource manages one entry, and leaves the zone's other entries unchanged. A running daemon gets the change
 /// without a reload. If the daemon is stopped, only the permanent configuration changes, so rules can be applied before
 /// the daemon first starts.
-pub fn firewalld_rule() -> FirewalldRuleBuilder {
-    FirewalldRuleBuilder {
-        present: true,
-        zone: None,
-        items: Vec::new(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(firewalld_rule, standalone)]
+pub struct FirewalldRuleBuilder {
+    /// Ensures that the zone does not have the declared entry, such as a port or service.
+    #[param(absent)]
+    present: bool,
+    /// Sets the zone. Defaults to the zone declared with `firewalld_default_zone`, or else to the host's current
+    /// default zone.
+    zone: Option<String>,
+    #[param(skip)]
+    items: Vec<Result<ZoneItem>>,
 }
 
+#[reference]
 impl FirewalldRuleBuilder {
     /// Opens a port or a range of ports: `8080/tcp` or `6000-6007/udp`.
     ///
@@ -110,19 +108,6 @@ impl FirewalldRuleBuilder {
     /// Masquerades the IPv4 traffic that is forwarded to the zone.
     pub fn masquerade(self) -> Self {
         self.add_item(Ok(ZoneItem::Masquerade))
-    }
-
-    /// Sets the zone. Defaults to the zone declared with `firewalld_default_zone`, or else to the host's current
-    /// default zone.
-    pub fn zone(mut self, zone: impl Into<String>) -> Self {
-        self.zone = Some(zone.into());
-        self
-    }
-
-    /// Ensures that the zone does not have the declared entry, such as a port or service.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
     }
 
     fn add_item(mut self, item: Result<ZoneItem>) -> Self {

@@ -7,24 +7,6 @@ const UNIT: &str = "firewalld.service";
 /// Directory of the zones that come with firewalld.
 pub(super) const BUILT_IN_ZONES_DIRECTORY: &str = "/usr/lib/firewalld/zones";
 
-/// A zone of firewalld; see [`firewalld_zone()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.firewalld-zone", key = name)]
-pub struct FirewalldZone {
-    name: String,
-    present: bool,
-    target: Option<String>,
-}
-
-/// Builder for a [`FirewalldZone`]; see [`firewalld_zone()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FirewalldZoneBuilder {
-    zone: FirewalldZone,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a firewalld zone exists with the given target, which is the action for packets that match no rule.
 ///
 /// ```
@@ -39,52 +21,28 @@ pub struct FirewalldZoneBuilder {
 /// The firewalld daemon need not be running. If it is running, creating a zone or changing the zone's target reloads
 /// the daemon, which discards all non-permanent settings. `--prune` deletes the zone only if mesos-iac created it, and
 /// fails if it is the default zone.
-pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
-    FirewalldZoneBuilder {
-        zone: FirewalldZone {
-            name: name.into(),
-            present: true,
-            target: None,
-        },
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.firewalld-zone", key = name)]
+#[builder(firewalld_zone, check = check_options)]
+pub struct FirewalldZone {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the zone does not exist. Built-in zones cannot be deleted.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    target: Option<String>,
 }
 
+#[reference]
 impl FirewalldZoneBuilder {
     /// Sets the action for packets that match no rule: `default`, `ACCEPT`, `DROP` or `REJECT`. Unmanaged by default.
     pub fn target<D>(mut self, target: impl Text<D>) -> Self {
         let target = target.as_text();
         let target = validate_one_of("firewalld target", target, &["default", "ACCEPT", "DROP", "REJECT"]);
-        self.zone.target = self.deferred_error.catch(target);
+        self.resource.target = self.deferred_error.catch(target);
         self
-    }
-
-    /// Ensures that the zone does not exist. Built-in zones cannot be deleted.
-    pub const fn absent(mut self) -> Self {
-        self.zone.present = false;
-        self
-    }
-}
-
-impl Declare for FirewalldZoneBuilder {
-    type Out = FirewalldZone;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.zone.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<FirewalldZone> {
-        self.deferred_error.check()?;
-        let zone = self.zone;
-        validate_zone_name(&zone.name)?;
-        if !zone.present && zone.target.is_some() {
-            return Err(Error::message(format!(
-                "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)`",
-                zone.name
-            )));
-        }
-        Ok(zone)
     }
 }
 
@@ -176,6 +134,17 @@ pub(super) fn reload_resource() -> Box<dyn Resource> {
 }
 
 impl FirewalldZone {
+    fn check_options(&self) -> Result<()> {
+        validate_zone_name(&self.name)?;
+        if !self.present && self.target.is_some() {
+            return Err(Error::message(format!(
+                "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)`",
+                self.name
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns the declared action for packets that match no rule.
     #[must_use]
     pub fn target(&self) -> Option<&str> {
@@ -265,7 +234,7 @@ impl Converge for FirewalldZone {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         self.present
-            .then(|| Box::new(firewalld_zone(&self.name).absent().zone) as _)
+            .then(|| Box::new(firewalld_zone(&self.name).absent().resource) as _)
     }
 
     fn effects(&self) -> Effects {

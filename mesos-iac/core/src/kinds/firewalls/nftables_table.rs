@@ -25,16 +25,6 @@ pub struct NftablesTable {
     files: Vec<File>,
 }
 
-/// Builder for an [`NftablesTable`]; see [`nftables_table()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct NftablesTableBuilder {
-    name: String,
-    family: String,
-    rules: Option<ContentSource>,
-    present: bool,
-}
-
 /// Ensures that an nftables table has exactly the declared rules, now and after each boot. Other tables stay unchanged.
 ///
 /// ```
@@ -61,34 +51,21 @@ pub struct NftablesTableBuilder {
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
 /// before the network starts. Starting or reloading `nftables.service` can flush all tables, so a drop-in for that
 /// service then loads the rules again. In a sandbox, only the files are written.
-pub fn nftables_table(name: impl Into<String>) -> NftablesTableBuilder {
-    NftablesTableBuilder {
-        name: name.into(),
-        family: "inet".to_owned(),
-        rules: None,
-        present: true,
-    }
-}
-
-impl NftablesTableBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(nftables_table, standalone)]
+pub struct NftablesTableBuilder {
+    #[param(argument)]
+    name: String,
     /// Sets the address family: `inet` (the default, for IPv4 and IPv6), `ip`, `ip6`, `arp`, `bridge` or `netdev`.
-    pub fn family(mut self, family: impl Into<String>) -> Self {
-        self.family = family.into();
-        self
-    }
-
+    #[param(default = "inet")]
+    family: String,
     /// Sets the body of the table, without the enclosing `table … { }`. The body is text or a template that defines
     /// chains and sets.
-    pub fn rules(mut self, rules: impl IntoContent) -> Self {
-        self.rules = Some(rules.into_content());
-        self
-    }
-
+    rules: Option<ContentSource>,
     /// Ensures that the table does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    #[param(absent)]
+    present: bool,
 }
 
 impl Declare for NftablesTableBuilder {

@@ -10,26 +10,6 @@ const UNIT: &str = "ufw.service";
 const INIT_SCRIPT: &str = "/lib/ufw/ufw-init";
 const RPM_INIT_SCRIPT: &str = "/usr/libexec/ufw/ufw-init";
 
-/// The state and the default policies of ufw; see [`ufw()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.ufw", key = name)]
-pub struct Ufw {
-    name: String,
-    enabled: Option<bool>,
-    /// The default policies by direction.
-    policies: BTreeMap<String, String>,
-    logging: Option<String>,
-}
-
-/// Builder for [`Ufw`]; see [`ufw()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct UfwBuilder {
-    ufw: Ufw,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that the firewall ufw is enabled or disabled, and has the given default policies.
 ///
 /// ```
@@ -45,28 +25,33 @@ pub struct UfwBuilder {
 /// Properties that are not set are left unchanged. The resource is applied after all [`ufw_rule`](crate::kinds::ufw_rule())
 /// resources of the host, and is skipped if one of them fails. If a run enabled ufw, `--prune` disables ufw again, but
 /// does not restore the default policies.
-pub fn ufw() -> UfwBuilder {
-    UfwBuilder {
-        ufw: Ufw {
-            name: "firewall".to_owned(),
-            enabled: None,
-            policies: BTreeMap::new(),
-            logging: None,
-        },
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.ufw", key = name)]
+#[builder(ufw)]
+pub struct Ufw {
+    #[param(skip, default = "firewall")]
+    name: String,
+    #[param(skip)]
+    enabled: Option<bool>,
+    /// The default policies by direction.
+    #[param(skip)]
+    policies: BTreeMap<String, String>,
+    #[param(skip)]
+    logging: Option<String>,
 }
 
+#[reference]
 impl UfwBuilder {
     /// Ensures that the firewall is active, now and after each boot.
     pub const fn enabled(mut self) -> Self {
-        self.ufw.enabled = Some(true);
+        self.resource.enabled = Some(true);
         self
     }
 
     /// Ensures that the firewall is inactive. Its rules stay stored.
     pub const fn disabled(mut self) -> Self {
-        self.ufw.enabled = Some(false);
+        self.resource.enabled = Some(false);
         self
     }
 
@@ -92,29 +77,17 @@ impl UfwBuilder {
     pub fn logging<D>(mut self, level: impl Text<D>) -> Self {
         let level = level.as_text();
         let level = validate_one_of("ufw log level", level, &["off", "low", "medium", "high", "full"]);
-        self.ufw.logging = self.deferred_error.catch(level);
+        self.resource.logging = self.deferred_error.catch(level);
         self
     }
 
     fn set_default_policy(mut self, direction: &str, policy: &str) -> Self {
         let policy = validate_one_of("ufw policy", policy, &["allow", "deny", "reject"]);
         let policy = self.deferred_error.catch(policy);
-        self.ufw.policies.extend(policy.map(|one| (direction.to_owned(), one)));
+        self.resource
+            .policies
+            .extend(policy.map(|one| (direction.to_owned(), one)));
         self
-    }
-}
-
-impl Declare for UfwBuilder {
-    type Out = Ufw;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.ufw.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<Ufw> {
-        self.deferred_error.check()?;
-        Ok(self.ufw)
     }
 }
 
@@ -233,7 +206,7 @@ impl Converge for Ufw {
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        (self.enabled == Some(true)).then(|| Box::new(ufw().disabled().ufw) as _)
+        (self.enabled == Some(true)).then(|| Box::new(ufw().disabled().resource) as _)
     }
 
     fn effects(&self) -> Effects {

@@ -53,6 +53,7 @@ pub struct UfwRuleBuilder {
 /// The first matching rule applies. A new rule is added at the end, and an existing rule keeps its position. Rules take
 /// effect only if [`ufw`](crate::kinds::ufw()) is enabled. Declared rules are compared with ufw's rule files, not with the
 /// rules in the kernel.
+#[reference]
 pub fn ufw_rule() -> UfwRuleBuilder {
     UfwRuleBuilder {
         rule: UfwRule {
@@ -67,6 +68,7 @@ pub fn ufw_rule() -> UfwRuleBuilder {
     }
 }
 
+#[reference]
 impl UfwRuleBuilder {
     /// Accepts the connections that match the rule.
     pub fn allow(self) -> Self {

@@ -33,6 +33,7 @@ pub struct HostnameBuilder(String);
 /// The name is stored in `/etc/hostname`; `/etc/hosts` is not changed. If the host uses cloud-init, set
 /// `preserve_hostname: true` in the cloud-init configuration. Otherwise, cloud-init replaces the name at boot. The host
 /// keeps the name if the resource is removed from the definition.
+#[reference]
 pub fn hostname(name: impl Into<String>) -> HostnameBuilder {
     HostnameBuilder(name.into())
 }

@@ -27,17 +27,6 @@ enum State {
     Absent,
 }
 
-/// Builder for a [`KernelModule`]; see [`kernel_module()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct KernelModuleBuilder {
-    name: String,
-    state: State,
-    boot_only: bool,
-    options: BTreeMap<String, String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a kernel module is loaded now and after each boot, or is blocked from loading.
 ///
 /// ```
@@ -54,17 +43,23 @@ pub struct KernelModuleBuilder {
 /// The settings are stored as `60-NAME.conf` in `/etc/modules-load.d` and `/etc/modprobe.d`. The initial RAM disk is
 /// not rebuilt. A module that is built into the kernel counts as loaded. Pruning removes the files, but does not unload
 /// the module. If `modprobe` fails, the files are restored. In a sandbox, only the files are managed.
-pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
-    KernelModuleBuilder {
-        // Normalize the name, because the kernel treats `-` and `_` in module names as the same character.
-        name: name.into().replace('-', "_"),
-        state: State::Loaded,
-        boot_only: false,
-        options: BTreeMap::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(kernel_module, standalone)]
+pub struct KernelModuleBuilder {
+    // The kernel treats `-` and `_` in module names as the same character.
+    #[param(argument, map = |name: String| name.replace('-', "_"))]
+    name: String,
+    #[param(skip, default = State::Loaded)]
+    state: State,
+    /// Manages only the configuration files, without loading or unloading the module now.
+    boot_only: bool,
+    #[param(skip)]
+    options: BTreeMap<String, String>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl KernelModuleBuilder {
     /// Sets a parameter of the module. If the module is already loaded, the new value takes effect the next time the
     /// module is loaded.
@@ -78,12 +73,6 @@ impl KernelModuleBuilder {
     /// Ensures that the module is not loaded, and cannot be loaded by hardware detection or `modprobe`.
     pub const fn blacklist(mut self) -> Self {
         self.state = State::Blacklisted;
-        self
-    }
-
-    /// Manages only the configuration files, without loading or unloading the module now.
-    pub const fn boot_only(mut self) -> Self {
-        self.boot_only = true;
         self
     }
 

@@ -8,22 +8,6 @@ const SYSTEMD_LOCALE_FILE: &str = "/etc/locale.conf";
 /// Name of the diff property that shows whether the locale has been generated.
 const GENERATED_PROPERTY: &str = "generated";
 
-/// A locale; see [`locale()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.locale", key = name)]
-#[resource(keep = "logins may need it; to remove it, declare it with `.absent()`")]
-pub struct Locale {
-    name: String,
-    present: bool,
-    system_default: bool,
-}
-
-/// Builder for a [`Locale`]; see [`locale()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct LocaleBuilder(Locale);
-
 /// Ensures that a locale is available, and optionally is the default.
 ///
 /// ```
@@ -39,48 +23,19 @@ pub struct LocaleBuilder(Locale);
 /// A missing locale is compiled with `localedef`. It is also added to `/etc/locale.gen` if that file exists. The locale
 /// sources are in the package `locales` on Debian, and in `glibc-locale-source` on Red Hat. On Red Hat, a package such
 /// as `glibc-langpack-de` can provide the compiled locale instead. The spellings `UTF-8` and `utf8` are equivalent.
-pub fn locale(name: impl Into<String>) -> LocaleBuilder {
-    LocaleBuilder(Locale {
-        name: name.into(),
-        present: true,
-        system_default: false,
-    })
-}
-
-impl LocaleBuilder {
-    /// Sets `LANG` for new logins, in `/etc/default/locale` or `/etc/locale.conf`. Other variables are kept.
-    pub const fn system_default(mut self) -> Self {
-        self.0.system_default = true;
-        self
-    }
-
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.locale", key = name)]
+#[resource(keep = "logins may need it; to remove it, declare it with `.absent()`")]
+#[builder(locale, check = check_options)]
+pub struct Locale {
+    #[param(argument)]
+    name: String,
     /// Ensures that the locale is not generated.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-}
-
-impl Declare for LocaleBuilder {
-    type Out = Locale;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<Locale> {
-        let locale = self.0;
-        check_word("locale", &locale.name, "_.@-")?;
-        if !locale.present && (locale.system_default || locale.is_built_in()) {
-            return Err(invalid_error(
-                "absent locale",
-                &locale.name,
-                "one that is neither built in nor the default",
-            ));
-        }
-        Ok(locale)
-    }
+    #[param(absent)]
+    present: bool,
+    /// Sets `LANG` for new logins, in `/etc/default/locale` or `/etc/locale.conf`. Other variables are kept.
+    system_default: bool,
 }
 
 /// Splits `LANGUAGE.CHARSET@MODIFIER` into the name of the source file (`LANGUAGE@MODIFIER`) and the character set.
@@ -98,6 +53,18 @@ fn split_and_normalize_name(name: &str) -> (String, String) {
 }
 
 impl Locale {
+    fn check_options(&self) -> Result<()> {
+        check_word("locale", &self.name, "_.@-")?;
+        if !self.present && (self.system_default || self.is_built_in()) {
+            return Err(invalid_error(
+                "absent locale",
+                &self.name,
+                "one that is neither built in nor the default",
+            ));
+        }
+        Ok(())
+    }
+
     fn is_built_in(&self) -> bool {
         ["C", "POSIX"].contains(&split_name(&self.name).0.as_str())
     }
@@ -286,14 +253,14 @@ mod tests {
 
     #[test]
     fn spellings_of_a_character_set_are_equal() {
-        assert!(locale("en_US.ISO-8859-15").0.is_named_in("en_US.iso885915"));
+        assert!(locale("en_US.ISO-8859-15").resource.is_named_in("en_US.iso885915"));
         assert!(
             locale("ca_ES.utf8@valencia")
-                .0
+                .resource
                 .is_named_in("ca_ES.UTF-8@valencia UTF-8")
         );
         for line in ["# de_DE.UTF-8 UTF-8", "de_DE ISO-8859-1", "de_DE.UTF-8@euro", ""] {
-            assert!(!locale("de_DE.UTF-8").0.is_named_in(line), "{line}");
+            assert!(!locale("de_DE.UTF-8").resource.is_named_in(line), "{line}");
         }
     }
 }

@@ -11,14 +11,6 @@ pub struct SelinuxBoolean {
     value: bool,
 }
 
-/// Builder for a [`SelinuxBoolean`]; see [`selinux_boolean()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct SelinuxBooleanBuilder {
-    name: String,
-    value: Option<bool>,
-}
-
 /// Ensures that a boolean of the SELinux policy has the given value, now and after each boot.
 ///
 /// ```
@@ -32,19 +24,14 @@ pub struct SelinuxBooleanBuilder {
 /// The value is stored as a local setting, even if it equals the policy's default. If SELinux is disabled, the host
 /// needs `semanage`, and the value is stored but not activated. The resource fails if the host has no policy. Removing
 /// the resource from the definition does not reset the value.
-pub fn selinux_boolean(name: impl Into<String>) -> SelinuxBooleanBuilder {
-    SelinuxBooleanBuilder {
-        name: name.into(),
-        value: None,
-    }
-}
-
-impl SelinuxBooleanBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(selinux_boolean, standalone)]
+pub struct SelinuxBooleanBuilder {
+    #[param(argument)]
+    name: String,
     /// Turns the boolean on or off.
-    pub const fn value(mut self, value: bool) -> Self {
-        self.value = Some(value);
-        self
-    }
+    value: Option<bool>,
 }
 
 impl Declare for SelinuxBooleanBuilder {

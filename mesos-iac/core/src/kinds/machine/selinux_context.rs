@@ -33,6 +33,7 @@ pub struct SelinuxContextBuilder {
 /// The rule is stored with `semanage fcontext` and applies to all types of files. When the rule changes, `restorecon`
 /// relabels everything under the literal path that the expression starts with (`/srv/www` in the example), unless that
 /// path is `/`. Labels that drift later are not detected. The resource fails if the host has no SELinux policy.
+#[reference]
 pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
     SelinuxContextBuilder {
         context: SelinuxContext {
@@ -43,6 +44,7 @@ pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
     }
 }
 
+#[reference]
 impl SelinuxContextBuilder {
     /// Sets the type, such as `httpd_sys_content_t`.
     pub fn setype(mut self, setype: impl Into<String>) -> Self {

@@ -19,15 +19,6 @@ pub struct Sysctl {
     file: File,
 }
 
-/// Builder for a [`Sysctl`]; see [`sysctl()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct SysctlBuilder {
-    name: String,
-    value: Option<String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a kernel parameter has the given value, now and after each boot.
 ///
 /// ```
@@ -46,14 +37,18 @@ pub struct SysctlBuilder {
 /// `99-sysctl.conf`, can override the value at boot. The next run then sets the value again. If a run is reverted or
 /// the resource is removed from the definition, the kernel keeps the declared value until the next boot. In a sandbox,
 /// only the file is written.
-pub fn sysctl(name: impl Into<String>) -> SysctlBuilder {
-    SysctlBuilder {
-        name: name.into(),
-        value: None,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(sysctl, standalone)]
+pub struct SysctlBuilder {
+    #[param(argument)]
+    name: String,
+    #[param(skip)]
+    value: Option<String>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl SysctlBuilder {
     /// Sets the value: a number or text. Whitespace between words is reduced to one space.
     pub fn value(mut self, value: impl ToString) -> Self {

@@ -9,19 +9,6 @@ const ZONE_NAME_FILE: &str = "/etc/timezone";
 /// Name of the diff property for the `/etc/localtime` link.
 const ZONE_PROPERTY: &str = "zone";
 
-/// The time zone of a machine; see [`timezone()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.timezone", key = name)]
-pub struct Timezone {
-    name: String,
-}
-
-/// Builder for a [`Timezone`]; see [`timezone()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct TimezoneBuilder(Timezone);
-
 /// Ensures that the machine uses the given time zone.
 ///
 /// ```
@@ -36,28 +23,26 @@ pub struct TimezoneBuilder(Timezone);
 /// Sets the link `/etc/localtime`, and updates `/etc/timezone` if that file exists. The zone must already be installed,
 /// from the package `tzdata`. Many services read the zone only when they start, so they need a restart after a change.
 /// The host keeps the zone if the resource is removed from the definition.
-pub fn timezone(name: impl Into<String>) -> TimezoneBuilder {
-    TimezoneBuilder(Timezone { name: name.into() })
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.timezone", key = name)]
+#[builder(timezone, check = check_options)]
+pub struct Timezone {
+    #[param(argument)]
+    name: String,
 }
 
-impl Declare for TimezoneBuilder {
-    type Out = Timezone;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<Timezone> {
+impl Timezone {
+    fn check_options(&self) -> Result<()> {
         let is_part = |part: &str| {
             part.starts_with(|c: char| c.is_ascii_alphabetic())
                 && part.chars().all(|c| c.is_ascii_alphanumeric() || "_+-".contains(c))
         };
-        match self.0.name.split('/').all(is_part) {
-            true => Ok(self.0),
+        match self.name.split('/').all(is_part) {
+            true => Ok(()),
             false => Err(invalid_error(
                 "time zone",
-                &self.0.name,
+                &self.name,
                 "a name such as `UTC` or `Europe/Berlin`",
             )),
         }

@@ -67,6 +67,7 @@ pub struct AlternativeBuilder {
 /// The path is selected in manual mode, so an alternative with a higher priority does not replace it. The resource is
 /// applied after all declared packages. Unless you call `.link(…)`, a package must already have registered the path as
 /// an alternative.
+#[reference]
 pub fn alternative<D>(name: impl Into<String>, path: impl Text<D>) -> AlternativeBuilder {
     let path = path.as_text();
     let mut deferred_error = DeferredError::default();
@@ -83,6 +84,7 @@ pub fn alternative<D>(name: impl Into<String>, path: impl Text<D>) -> Alternativ
     }
 }
 
+#[reference]
 impl AlternativeBuilder {
     /// Registers the path as an alternative. `link` is the generic link that points to the selected alternative, such
     /// as `/usr/bin/java`.

@@ -1,18 +1,6 @@
 use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
 use crate::kinds::prelude::*;
 
-/// Builder for apt preferences; see [`apt_pin()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct AptPinBuilder {
-    name: String,
-    present: bool,
-    packages: Vec<String>,
-    pin: Option<String>,
-    priority: Option<i16>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that apt prefers certain versions of packages. Declares the [`File`](crate::kinds::File)
 /// `/etc/apt/preferences.d/NAME`.
 ///
@@ -31,26 +19,31 @@ pub struct AptPinBuilder {
 ///
 /// Packages are installed after all pins are in place. A pin does not change packages that are already installed,
 /// unless [`package`](crate::kinds::package()) requires another version.
-pub fn apt_pin(name: impl Into<String>) -> AptPinBuilder {
-    AptPinBuilder {
-        name: name.into(),
-        present: true,
-        packages: Vec::new(),
-        pin: None,
-        priority: None,
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(apt_pin, standalone)]
+pub struct AptPinBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the apt pin does not exist.
+    #[param(absent)]
+    present: bool,
+    /// Applies the pin to a package: a name, a pattern such as `mesos-*`, or `*` for all packages.
+    #[param(each = package(name), parse = |name| validate_single_line("apt pin package", name))]
+    packages: Vec<String>,
+    #[param(skip)]
+    pin: Option<String>,
+    /// Sets the priority of the selected versions.
+    ///
+    /// apt prefers the version with the highest priority. By default, the installed version has priority 100, and
+    /// available versions have 500. A negative priority prevents the installation. With a priority above 1000, apt also
+    /// downgrades packages.
+    priority: Option<i16>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl AptPinBuilder {
-    /// Applies the pin to a package: a name, a pattern such as `mesos-*`, or `*` for all packages.
-    pub fn package<D>(mut self, name: impl Text<D>) -> Self {
-        let name = name.as_text();
-        self.packages
-            .extend(self.deferred_error.catch(validate_single_line("apt pin package", name)));
-        self
-    }
-
     /// Selects the versions that match a pattern, such as `1.11.*`.
     pub fn version<D>(self, version: impl Text<D>) -> Self {
         let version = version.as_text();
@@ -69,22 +62,6 @@ impl AptPinBuilder {
     pub fn release<D>(self, properties: impl Text<D>) -> Self {
         let properties = properties.as_text();
         self.set_pin("release", properties)
-    }
-
-    /// Sets the priority of the selected versions.
-    ///
-    /// apt prefers the version with the highest priority. By default, the installed version has priority 100, and
-    /// available versions have 500. A negative priority prevents the installation. With a priority above 1000, apt also
-    /// downgrades packages.
-    pub const fn priority(mut self, priority: i16) -> Self {
-        self.priority = Some(priority);
-        self
-    }
-
-    /// Ensures that the apt pin does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
     }
 
     fn set_pin(mut self, criterion: &str, value: &str) -> Self {

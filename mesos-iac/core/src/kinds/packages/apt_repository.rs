@@ -30,28 +30,6 @@ pub struct AptRepository {
     lists: Vec<String>,
 }
 
-/// Builder for an [`AptRepository`]; see [`apt_repository()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct AptRepositoryBuilder {
-    name: String,
-    present: bool,
-    uris: Vec<String>,
-    suites: Vec<String>,
-    components: Vec<String>,
-    architectures: Vec<String>,
-    signed_by: Option<SigningKey>,
-    options: Vec<(String, String)>,
-    deferred_error: DeferredError,
-}
-
-#[derive(Debug, Clone)]
-enum SigningKey {
-    Key(ContentSource),
-    KeyFile(AbsPath),
-    Unsigned,
-}
-
 /// Ensures that apt uses a repository, trusts its signing key and has downloaded its package lists.
 ///
 /// Declares the file `/etc/apt/sources.list.d/NAME.sources`. If the key is passed to `.signed_by(…)`, also declares
@@ -89,61 +67,49 @@ enum SigningKey {
 /// # Ok(())
 /// # }
 /// ```
-pub fn apt_repository(name: impl Into<String>) -> AptRepositoryBuilder {
-    AptRepositoryBuilder {
-        name: name.into(),
-        present: true,
-        uris: Vec::new(),
-        suites: Vec::new(),
-        components: Vec::new(),
-        architectures: Vec::new(),
-        signed_by: None,
-        options: Vec::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(apt_repository, standalone)]
+pub struct AptRepositoryBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that apt does not use the repository. Packages that were installed from the repository are kept.
+    #[param(absent)]
+    present: bool,
+    /// Adds the address of the repository: `http://…`, `https://…` or `file:/…`.
+    #[param(each = uri(word), parse = |word| validate_single_word("repository URI", word))]
+    uris: Vec<String>,
+    /// Adds a suite, such as `bookworm`. A suite that ends in `/` names a plain directory of packages, and has no
+    /// components.
+    #[param(each = suite(word), parse = |word| validate_single_word("repository suite", word))]
+    suites: Vec<String>,
+    /// Adds a component, such as `main`.
+    #[param(each = component(word), parse = |word| validate_single_word("repository component", word))]
+    components: Vec<String>,
+    /// Adds an architecture, such as `amd64`, for which apt can install packages. Defaults to the architectures of
+    /// the host.
+    #[param(each = architecture(word), parse = |word| validate_single_word("repository architecture", word))]
+    architectures: Vec<String>,
+    /// Sets the path of a signing key that is installed by another resource, such as a keyring package.
+    #[param(method = signed_by_file(path), parse = |path| AbsPath::new(path).map(SigningKey::KeyFile))]
+    signed_by: Option<SigningKey>,
+    #[param(skip)]
+    options: Vec<(String, String)>,
+    deferred_error: DeferredError,
 }
 
-/// Defines a builder method that appends its argument to the field `$list`. The argument must be a single word.
-macro_rules! word_method {
-    ($(#[$doc:meta])* $method:ident, $list:ident, $label:literal) => {
-        $(#[$doc])*
-        pub fn $method<D>(mut self, word: impl Text<D>) -> Self {
-            self.$list.extend(self.deferred_error.catch(validate_single_word($label, word.as_text())));
-            self
-        }
-    };
+#[derive(Debug, Clone)]
+enum SigningKey {
+    Key(ContentSource),
+    KeyFile(AbsPath),
+    Unsigned,
 }
 
+#[reference]
 impl AptRepositoryBuilder {
-    word_method! {
-        /// Adds the address of the repository: `http://…`, `https://…` or `file:/…`.
-        uri, uris, "repository URI"
-    }
-    word_method! {
-        /// Adds a suite, such as `bookworm`. A suite that ends in `/` names a plain directory of packages, and has no
-        /// components.
-        suite, suites, "repository suite"
-    }
-    word_method! {
-        /// Adds a component, such as `main`.
-        component, components, "repository component"
-    }
-    word_method! {
-        /// Adds an architecture, such as `amd64`, for which apt can install packages. Defaults to the architectures of
-        /// the host.
-        architecture, architectures, "repository architecture"
-    }
-
     /// Sets the signing key: an OpenPGP public key, ASCII-armored or binary.
     pub fn signed_by(mut self, key: impl IntoContent) -> Self {
         self.signed_by = Some(SigningKey::Key(key.into_content()));
-        self
-    }
-
-    /// Sets the path of a signing key that is installed by another resource, such as a keyring package.
-    pub fn signed_by_file<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.signed_by = self.deferred_error.catch(AbsPath::new(path)).map(SigningKey::KeyFile);
         self
     }
 
@@ -170,12 +136,6 @@ impl AptRepositoryBuilder {
         };
         let value = self.deferred_error.catch(checked);
         self.options.extend(value.map(|value| (field.to_owned(), value)));
-        self
-    }
-
-    /// Ensures that apt does not use the repository. Packages that were installed from the repository are kept.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
         self
     }
 

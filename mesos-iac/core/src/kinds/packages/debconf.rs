@@ -6,31 +6,6 @@ use std::sync::Arc;
 const ANSWERS_FILE: &str = "/var/cache/debconf/config.dat";
 const PASSWORDS_FILE: &str = "/var/cache/debconf/passwords.dat";
 
-/// The debconf answers for a Debian package; see [`debconf()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.debconf", key = package)]
-#[resource(keep = "the earlier answers are not known; purging the package removes its answers")]
-pub struct Debconf {
-    package: String,
-    answers: Vec<Answer>,
-    passwords: Vec<(String, Secret)>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Answer {
-    question: String,
-    /// The debconf type of the question, such as `select`.
-    kind: String,
-    value: String,
-}
-
-/// Builder for a [`Debconf`]; see [`debconf()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct DebconfBuilder(Debconf);
-
 /// Ensures that debconf has answers to a Debian package's questions. The answers are stored before the package is
 /// installed.
 ///
@@ -44,14 +19,30 @@ pub struct DebconfBuilder(Debconf);
 /// ```
 ///
 /// A package that is already installed reads changed answers only when it is upgraded or reconfigured.
-pub fn debconf(package: impl Into<String>) -> DebconfBuilder {
-    DebconfBuilder(Debconf {
-        package: package.into(),
-        answers: Vec::new(),
-        passwords: Vec::new(),
-    })
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.debconf", key = package)]
+#[resource(keep = "the earlier answers are not known; purging the package removes its answers")]
+#[builder(debconf, finish)]
+pub struct Debconf {
+    #[param(argument)]
+    package: String,
+    #[param(skip)]
+    answers: Vec<Answer>,
+    #[param(skip)]
+    passwords: Vec<(String, Secret)>,
 }
 
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Answer {
+    question: String,
+    /// The debconf type of the question, such as `select`.
+    kind: String,
+    value: String,
+}
+
+#[reference]
 impl DebconfBuilder {
     /// Answers a question with free text.
     pub fn string<D>(self, question: impl Text<D>, value: impl Into<String>) -> Self {
@@ -82,27 +73,18 @@ impl DebconfBuilder {
     /// package is already installed, a missing password is therefore not stored again.
     pub fn password<D>(mut self, question: impl Text<D>, password: Secret) -> Self {
         let question = question.as_text();
-        self.0.passwords.push((question.to_owned(), password));
+        self.resource.passwords.push((question.to_owned(), password));
         self
     }
 
     fn add_answer(mut self, question: &str, kind: &str, value: String) -> Self {
         let (question, kind) = (question.to_owned(), kind.to_owned());
-        self.0.answers.push(Answer { question, kind, value });
+        self.resource.answers.push(Answer { question, kind, value });
         self
     }
-}
 
-impl Declare for DebconfBuilder {
-    type Out = Debconf;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, host: &HostView<'_>) -> Result<Debconf> {
-        let debconf = self.0;
+    fn finish(self, host: &HostView<'_>) -> Result<Debconf> {
+        let debconf = self.resource;
         check_package_name(&debconf.package)?;
         let subject = format!("debconf answers of {}", debconf.package);
         require_dpkg(host, &subject)?;
@@ -180,7 +162,11 @@ impl Converge for Debconf {
         merged.passwords.sort_by(|one, two| one.0.cmp(&two.0));
         merged.passwords.dedup();
         // The builder rejects a question that has two answers.
-        Some(DebconfBuilder(merged).build(host).map(|merged| Box::new(merged) as _))
+        let builder = DebconfBuilder {
+            resource: merged,
+            ..debconf("")
+        };
+        Some(builder.build(host).map(|merged| Box::new(merged) as _))
     }
 
     fn validate(&self) -> Result<()> {

@@ -18,18 +18,6 @@ pub struct DpkgDivert {
     present: bool,
 }
 
-/// Builder for a [`DpkgDivert`]; see [`dpkg_divert()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct DpkgDivertBuilder {
-    path: String,
-    to: Option<AbsPath>,
-    package: Option<String>,
-    renames: bool,
-    present: bool,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that dpkg installs a package's file under another name, so that upgrades do not overwrite `path`.
 ///
 /// ```
@@ -43,43 +31,25 @@ pub struct DpkgDivertBuilder {
 ///
 /// An existing file is moved to `PATH.distrib`, and is moved back when the diversion is removed. No file is ever
 /// overwritten. A resource that manages `path`, such as `file` above, is applied after the diversion.
-pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
-    DpkgDivertBuilder {
-        path: path.into(),
-        to: None,
-        package: None,
-        renames: true,
-        present: true,
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl DpkgDivertBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(dpkg_divert, standalone)]
+pub struct DpkgDivertBuilder {
+    #[param(argument)]
+    path: String,
     /// Sets the path to which the packaged file is diverted. Defaults to `PATH.distrib`.
-    pub fn to<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.to = self.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
+    to: Option<AbsPath>,
     /// Exempts one package from the diversion, so that this package still installs its file at the original path. By
     /// default, the diversion applies to all packages.
-    pub fn package(mut self, name: impl Into<String>) -> Self {
-        self.package = Some(name.into());
-        self
-    }
-
+    #[param(method = package(name))]
+    package: Option<String>,
     /// Leaves an existing file in place when the diversion is added or removed.
-    pub const fn no_rename(mut self) -> Self {
-        self.renames = false;
-        self
-    }
-
+    #[param(method = no_rename, value = false, default = true)]
+    renames: bool,
     /// Ensures that the path is not diverted.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    #[param(absent)]
+    present: bool,
+    deferred_error: DeferredError,
 }
 
 /// Fails if the host's declared operating system does not use dpkg. `resource` names the resource in the error.

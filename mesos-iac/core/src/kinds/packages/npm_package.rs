@@ -5,34 +5,6 @@ use serde_json::Value;
 /// The installation prefix of global packages. Its `bin` directory is in the `PATH` on all systems.
 const DEFAULT_PREFIX: &str = "/usr/local";
 
-/// A Node.js package; see [`npm_package()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.npm-package", key = key)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
-pub struct NpmPackage {
-    key: String,
-    name: String,
-    present: bool,
-    version: Option<String>,
-    #[serde(default)]
-    latest: bool,
-    prefix: String,
-    is_global: bool,
-    source: Option<String>,
-    registry: Option<String>,
-    ignore_scripts: bool,
-    tool: ToolEnvironment,
-}
-
-/// Builder for an [`NpmPackage`]; see [`npm_package()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct NpmPackageBuilder {
-    package: NpmPackage,
-    tool: ToolOptions,
-}
-
 /// Ensures that a Node.js package is installed with npm.
 ///
 /// By default, the package is installed globally, with its programs in `/usr/local/bin`. The check reads the
@@ -48,33 +20,46 @@ pub struct NpmPackageBuilder {
 /// # Ok(())
 /// # }
 /// ```
-pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
-    NpmPackageBuilder {
-        package: NpmPackage {
-            key: String::new(),
-            name: name.into(),
-            present: true,
-            version: None,
-            latest: false,
-            prefix: DEFAULT_PREFIX.to_owned(),
-            is_global: true,
-            source: None,
-            registry: None,
-            ignore_scripts: false,
-            tool: ToolEnvironment::default(),
-        },
-        tool: ToolOptions::default(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.npm-package", key = key)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of the builder")]
+#[builder(npm_package, fields(tool: ToolOptions), finish)]
+pub struct NpmPackage {
+    #[param(computed = key)]
+    key: String,
+    #[param(argument)]
+    name: String,
+    #[param(skip, default = true)]
+    present: bool,
+    #[param(skip)]
+    version: Option<String>,
+    #[param(skip)]
+    #[serde(default)]
+    latest: bool,
+    #[param(skip, default = DEFAULT_PREFIX.to_owned())]
+    prefix: String,
+    #[param(skip, default = true)]
+    is_global: bool,
+    /// Installs from a tar file on the host, or from a URL, instead of the registry.
+    #[param(method = source(location))]
+    source: Option<String>,
+    /// Sets the URL of the registry. By default, npm uses its configured registry.
+    #[param(method = registry(url))]
+    registry: Option<String>,
+    /// Does not run the installation scripts of packages.
+    ignore_scripts: bool,
+    #[param(skip)]
+    tool: ToolEnvironment,
 }
 
+#[reference]
 impl NpmPackageBuilder {
-    version_methods!();
-
     /// Installs the package into the project at `path`, and records the dependency in the project's `package.json`.
     pub fn directory<D>(mut self, path: impl Text<D>) -> Self {
         let path = path.as_text();
         self = self.prefix(path);
-        self.package.is_global = false;
+        self.resource.is_global = false;
         self
     }
 
@@ -82,55 +67,31 @@ impl NpmPackageBuilder {
     pub fn prefix<D>(mut self, path: impl Text<D>) -> Self {
         let path = path.as_text();
         let path = self.tool.deferred_error.catch(AbsPath::new(path));
-        self.package.prefix = path.map_or(self.package.prefix, |path| path.to_string());
-        self.package.is_global = true;
+        self.resource.prefix = path.map_or(self.resource.prefix, |path| path.to_string());
+        self.resource.is_global = true;
         self
     }
 
-    /// Installs from a tar file on the host, or from a URL, instead of the registry.
-    pub fn source(mut self, location: impl Into<String>) -> Self {
-        self.package.source = Some(location.into());
-        self
+    fn finish(mut self, host: &HostView<'_>) -> Result<NpmPackage> {
+        self.resource.tool = self.tool.build(host)?;
+        self.resource.validate()?;
+        Ok(self.resource)
     }
-
-    /// Sets the URL of the registry. By default, npm uses its configured registry.
-    pub fn registry(mut self, url: impl Into<String>) -> Self {
-        self.package.registry = Some(url.into());
-        self
-    }
-
-    /// Does not run the installation scripts of packages.
-    pub const fn ignore_scripts(mut self) -> Self {
-        self.package.ignore_scripts = true;
-        self
-    }
-
-    tool_methods!();
 }
 
-impl Declare for NpmPackageBuilder {
-    type Out = NpmPackage;
-    crate::amendable!();
+version_methods!(NpmPackageBuilder);
+tool_methods!(NpmPackageBuilder);
 
-    fn identity(&self) -> Result<ResourceId> {
-        let NpmPackage { name, prefix, .. } = &self.package;
-        let key = match self.package.is_global {
+impl NpmPackage {
+    fn key(&self) -> String {
+        let Self { name, prefix, .. } = self;
+        match self.is_global {
             true if prefix == DEFAULT_PREFIX => name.clone(),
             true => format!("{name} in {prefix}/lib"),
             false => format!("{name} in {prefix}"),
-        };
-        Ok(ResourceId::new("core.npm-package", key)?)
+        }
     }
 
-    fn build(mut self, host: &HostView<'_>) -> Result<NpmPackage> {
-        self.package.key = self.identity()?.key;
-        self.package.tool = self.tool.build(host)?;
-        self.package.validate()?;
-        Ok(self.package)
-    }
-}
-
-impl NpmPackage {
     /// Returns the installed version. A damaged package counts as missing, so that it is installed again.
     fn installed_version(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let library = if self.is_global { "/lib" } else { "" };

@@ -93,6 +93,7 @@ pub struct PackageBuilder {
 /// package is installed, so by default a package `NAME` is assumed to provide the unit `NAME` and the paths
 /// `/etc/NAME`, `/etc/default/NAME`, `/etc/sysconfig/NAME`, `/var/lib/NAME` and `/var/log/NAME`. Declare anything else
 /// with `.provides_unit(…)`, `.provides_path(…)` and `.provides_user(…)`.
+#[reference]
 pub fn package(name: impl PackageName) -> PackageBuilder {
     PackageBuilder {
         name: name.into_name(),
@@ -124,9 +125,8 @@ impl<T: Into<String>> PackageName for T {
     }
 }
 
+#[reference]
 impl PackageBuilder {
-    named_on_method!("name");
-
     /// Sets the exact version. Any installed version is accepted by default.
     ///
     /// The version of an rpm package may omit the epoch and the release: `2.4.57` matches `1:2.4.57-5.el9`.
@@ -269,6 +269,8 @@ impl PackageBuilder {
         })
     }
 }
+
+named_on_method!(PackageBuilder);
 
 impl Declare for PackageBuilder {
     type Out = Package;
@@ -632,26 +634,29 @@ impl Converge for Package {
     }
 }
 
-/// Defines the methods `version`, `latest` and `absent` for a builder that has a `package` field.
+/// Defines the methods `version`, `latest` and `absent` for a derived builder.
 macro_rules! version_methods {
-    () => {
-        /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
-        pub fn version(mut self, version: impl Into<String>) -> Self {
-            self.package.version = Some(version.into());
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
+            pub fn version(mut self, version: impl Into<String>) -> Self {
+                self.resource.version = Some(version.into());
+                self
+            }
 
-        /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
-        /// up that release.
-        pub const fn latest(mut self) -> Self {
-            self.package.latest = true;
-            self
-        }
+            /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
+            /// up that release.
+            pub const fn latest(mut self) -> Self {
+                self.resource.latest = true;
+                self
+            }
 
-        /// Ensures that the package is not installed.
-        pub const fn absent(mut self) -> Self {
-            self.package.present = false;
-            self
+            /// Ensures that the package is not installed.
+            pub const fn absent(mut self) -> Self {
+                self.resource.present = false;
+                self
+            }
         }
     };
 }

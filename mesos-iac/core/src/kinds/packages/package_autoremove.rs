@@ -3,23 +3,6 @@ use super::package_upgrade::diff_from_package_changes;
 use crate::kinds::prelude::*;
 use crate::model::PackageMaintenance;
 
-/// The removal of unused packages; see [`package_autoremove()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.package-autoremove", key = name)]
-#[resource(keep = "removed packages are not reinstalled; declare the packages that you need")]
-pub struct PackageAutoremove {
-    name: String,
-    purges: bool,
-    /// The packages that the definition installs.
-    declared: Vec<String>,
-}
-
-/// Builder for a [`PackageAutoremove`]; see [`package_autoremove()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PackageAutoremoveBuilder(PackageAutoremove);
-
 /// Ensures that no unused dependencies are installed, with apt or dnf.
 ///
 /// ```
@@ -35,37 +18,30 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 /// [`package_upgrade`](crate::kinds::package_upgrade()). A `package` resource marks its package as manually installed, which
 /// protects it from the removal. If such a resource is ordered after the removal, its package may still look unused.
 /// The removal then fails instead of removing that package.
-pub fn package_autoremove() -> PackageAutoremoveBuilder {
-    PackageAutoremoveBuilder(PackageAutoremove {
-        name: "unused".to_owned(),
-        purges: false,
-        declared: Vec::new(),
-    })
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.package-autoremove", key = name)]
+#[resource(keep = "removed packages are not reinstalled; declare the packages that you need")]
+#[builder(package_autoremove, finish)]
+pub struct PackageAutoremove {
+    #[param(skip, default = "unused")]
+    name: String,
+    /// Also deletes the configuration files of the removed packages. Only for apt.
+    #[param(method = purge)]
+    purges: bool,
+    /// The packages that the definition installs.
+    #[param(skip)]
+    declared: Vec<String>,
 }
 
 impl PackageAutoremoveBuilder {
-    /// Also deletes the configuration files of the removed packages. Only for apt.
-    pub const fn purge(mut self) -> Self {
-        self.0.purges = true;
-        self
-    }
-}
-
-impl Declare for PackageAutoremoveBuilder {
-    type Out = PackageAutoremove;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, host: &HostView<'_>) -> Result<PackageAutoremove> {
+    fn finish(self, host: &HostView<'_>) -> Result<PackageAutoremove> {
         let problem = match host.family() {
             Some(Family::Suse) => "zypper has no such command; declare it only for hosts with apt or dnf",
-            Some(family) if family.uses_rpm() && self.0.purges => {
+            Some(family) if family.uses_rpm() && self.resource.purges => {
                 "rpm cannot purge packages; omit `.purge()` on this host"
             }
-            _ => return Ok(self.0),
+            _ => return Ok(self.resource),
         };
         Err(Error::message(format!("invalid removal of unused packages: {problem}")))
     }

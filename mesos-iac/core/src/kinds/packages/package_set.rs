@@ -20,6 +20,7 @@ pub struct Packages<A = PackageBuilder>(Vec<A>);
 /// ```
 ///
 /// The handle refers to all these packages.
+#[reference]
 pub fn packages<N: Into<String>>(names: impl IntoIterator<Item = N>) -> Packages {
     Packages(names.into_iter().map(|name| package(name)).collect())
 }

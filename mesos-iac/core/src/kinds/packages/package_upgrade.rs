@@ -3,24 +3,6 @@ use crate::kinds::prelude::*;
 use crate::model::{PackageChange, PackageMaintenance};
 use crate::words::check_rpm_name;
 
-/// An upgrade of all packages; see [`package_upgrade()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.package-upgrade", key = name)]
-#[resource(keep = "upgrades are not undone; to downgrade a package, declare its `.version(…)`")]
-pub struct PackageUpgrade {
-    name: String,
-    except: Vec<String>,
-    allows_removals: bool,
-    /// The packages that the definition installs.
-    declared: Vec<String>,
-}
-
-/// Builder for a [`PackageUpgrade`]; see [`package_upgrade()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PackageUpgradeBuilder(PackageUpgrade);
-
 /// Ensures that every installed package is at the newest version that the host's package lists offer.
 ///
 /// ```
@@ -36,47 +18,34 @@ pub struct PackageUpgradeBuilder(PackageUpgrade);
 /// The plan lists every package with its old and new version. The upgrade runs as one transaction, after the declared
 /// packages are applied. It does not start or restart services. A package is not upgraded if it is held, or if it is
 /// declared with a version or a package file.
-pub fn package_upgrade() -> PackageUpgradeBuilder {
-    PackageUpgradeBuilder(PackageUpgrade {
-        name: "all".to_owned(),
-        except: Vec::new(),
-        allows_removals: false,
-        declared: Vec::new(),
-    })
-}
-
-impl PackageUpgradeBuilder {
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.package-upgrade", key = name)]
+#[resource(keep = "upgrades are not undone; to downgrade a package, declare its `.version(…)`")]
+#[builder(package_upgrade, check = check_options)]
+pub struct PackageUpgrade {
+    #[param(skip, default = "all")]
+    name: String,
     /// Excludes a package from the upgrade. With zypper, the package must also be held.
-    pub fn except(mut self, package: impl Into<String>) -> Self {
-        self.0.except.push(package.into());
-        self
-    }
-
+    #[param(each = except(package))]
+    except: Vec<String>,
     /// Lets the upgrade remove replaced or conflicting packages, like `apt-get dist-upgrade`. Declared packages are
     /// never removed.
-    pub const fn allow_removals(mut self) -> Self {
-        self.0.allows_removals = true;
-        self
-    }
-}
-
-impl Declare for PackageUpgradeBuilder {
-    type Out = PackageUpgrade;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<PackageUpgrade> {
-        for name in &self.0.except {
-            check_rpm_name(name).or_else(|_| check_package_name(name))?;
-        }
-        Ok(self.0)
-    }
+    #[param(method = allow_removals)]
+    allows_removals: bool,
+    /// The packages that the definition installs.
+    #[param(skip)]
+    declared: Vec<String>,
 }
 
 impl PackageUpgrade {
+    fn check_options(&self) -> Result<()> {
+        for name in &self.except {
+            check_rpm_name(name).or_else(|_| check_package_name(name))?;
+        }
+        Ok(())
+    }
+
     fn maintenance_operation(&self) -> PackageMaintenance<'_> {
         PackageMaintenance::Upgrade {
             except: &self.except,

@@ -10,35 +10,6 @@ const MAX_REQUIREMENTS_FILES: usize = 100;
 /// The installed versions, by normalized package name.
 type Versions = BTreeMap<String, String>;
 
-/// A Python package, or the packages of a requirements file; see [`pip_package()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.pip-package", key = key)]
-pub struct PipPackage {
-    key: String,
-    name: String,
-    present: bool,
-    version: Option<String>,
-    #[serde(default)]
-    latest: bool,
-    extras: Vec<String>,
-    requirements: Option<AbsPath>,
-    virtualenv: Option<AbsPath>,
-    python: String,
-    index_url: Option<String>,
-    find_links: Option<String>,
-    no_index: bool,
-    tool: ToolEnvironment,
-}
-
-/// Builder for a [`PipPackage`]; see [`pip_package()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct PipPackageBuilder {
-    package: PipPackage,
-    tool: ToolOptions,
-}
-
 /// Ensures that a Python package is installed with pip.
 ///
 /// The check reads the metadata of the installed packages, so it needs neither pip nor a network. The exception is
@@ -57,106 +28,62 @@ pub struct PipPackageBuilder {
 ///
 /// `--prune` uninstalls the package, but keeps its dependencies and the virtual environment. Packages from a
 /// requirements file are also kept.
-pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
-    PipPackageBuilder {
-        package: PipPackage {
-            key: String::new(),
-            name: name.into(),
-            present: true,
-            version: None,
-            latest: false,
-            extras: Vec::new(),
-            requirements: None,
-            virtualenv: None,
-            python: "python3".to_owned(),
-            index_url: None,
-            find_links: None,
-            no_index: false,
-            tool: ToolEnvironment::default(),
-        },
-        tool: ToolOptions::default(),
-    }
-}
-
-impl PipPackageBuilder {
-    version_methods!();
-
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.pip-package", key = key)]
+#[builder(pip_package, fields(tool: ToolOptions), finish)]
+pub struct PipPackage {
+    #[param(computed = key)]
+    key: String,
+    #[param(argument)]
+    name: String,
+    #[param(skip, default = true)]
+    present: bool,
+    #[param(skip)]
+    version: Option<String>,
+    #[param(skip)]
+    #[serde(default)]
+    latest: bool,
     /// Installs the package with an extra (a set of optional dependencies), such as `redis` in `celery[redis]`.
-    pub fn extra(mut self, name: impl Into<String>) -> Self {
-        self.package.extras.push(name.into());
-        self
-    }
-
+    #[param(each = extra(name))]
+    extras: Vec<String>,
     /// Installs the packages listed in a requirements file on the host. The name passed to `pip_package` then serves
     /// only to identify the resource.
     ///
     /// pip runs again if the requirements file or an included file changes. It also runs again if a listed package is
     /// missing or differs from the version pinned with `==`. This option requires a virtual environment.
-    pub fn requirements<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.package.requirements = self.tool.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
+    requirements: Option<AbsPath>,
     /// Installs into a virtual environment, which is created if it is missing. By default, the package is installed for
     /// the system's Python.
     #[doc(alias = "venv")]
-    pub fn virtualenv<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.package.virtualenv = self.tool.deferred_error.catch(AbsPath::new(path));
-        self
-    }
-
+    virtualenv: Option<AbsPath>,
     /// Sets the interpreter that creates the virtual environment. Without a virtual environment, the package is
     /// installed for this interpreter. Defaults to `python3`.
-    pub fn python(mut self, program: impl Into<String>) -> Self {
-        self.package.python = program.into();
-        self
-    }
-
+    #[param(method = python(program), default = "python3")]
+    python: String,
     /// Sets the URL of the package index. If the URL contains a password, pass the whole URL as a secret in the
     /// variable `PIP_INDEX_URL` instead.
-    pub fn index_url(mut self, url: impl Into<String>) -> Self {
-        self.package.index_url = Some(url.into());
-        self
-    }
-
+    #[param(method = index_url(url))]
+    index_url: Option<String>,
     /// Also searches a directory on the host, or a web page, for package files.
-    pub fn find_links(mut self, location: impl Into<String>) -> Self {
-        self.package.find_links = Some(location.into());
-        self
-    }
-
+    #[param(method = find_links(location))]
+    find_links: Option<String>,
     /// Ignores the package index, and searches only the location given to `.find_links(…)`.
-    pub const fn no_index(mut self) -> Self {
-        self.package.no_index = true;
-        self
-    }
-
-    tool_methods!();
+    no_index: bool,
+    #[param(skip)]
+    tool: ToolEnvironment,
 }
 
-impl Declare for PipPackageBuilder {
-    type Out = PipPackage;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        let name = normalize_name(&self.package.name);
-        let key = match (&self.package.virtualenv, self.package.python.as_str()) {
-            (Some(path), _) => format!("{name} in {path}"),
-            (None, "python3") => name,
-            (None, python) => format!("{name} in {python}"),
-        };
-        Ok(ResourceId::new("core.pip-package", key)?)
-    }
-
-    fn build(mut self, host: &HostView<'_>) -> Result<PipPackage> {
-        self.package.key = self.identity()?.key;
-        self.package.tool = self.tool.build(host)?;
-        self.package.validate()?;
-        Ok(self.package)
+impl PipPackageBuilder {
+    fn finish(mut self, host: &HostView<'_>) -> Result<PipPackage> {
+        self.resource.tool = self.tool.build(host)?;
+        self.resource.validate()?;
+        Ok(self.resource)
     }
 }
+
+version_methods!(PipPackageBuilder);
+tool_methods!(PipPackageBuilder);
 
 /// Normalizes a package name as pip does before it compares names.
 fn normalize_name(name: &str) -> String {
@@ -291,6 +218,15 @@ impl Requirements {
 }
 
 impl PipPackage {
+    fn key(&self) -> String {
+        let name = normalize_name(&self.name);
+        match (&self.virtualenv, self.python.as_str()) {
+            (Some(path), _) => format!("{name} in {path}"),
+            (None, "python3") => name,
+            (None, python) => format!("{name} in {python}"),
+        }
+    }
+
     fn python_command(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<ToolCall> {
         let own = self.virtualenv.as_ref().map(|path| format!("{path}/bin/python"));
         let program = own.as_deref().unwrap_or(&self.python);

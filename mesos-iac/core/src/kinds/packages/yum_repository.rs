@@ -19,25 +19,6 @@ pub struct YumRepository {
     key: Option<File>,
 }
 
-/// Builder for a [`YumRepository`]; see [`yum_repository()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct YumRepositoryBuilder {
-    name: String,
-    present: bool,
-    base_url: Option<String>,
-    key: Option<SigningKey>,
-    is_unsigned: bool,
-    options: Vec<(String, String)>,
-    deferred_error: DeferredError,
-}
-
-#[derive(Debug, Clone)]
-enum SigningKey {
-    Content(ContentSource),
-    Url(String),
-}
-
 /// Ensures that dnf, tdnf, yum or zypper uses a repository and trusts its signing key.
 ///
 /// Declares the file `/etc/yum.repos.d/NAME.repo`. If you supply the key's content, also declares
@@ -60,29 +41,37 @@ enum SigningKey {
 /// `apply` imports the key and downloads the metadata. If that fails, the previous files and keys are restored.
 /// Packages are installed after all repositories. On hosts of the SUSE family, the `.repo` file is in
 /// `/etc/zypp/repos.d`.
-pub fn yum_repository(name: impl Into<String>) -> YumRepositoryBuilder {
-    YumRepositoryBuilder {
-        name: name.into(),
-        present: true,
-        base_url: None,
-        key: None,
-        is_unsigned: false,
-        options: Vec::new(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl YumRepositoryBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(yum_repository, standalone)]
+pub struct YumRepositoryBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the package manager does not use the repository. Installed packages and imported keys are kept.
+    #[param(absent)]
+    present: bool,
     /// Sets the URL of the repository. The URL may contain yum's variables `$releasever` and `$basearch`. No URL is
     /// needed if [`option`](Self::option) sets `metalink` or `mirrorlist`.
-    pub fn base_url<D>(mut self, url: impl Text<D>) -> Self {
-        let url = url.as_text();
-        self.base_url = self
-            .deferred_error
-            .catch(validate_single_line("repository base URL", url));
-        self
-    }
+    #[param(method = base_url(url), parse = |url| validate_single_line("repository base URL", url))]
+    base_url: Option<String>,
+    #[param(skip)]
+    key: Option<SigningKey>,
+    /// Accepts packages without a signature.
+    #[param(method = unsigned)]
+    is_unsigned: bool,
+    #[param(skip)]
+    options: Vec<(String, String)>,
+    deferred_error: DeferredError,
+}
 
+#[derive(Debug, Clone)]
+enum SigningKey {
+    Content(ContentSource),
+    Url(String),
+}
+
+#[reference]
+impl YumRepositoryBuilder {
     /// Sets the signing key: an ASCII-armored OpenPGP public key.
     pub fn signed_by(mut self, key: impl IntoContent) -> Self {
         self.key = Some(SigningKey::Content(key.into_content()));
@@ -96,12 +85,6 @@ impl YumRepositoryBuilder {
             .deferred_error
             .catch(validate_single_line("repository key URL", url));
         self.key = url.map(SigningKey::Url);
-        self
-    }
-
-    /// Accepts packages without a signature.
-    pub const fn unsigned(mut self) -> Self {
-        self.is_unsigned = true;
         self
     }
 
@@ -119,12 +102,6 @@ impl YumRepositoryBuilder {
         };
         let value = self.deferred_error.catch(checked);
         self.options.extend(value.map(|value| (key.to_owned(), value)));
-        self
-    }
-
-    /// Ensures that the package manager does not use the repository. Installed packages and imported keys are kept.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
         self
     }
 

@@ -7,19 +7,6 @@ use std::fmt::Write as _;
 /// Maximum length of a crontab command, in bytes. If a command is longer, cron ignores the whole file.
 const MAX_COMMAND_BYTES: usize = 998;
 
-/// Builder for a cron job; see [`cron_job()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct CronJobBuilder {
-    name: String,
-    present: bool,
-    schedule: Option<String>,
-    user: Option<String>,
-    command: Option<String>,
-    environment: BTreeMap<String, String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a cron job exists. Declares the [`File`](crate::kinds::File) `/etc/cron.d/NAME`.
 ///
 /// The name consists of letters, digits, `-` and `_`, because cron ignores files with other names. The file is owned by
@@ -42,42 +29,33 @@ pub struct CronJobBuilder {
 /// ```
 ///
 /// This resource does not install cron or start its daemon. On rpm hosts, the cron package is named `cronie`.
-pub fn cron_job(name: impl Into<String>) -> CronJobBuilder {
-    CronJobBuilder {
-        name: name.into(),
-        present: true,
-        schedule: None,
-        user: Some("root".to_owned()),
-        command: None,
-        environment: BTreeMap::new(),
-        deferred_error: DeferredError::default(),
-    }
-}
-
-impl CronJobBuilder {
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(cron_job, standalone)]
+pub struct CronJobBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the job does not exist.
+    #[param(absent)]
+    present: bool,
     /// Sets the schedule, either as five cron fields (minute, hour, day of month, month, day of week) or as a shortcut
     /// such as `@reboot` or `@daily`.
-    pub fn schedule<D>(mut self, schedule: impl Text<D>) -> Self {
-        let schedule = schedule.as_text();
-        self.schedule = self.deferred_error.catch(normalize_schedule(schedule));
-        self
-    }
-
+    #[param(parse = normalize_schedule)]
+    schedule: Option<String>,
     /// Sets the user that runs the command. Defaults to root.
-    pub fn user<D>(mut self, user: impl Text<D>) -> Self {
-        let user = user.as_text();
-        self.user = self.deferred_error.catch(validate_user(user));
-        self
-    }
-
+    #[param(parse = validate_user, default = Some("root".to_owned()))]
+    user: Option<String>,
     /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
     /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
-    pub fn command<D>(mut self, line: impl Text<D>) -> Self {
-        let line = line.as_text();
-        self.command = self.deferred_error.catch(escape_command(line));
-        self
-    }
+    #[param(method = command(line), parse = escape_command)]
+    command: Option<String>,
+    #[param(skip)]
+    environment: BTreeMap<String, String>,
+    deferred_error: DeferredError,
+}
 
+#[reference]
+impl CronJobBuilder {
     /// Sets an environment variable. cron does not expand variables in `value`. `PATH` defaults to `/usr/bin:/bin`.
     pub fn env<D, E>(mut self, name: impl Text<D>, value: impl Text<E>) -> Self {
         let name = name.as_text();
@@ -85,12 +63,6 @@ impl CronJobBuilder {
         if let Some((name, value)) = self.deferred_error.catch(quote_variable(name, value)) {
             self.environment.insert(name, value);
         }
-        self
-    }
-
-    /// Ensures that the job does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
         self
     }
 

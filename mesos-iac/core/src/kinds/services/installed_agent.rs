@@ -3,21 +3,6 @@ use crate::kinds::files::file::{File, path_digest, resolve_location};
 use crate::kinds::prelude::*;
 use crate::model::FileDraft;
 
-/// A permanent copy of the agent; see [`installed_agent()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.installed-agent", key = path)]
-pub struct InstalledAgent {
-    path: AbsPath,
-}
-
-/// Builder for an [`InstalledAgent`]; see [`installed_agent()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct InstalledAgentBuilder {
-    path: String,
-}
-
 /// Ensures that the mesos-iac agent is installed at the given path, for use by systemd units and cron jobs.
 ///
 /// ```
@@ -34,24 +19,13 @@ pub struct InstalledAgentBuilder {
 /// agent. By default, the agent is the cluster program itself, so every edit to that program changes the copy. With a
 /// separate agent (`--agent FILE`), the copy changes only when that file is rebuilt. In a sandbox, a placeholder is
 /// installed instead. The parent directory must exist.
-pub fn installed_agent(path: impl Into<String>) -> InstalledAgentBuilder {
-    InstalledAgentBuilder { path: path.into() }
-}
-
-impl Declare for InstalledAgentBuilder {
-    type Out = InstalledAgent;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        let path = AbsPath::new(&self.path)?;
-        Ok(ResourceId::new("core.installed-agent", path.as_str())?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<InstalledAgent> {
-        Ok(InstalledAgent {
-            path: AbsPath::new(&self.path)?,
-        })
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.installed-agent", key = path)]
+#[builder(installed_agent)]
+pub struct InstalledAgent {
+    #[param(argument)]
+    path: AbsPath,
 }
 
 impl InstalledAgent {

@@ -4,17 +4,6 @@ use crate::kinds::prelude::*;
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
 
-/// Builder for the rotation of log files; see [`logrotate()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct LogrotateBuilder {
-    name: String,
-    present: bool,
-    paths: Vec<String>,
-    directives: Vec<String>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that log files are rotated. Declares the [`File`](crate::kinds::File) `/etc/logrotate.d/NAME`.
 ///
 /// ```
@@ -40,16 +29,23 @@ pub struct LogrotateBuilder {
 /// The configuration file is not validated with logrotate, so some errors appear only at the next rotation. For
 /// example, a directive may be unknown, or two configuration files may list the same log file. To find such errors, run
 /// `logrotate --debug /etc/logrotate.conf` on the host.
-pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
-    LogrotateBuilder {
-        name: name.into(),
-        present: true,
-        paths: Vec::new(),
-        directives: vec!["missingok".to_owned(), "sharedscripts".to_owned()],
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(logrotate, standalone)]
+pub struct LogrotateBuilder {
+    #[param(argument)]
+    name: String,
+    /// Ensures that the configuration file does not exist.
+    #[param(absent)]
+    present: bool,
+    #[param(skip)]
+    paths: Vec<String>,
+    #[param(skip, default = vec!["missingok".to_owned(), "sharedscripts".to_owned()])]
+    directives: Vec<String>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl LogrotateBuilder {
     /// Adds a log file, or a pattern with `*`.
     pub fn path<D>(mut self, path: impl Text<D>) -> Self {
@@ -159,12 +155,6 @@ impl LogrotateBuilder {
             line,
             expected,
         )
-    }
-
-    /// Ensures that the configuration file does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
     }
 
     fn add_user_and_group_directive(mut self, directive: &str, user: &str, group: &str) -> Self {

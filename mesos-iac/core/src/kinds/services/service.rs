@@ -6,31 +6,6 @@ use std::time::Duration;
 /// Longest duration that [`ServiceBuilder::watch_for`] accepts.
 const MAX_WATCH_TIME: Duration = Duration::from_secs(600);
 
-/// The state of a systemd unit; see [`service()`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.service", key = name)]
-pub struct Service {
-    name: String,
-    enabled: Option<bool>,
-    running: Option<bool>,
-    masked: Option<bool>,
-    #[serde(default)]
-    ports: Vec<u16>,
-    // Time to watch the service after a start or restart. Earlier releases lack this field. Omit it when it is unset,
-    // so that the serialized catalog and its digest stay the same across releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    watch: Option<Duration>,
-}
-
-/// Builder for a [`Service`]; see [`service()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct ServiceBuilder {
-    service: Service,
-    names: ByFamily<String>,
-}
-
 /// Ensures that a systemd unit has the given state: enabled or disabled, running or stopped, masked or unmasked.
 ///
 /// A name without a suffix gets the suffix `.service`. Timers, sockets and other units are supported too.
@@ -52,35 +27,50 @@ pub struct ServiceBuilder {
 ///
 /// If the service is socket-activated and its configured port has changed, a restart also moves the socket to the new
 /// port.
-pub fn service(name: impl Into<String>) -> ServiceBuilder {
-    ServiceBuilder {
-        service: Service {
-            name: name.into(),
-            enabled: None,
-            running: None,
-            masked: None,
-            ports: Vec::new(),
-            watch: None,
-        },
-        names: by_family(),
-    }
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.service", key = name)]
+#[builder(service, check = check_options)]
+pub struct Service {
+    #[param(argument, named_on)]
+    name: String,
+    #[param(skip)]
+    enabled: Option<bool>,
+    #[param(skip)]
+    running: Option<bool>,
+    #[param(skip)]
+    masked: Option<bool>,
+    #[param(skip)]
+    #[serde(default)]
+    ports: Vec<u16>,
+    /// Sets how long `apply` watches the service after a start or restart. If the service fails in that time, the
+    /// resource fails. `time` can be at most ten minutes.
+    ///
+    /// By default, `apply` watches for half a second, and stops sooner if the service is idle. Idle means that its only
+    /// process sleeps, listens on a TCP port and has no other socket. For a service that tells systemd when it is
+    /// ready, the default is not to watch. For any service that was in a failed state before the start, the default is
+    /// three seconds. Set a longer time for a program that takes longer to fail.
+    // Time to watch the service after a start or restart. Earlier releases lack this field. Omit it when it is unset,
+    // so that the serialized catalog and its digest stay the same across releases.
+    #[param(method = watch_for(time))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watch: Option<Duration>,
 }
 
+#[reference]
 impl ServiceBuilder {
-    named_on_method!("name");
-
     /// Ensures that the unit starts at boot.
     ///
     /// The resource fails if nothing can start the unit at boot: its unit file has no `[Install]` section, and no other
     /// unit needs it.
     pub const fn enabled(mut self) -> Self {
-        self.service.enabled = Some(true);
+        self.resource.enabled = Some(true);
         self
     }
 
     /// Ensures that the unit does not start at boot.
     pub const fn disabled(mut self) -> Self {
-        self.service.enabled = Some(false);
+        self.resource.enabled = Some(false);
         self
     }
 
@@ -88,7 +78,7 @@ impl ServiceBuilder {
     ///
     /// The resource fails if the unit is a one-shot service that exits after each start.
     pub const fn running(mut self) -> Self {
-        self.service.running = Some(true);
+        self.resource.running = Some(true);
         self
     }
 
@@ -98,7 +88,7 @@ impl ServiceBuilder {
     /// resource. If [`disabled`](Self::disabled) is also set, the same applies to timers, and all three types of unit
     /// are disabled too.
     pub const fn stopped(mut self) -> Self {
-        self.service.running = Some(false);
+        self.resource.running = Some(false);
         self
     }
 
@@ -106,7 +96,7 @@ impl ServiceBuilder {
     ///
     /// A unit whose file is in `/etc/systemd/system` cannot be masked: use `.disabled().stopped()`.
     pub const fn masked(mut self) -> Self {
-        self.service.masked = Some(true);
+        self.resource.masked = Some(true);
         self
     }
 
@@ -115,63 +105,16 @@ impl ServiceBuilder {
     ///
     /// The declaration does not configure the service to use the port. Ports of stopped services never conflict.
     pub fn listens_on(mut self, port: u16) -> Self {
-        if let Err(index) = self.service.ports.binary_search(&port) {
-            self.service.ports.insert(index, port);
+        if let Err(index) = self.resource.ports.binary_search(&port) {
+            self.resource.ports.insert(index, port);
         }
-        self
-    }
-
-    /// Sets how long `apply` watches the service after a start or restart. If the service fails in that time, the
-    /// resource fails. `time` can be at most ten minutes.
-    ///
-    /// By default, `apply` watches for half a second, and stops sooner if the service is idle. Idle means that its only
-    /// process sleeps, listens on a TCP port and has no other socket. For a service that tells systemd when it is
-    /// ready, the default is not to watch. For any service that was in a failed state before the start, the default is
-    /// three seconds. Set a longer time for a program that takes longer to fail.
-    pub const fn watch_for(mut self, time: Duration) -> Self {
-        self.service.watch = Some(time);
         self
     }
 
     /// Ensures that the unit is not masked.
     pub const fn unmasked(mut self) -> Self {
-        self.service.masked = Some(false);
+        self.resource.masked = Some(false);
         self
-    }
-}
-
-impl Declare for ServiceBuilder {
-    type Out = Service;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.service", &*self.service.name)?)
-    }
-
-    fn identity_on(&self, host: &HostView<'_>) -> Result<ResourceId> {
-        match self.names.get(host)? {
-            Some(name) => Ok(ResourceId::new("core.service", name)?),
-            None => self.identity(),
-        }
-    }
-
-    fn build(mut self, host: &HostView<'_>) -> Result<Service> {
-        self.service.name = self.names.get(host)?.unwrap_or(self.service.name);
-        let service = self.service;
-        check_unit_name(&service.name)?;
-        if service.masked == Some(true) && (service.enabled == Some(true) || service.running == Some(true)) {
-            return Err(Error::message(format!(
-                "invalid service {}: a masked unit cannot be enabled or running",
-                service.name
-            )));
-        }
-        if service.watch.is_some_and(|time| time > MAX_WATCH_TIME) {
-            return Err(Error::message(format!(
-                "invalid service {}: `.watch_for(…)` is too long, expected at most ten minutes",
-                service.name
-            )));
-        }
-        Ok(service)
     }
 }
 
@@ -179,6 +122,23 @@ impl Restart for Service {}
 impl Reload for Service {}
 
 impl Service {
+    fn check_options(&self) -> Result<()> {
+        check_unit_name(&self.name)?;
+        if self.masked == Some(true) && (self.enabled == Some(true) || self.running == Some(true)) {
+            return Err(Error::message(format!(
+                "invalid service {}: a masked unit cannot be enabled or running",
+                self.name
+            )));
+        }
+        if self.watch.is_some_and(|time| time > MAX_WATCH_TIME) {
+            return Err(Error::message(format!(
+                "invalid service {}: `.watch_for(…)` is too long, expected at most ten minutes",
+                self.name
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns the full name of the unit, such as `zookeeper.service`.
     #[must_use]
     pub fn unit(&self) -> String {
@@ -587,7 +547,7 @@ fn counts_as_running(state: &UnitState) -> bool {
 impl Converge for Service {
     merge_method!({
         name: equal, enabled: either, running: either, masked: either, watch: either, ports: union,
-    }, |service, host| ServiceBuilder { service, names: by_family() }.build(host));
+    }, |service, _host| service.check_options().map(|()| service));
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         self.compare_with_host(system, None)

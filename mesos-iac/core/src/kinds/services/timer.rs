@@ -30,6 +30,7 @@ pub struct TimerBuilder {
 ///
 /// The timer file sets `WantedBy=timers.target`, so `.enabled()` on the `service` resource activates the timer at boot.
 /// By default, the timer may fire up to a minute late; see [`accuracy`](TimerBuilder::accuracy).
+#[reference]
 pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
     let name = name.as_ref();
     let stem = name.strip_suffix(".timer").unwrap_or(name);
@@ -39,6 +40,7 @@ pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
     }
 }
 
+#[reference]
 impl TimerBuilder {
     /// Adds a schedule in the calendar format of systemd, such as `daily`, `Mon *-*-* 04:00:00` or `*:0/5`.
     pub fn on_calendar<D>(mut self, times: impl Text<D>) -> Self {

@@ -15,15 +15,6 @@ pub struct Tmpfiles {
     file: File,
 }
 
-/// Builder for [`Tmpfiles`]; see [`tmpfiles()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct TmpfilesBuilder {
-    name: String,
-    present: bool,
-    entries: Vec<String>,
-}
-
 /// Ensures that `systemd-tmpfiles` creates and cleans up paths, now and after each boot.
 ///
 /// ```
@@ -38,26 +29,18 @@ pub struct TmpfilesBuilder {
 /// changed. It also does so if a path is missing or has the wrong mode or owner, but checks this only for entries of
 /// type `d`, `D`, `f`, `p` and `L`. Pruning removes the configuration file, but keeps the created paths. In a sandbox,
 /// only the configuration file is written.
-pub fn tmpfiles(name: impl Into<String>) -> TmpfilesBuilder {
-    TmpfilesBuilder {
-        name: name.into(),
-        present: true,
-        entries: Vec::new(),
-    }
-}
-
-impl TmpfilesBuilder {
-    /// Adds a line in the format of `tmpfiles.d`: type, path, and optionally mode, user, group, age and argument.
-    pub fn entry(mut self, line: impl Into<String>) -> Self {
-        self.entries.push(line.into());
-        self
-    }
-
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(tmpfiles, standalone)]
+pub struct TmpfilesBuilder {
+    #[param(argument)]
+    name: String,
     /// Ensures that the configuration file does not exist.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    #[param(absent)]
+    present: bool,
+    /// Adds a line in the format of `tmpfiles.d`: type, path, and optionally mode, user, group, age and argument.
+    #[param(each = entry(line))]
+    entries: Vec<String>,
 }
 
 impl Declare for TmpfilesBuilder {

@@ -39,6 +39,7 @@ pub struct UnitFileBuilder {
 /// values are not checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it
 /// contains a secret. systemd reloads the file before a `service` resource starts or restarts a unit. For a drop-in,
 /// you must also declare the directory `/etc/systemd/system/UNIT.d`.
+#[reference]
 pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
     UnitFileBuilder {
         name: full_unit_name(name.as_ref()),
@@ -50,6 +51,7 @@ pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
     }
 }
 
+#[reference]
 impl UnitFileBuilder {
     /// Writes the drop-in `/etc/systemd/system/UNIT.d/NAME.conf` instead of the unit file. A drop-in extends an
     /// existing unit.

@@ -18,19 +18,6 @@ pub struct Assertion {
     commands: Vec<RenderedGuard>,
 }
 
-/// Builder for an [`Assertion`]; see [`assertion()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct AssertionBuilder {
-    name: Option<String>,
-    message: String,
-    conditions: Vec<Expression>,
-    present: Vec<AbsPath>,
-    absent: Vec<AbsPath>,
-    commands: Vec<Guard>,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that dependent resources are applied only if the host meets a requirement.
 ///
 /// ```
@@ -48,18 +35,28 @@ pub struct AssertionBuilder {
 /// An assertion changes nothing. If one of its requirements is not met, the plan and the run fail with `message`.
 /// Resources that depend on the assertion are skipped, but all others are still applied. A plan reports the assertion's
 /// result as unknown if one of its dependencies has yet to be changed.
-pub fn assertion(message: impl Into<String>) -> AssertionBuilder {
-    AssertionBuilder {
-        name: None,
-        message: message.into(),
-        conditions: Vec::new(),
-        present: Vec::new(),
-        absent: Vec::new(),
-        commands: Vec::new(),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(assertion, standalone)]
+pub struct AssertionBuilder {
+    /// Sets the name that identifies the resource in reports and references. Defaults to the message.
+    name: Option<String>,
+    #[param(argument)]
+    message: String,
+    #[param(skip)]
+    conditions: Vec<Expression>,
+    /// Requires that a path exists. Links are followed.
+    #[param(each = file)]
+    present: Vec<AbsPath>,
+    /// Requires that a path does not exist.
+    #[param(each = file_absent)]
+    absent: Vec<AbsPath>,
+    #[param(skip)]
+    commands: Vec<Guard>,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl AssertionBuilder {
     /// Requires that a condition on observed values is true.
     pub fn that(mut self, condition: impl Into<ObservedCondition>) -> Self {
@@ -67,29 +64,9 @@ impl AssertionBuilder {
         self
     }
 
-    /// Requires that a path exists. Links are followed.
-    pub fn file<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.present.extend(self.deferred_error.catch(AbsPath::new(path)));
-        self
-    }
-
-    /// Requires that a path does not exist.
-    pub fn file_absent<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.absent.extend(self.deferred_error.catch(AbsPath::new(path)));
-        self
-    }
-
     /// Requires that a command exits with status 0. The command must change nothing, because plans run it too.
     pub fn command(mut self, command: impl IntoGuard) -> Self {
         self.commands.extend(self.deferred_error.catch(command.into_guard()));
-        self
-    }
-
-    /// Sets the name that identifies the resource in reports and references. Defaults to the message.
-    pub fn name(mut self, name: impl Into<String>) -> Self {
-        self.name = Some(name.into());
         self
     }
 }

@@ -106,6 +106,7 @@ pub struct CommandBuilder<State> {
 /// mesos-iac does not know what a command does, so declare its dependencies with `.after(…)` and `.before(…)`. If a
 /// command starts background processes, the run reports them and leaves them running. However, if that run is
 /// interrupted, the next run terminates them.
+#[reference]
 pub fn command<W: Into<String>>(words: impl Words<W>) -> CommandBuilder<Incomplete> {
     CommandBuilder {
         words: words.into_words().map(Into::into).collect(),
@@ -126,6 +127,7 @@ pub fn command<W: Into<String>>(words: impl Words<W>) -> CommandBuilder<Incomple
     }
 }
 
+#[reference]
 impl<State> CommandBuilder<State> {
     /// Sets the name that identifies the command in reports and references. Defaults to the command line.
     pub fn name(mut self, name: impl Into<String>) -> Self {
@@ -284,6 +286,7 @@ impl<State> CommandBuilder<State> {
     }
 }
 
+#[reference]
 impl CommandBuilder<Incomplete> {
     /// Converts the command to a guard and marks it as read-only, so that plans can run it:
     /// `.unless(command(…).read_only())`. Plans do not run other guards.

@@ -98,6 +98,7 @@ pub struct HttpRequestBuilder {
 /// For speed, a simple request is sent without starting `curl`. A request is simple if it is a `GET` to a loopback IP
 /// address with a port, such as `http://127.0.0.1:8080/health`, and uses no headers, login or redirects. Its response
 /// is limited to 32 MiB.
+#[reference]
 pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     HttpRequestBuilder {
         name: None,
@@ -113,6 +114,7 @@ pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     }
 }
 
+#[reference]
 impl HttpRequestBuilder {
     /// Sets the method, which defaults to `GET`.
     pub fn method<D>(mut self, method: impl Text<D>) -> Self {

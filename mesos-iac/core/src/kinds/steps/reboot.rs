@@ -22,18 +22,6 @@ struct RebootGuard {
     answer: bool,
 }
 
-/// Builder for a [`Reboot`]; see [`reboot()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct RebootBuilder {
-    name: String,
-    paths: Vec<AbsPath>,
-    guards: Vec<(Guard, bool)>,
-    watches_resources: bool,
-    timeout: Duration,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that the host is rebooted when a changed resource, a file or a command indicates that a reboot is needed.
 ///
 /// ```
@@ -48,25 +36,28 @@ pub struct RebootBuilder {
 ///
 /// The host reboots if at least one condition holds. `apply` waits until the host is back, and continues with the
 /// remaining resources. The resource fails if a condition still holds after the reboot.
-pub fn reboot() -> RebootBuilder {
-    RebootBuilder {
-        name: "host".to_owned(),
-        paths: Vec::new(),
-        guards: Vec::new(),
-        watches_resources: false,
-        timeout: Duration::from_secs(600),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(reboot, standalone)]
+pub struct RebootBuilder {
+    /// Sets the name that distinguishes several reboots of one host. Defaults to `host`.
+    #[param(default = "host")]
+    name: String,
+    /// Reboots if a path exists.
+    #[param(each = if_exists)]
+    paths: Vec<AbsPath>,
+    #[param(skip)]
+    guards: Vec<(Guard, bool)>,
+    #[param(skip)]
+    watches_resources: bool,
+    /// Sets how long to wait for the host to come back. Defaults to ten minutes.
+    #[param(default = Duration::from_secs(600))]
+    timeout: Duration,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl RebootBuilder {
-    /// Reboots if a path exists.
-    pub fn if_exists<D>(mut self, path: impl Text<D>) -> Self {
-        let path = path.as_text();
-        self.paths.extend(self.deferred_error.catch(AbsPath::new(path)));
-        self
-    }
-
     /// Reboots if `guard` exits with status 0. Any status other than 0 and 1 is an error.
     pub fn if_succeeds(self, guard: impl IntoGuard) -> Self {
         self.add_guard(guard, true)
@@ -75,18 +66,6 @@ impl RebootBuilder {
     /// Reboots if `guard` exits with status 1. Any status other than 0 and 1 is an error.
     pub fn if_fails(self, guard: impl IntoGuard) -> Self {
         self.add_guard(guard, false)
-    }
-
-    /// Sets how long to wait for the host to come back. Defaults to ten minutes.
-    pub const fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
-        self
-    }
-
-    /// Sets the name that distinguishes several reboots of one host. Defaults to `host`.
-    pub fn name(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
-        self
     }
 
     /// Reboots if one of the resources has changed since the last boot. Call this method last on the builder.

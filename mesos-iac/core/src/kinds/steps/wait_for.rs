@@ -53,19 +53,6 @@ impl fmt::Display for WaitCondition {
     }
 }
 
-/// Builder for a [`WaitFor`]; see [`wait_for()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct WaitForBuilder {
-    name: Option<String>,
-    targets: Vec<WaitCondition>,
-    commands: Vec<Guard>,
-    text: Option<String>,
-    timeout: Duration,
-    interval: Duration,
-    deferred_error: DeferredError,
-}
-
 /// Ensures that a port, URL, file or command is ready before dependent resources are applied.
 ///
 /// ```
@@ -81,18 +68,31 @@ pub struct WaitForBuilder {
 /// If this resource depends on a service with a pending restart, the service is restarted before the wait begins.
 /// Waiting never counts as a change. If the time limit expires, the resource fails and reports the result of the last
 /// attempt.
-pub fn wait_for() -> WaitForBuilder {
-    WaitForBuilder {
-        name: None,
-        targets: Vec::new(),
-        commands: Vec::new(),
-        text: None,
-        timeout: Duration::from_secs(60),
-        interval: Duration::from_millis(250),
-        deferred_error: DeferredError::default(),
-    }
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(wait_for, standalone)]
+pub struct WaitForBuilder {
+    /// Sets the name that identifies the resource in reports and references. Defaults to a description of the
+    /// condition.
+    name: Option<String>,
+    #[param(skip)]
+    targets: Vec<WaitCondition>,
+    #[param(skip)]
+    commands: Vec<Guard>,
+    /// Extends the condition: the HTTP response body, the file or the command's standard output must also contain this
+    /// text.
+    #[param(method = containing(text))]
+    text: Option<String>,
+    /// Sets the time limit, which defaults to one minute.
+    #[param(default = Duration::from_secs(60))]
+    timeout: Duration,
+    /// Sets the pause between two attempts, which defaults to 250 ms.
+    #[param(default = Duration::from_millis(250))]
+    interval: Duration,
+    deferred_error: DeferredError,
 }
 
+#[reference]
 impl WaitForBuilder {
     /// Waits until a port accepts connections. `address` is a port number on 127.0.0.1, `"HOST:PORT"`, or the path of a
     /// Unix socket.
@@ -131,32 +131,6 @@ impl WaitForBuilder {
     /// Waits until a command exits with status 0. The command must change nothing, because it also runs during a plan.
     pub fn command(mut self, command: impl IntoGuard) -> Self {
         self.commands.extend(self.deferred_error.catch(command.into_guard()));
-        self
-    }
-
-    /// Extends the condition: the HTTP response body, the file or the command's standard output must also contain this
-    /// text.
-    pub fn containing(mut self, text: impl Into<String>) -> Self {
-        self.text = Some(text.into());
-        self
-    }
-
-    /// Sets the time limit, which defaults to one minute.
-    pub const fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
-        self
-    }
-
-    /// Sets the pause between two attempts, which defaults to 250 ms.
-    pub const fn interval(mut self, interval: Duration) -> Self {
-        self.interval = interval;
-        self
-    }
-
-    /// Sets the name that identifies the resource in reports and references. Defaults to a description of the
-    /// condition.
-    pub fn name(mut self, name: impl Into<String>) -> Self {
-        self.name = Some(name.into());
         self
     }
 

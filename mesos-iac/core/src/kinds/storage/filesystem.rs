@@ -60,24 +60,6 @@ static TOOLS: [FilesystemTools; 6] = [
     },
 ];
 
-/// A file system on a device; see [`filesystem()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.filesystem", key = device)]
-#[resource(keep = "it may hold data; to erase the file system, run `wipefs`")]
-pub struct Filesystem {
-    device: String,
-    fstype: String,
-    label: Option<String>,
-    options: Vec<String>,
-    overwrite: bool,
-}
-
-/// Builder for a [`Filesystem`]; see [`filesystem()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct FilesystemBuilder(Filesystem);
-
 /// Ensures that a device or an image file contains a file system of the given type.
 ///
 /// ```
@@ -92,59 +74,24 @@ pub struct FilesystemBuilder(Filesystem);
 /// The device is formatted only if `blkid` finds no signature on it. The resource fails if the device holds another
 /// file system or a partition table, or belongs to RAID, LVM or LUKS. Names such as `/dev/sdb` can change at boot, so
 /// prefer those in `/dev/disk/by-id`. Pruning never removes a file system.
-pub fn filesystem(device: impl Into<String>) -> FilesystemBuilder {
-    let device = device.into();
-    FilesystemBuilder(Filesystem {
-        device: AbsPath::new(&device).map_or(device, |path| path.as_str().to_owned()),
-        fstype: String::new(),
-        label: None,
-        options: Vec::new(),
-        overwrite: false,
-    })
-}
-
-impl FilesystemBuilder {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.filesystem", key = device)]
+#[resource(keep = "it may hold data; to erase the file system, run `wipefs`")]
+#[builder(filesystem, check = validate)]
+pub struct Filesystem {
+    #[param(argument, map = normalize_path)]
+    device: String,
     /// Sets the type: `ext2`, `ext3`, `ext4`, `xfs`, `btrfs` or `vfat`.
-    pub fn fstype(mut self, fstype: impl Into<String>) -> Self {
-        self.0.fstype = fstype.into();
-        self
-    }
-
+    fstype: String,
     /// Sets the label. An existing file system is relabeled. Unmanaged by default.
-    pub fn label(mut self, label: impl Into<String>) -> Self {
-        self.0.label = Some(label.into());
-        self
-    }
-
+    label: Option<String>,
     /// Adds arguments for `mkfs`. They have no effect if the file system already exists.
-    pub fn mkfs_options<W: Into<String>>(mut self, options: impl IntoIterator<Item = W>) -> Self {
-        self.0.options.extend(options.into_iter().map(Into::into));
-        self
-    }
-
+    #[param(method = mkfs_options)]
+    options: Vec<String>,
     /// Formats the device even if it holds other content, such as another file system. **This destroys the data on the
     /// device.** A file system of the declared type is always kept.
-    pub const fn overwrite(mut self) -> Self {
-        self.0.overwrite = true;
-        self
-    }
-}
-
-impl Declare for FilesystemBuilder {
-    type Out = Filesystem;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new(
-            "core.filesystem",
-            AbsPath::new(&self.0.device)?.as_str(),
-        )?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<Filesystem> {
-        self.0.validate()?;
-        Ok(self.0)
-    }
+    overwrite: bool,
 }
 
 impl Filesystem {

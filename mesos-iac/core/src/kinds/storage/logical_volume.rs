@@ -2,23 +2,6 @@ use super::signature::Signature;
 use super::volume_group::{check_lvm_name, query_lvm_report};
 use crate::kinds::prelude::*;
 
-/// An LVM logical volume; see [`logical_volume()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.logical-volume", key = name)]
-#[resource(keep = "it may hold data; to delete the volume, run `lvremove`")]
-pub struct LogicalVolume {
-    /// The name in the form `GROUP/VOLUME`.
-    name: String,
-    size: String,
-    options: Vec<String>,
-}
-
-/// Builder for a [`LogicalVolume`]; see [`logical_volume()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct LogicalVolumeBuilder(LogicalVolume);
-
 /// Ensures that an LVM logical volume, named `GROUP/VOLUME`, exists with at least the given size.
 ///
 /// ```
@@ -33,42 +16,22 @@ pub struct LogicalVolumeBuilder(LogicalVolume);
 ///
 /// If the volume is too small, it is extended, along with any ext or XFS file system on it. A larger volume is not
 /// shrunk. Pruning never removes a volume.
-pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
-    LogicalVolumeBuilder(LogicalVolume {
-        name: name.into(),
-        size: String::new(),
-        options: Vec::new(),
-    })
-}
-
-impl LogicalVolumeBuilder {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.logical-volume", key = name)]
+#[resource(keep = "it may hold data; to delete the volume, run `lvremove`")]
+#[builder(logical_volume, check = validate)]
+pub struct LogicalVolume {
+    /// The name in the form `GROUP/VOLUME`.
+    #[param(argument)]
+    name: String,
     /// Sets the size, either in units (`20G`), as a share of the volume group (`50%VG`), or as a share of the group's
     /// free space (`100%FREE`). A `%FREE` size applies only when the volume is created. The same is true for a `%VG`
     /// size if [`lvcreate_options`](Self::lvcreate_options) are set.
-    pub fn size(mut self, size: impl Into<String>) -> Self {
-        self.0.size = size.into();
-        self
-    }
-
+    size: String,
     /// Adds arguments for `lvcreate`, such as `["--stripes", "2"]`. They have no effect on an existing volume.
-    pub fn lvcreate_options<W: Into<String>>(mut self, options: impl IntoIterator<Item = W>) -> Self {
-        self.0.options.extend(options.into_iter().map(Into::into));
-        self
-    }
-}
-
-impl Declare for LogicalVolumeBuilder {
-    type Out = LogicalVolume;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<LogicalVolume> {
-        self.0.validate()?;
-        Ok(self.0)
-    }
+    #[param(method = lvcreate_options)]
+    options: Vec<String>,
 }
 
 #[derive(Clone, Copy)]

@@ -1,5 +1,4 @@
-use super::fstab::unescape;
-use super::fstab::{self, FSTAB, FstabEntry};
+use super::fstab::{self, FSTAB, FstabEntry, unescape};
 use super::signature::Signature;
 use crate::kinds::prelude::*;
 
@@ -71,6 +70,7 @@ pub struct MountBuilder {
 ///
 /// Changed options cause a remount. If the source has changed, the old file system is unmounted first. Unmounting fails
 /// while that file system is in use. In a sandbox, only the `/etc/fstab` entry is written.
+#[reference]
 pub fn mount(path: impl Into<String>) -> MountBuilder {
     MountBuilder {
         path: path.into(),
@@ -88,6 +88,7 @@ pub fn mount(path: impl Into<String>) -> MountBuilder {
     }
 }
 
+#[reference]
 impl MountBuilder {
     /// Sets the source: a device, `UUID=…`, `LABEL=…`, `server:/export`, or the directory of a bind mount.
     pub fn source(mut self, source: impl Into<String>) -> Self {

@@ -1,5 +1,4 @@
-use super::fstab::unescape;
-use super::fstab::{self, FSTAB, FstabEntry};
+use super::fstab::{self, FSTAB, FstabEntry, unescape};
 use super::signature::Signature;
 use crate::kinds::prelude::*;
 
@@ -13,23 +12,6 @@ const AREA_PROPERTY: &str = "swap area";
 const ACTIVE_PROPERTY: &str = "active";
 
 const MEBIBYTE: u64 = 1 << 20;
-
-/// A swap file or device; see [`swap()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.swap", key = path)]
-pub struct Swap {
-    path: String,
-    present: bool,
-    size: Option<String>,
-    priority: Option<u16>,
-    fstab_only: bool,
-}
-
-/// Builder for a [`Swap`]; see [`swap()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct SwapBuilder(Swap);
 
 /// Ensures that a file or device is used as swap space, now and after each boot.
 ///
@@ -45,57 +27,24 @@ pub struct SwapBuilder(Swap);
 /// A device is formatted only if `blkid` finds no content on it, such as a file system. An existing file must already
 /// be a swap file. `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but
 /// deletes no files. In a sandbox, only the entry in `/etc/fstab` is managed.
-pub fn swap(path: impl Into<String>) -> SwapBuilder {
-    let path = path.into();
-    SwapBuilder(Swap {
-        path: AbsPath::new(&path).map_or(path, |path| path.as_str().to_owned()),
-        present: true,
-        size: None,
-        priority: None,
-        fstab_only: false,
-    })
-}
-
-impl SwapBuilder {
-    /// Sets the size of a swap file, such as `512M` or `2G`. An existing file of a different size is replaced. If the
-    /// replacement fails, the old file is activated again.
-    pub fn size(mut self, size: impl Into<String>) -> Self {
-        self.0.size = Some(size.into());
-        self
-    }
-
-    /// Sets the priority, from 0 to 32767. The kernel uses areas with a higher priority first.
-    pub const fn priority(mut self, priority: u16) -> Self {
-        self.0.priority = Some(priority);
-        self
-    }
-
-    /// Manages the swap file or device and its entry in `/etc/fstab`, but never turns swapping on or off.
-    pub const fn fstab_only(mut self) -> Self {
-        self.0.fstab_only = true;
-        self
-    }
-
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.swap", key = path)]
+#[builder(swap, check = validate)]
+pub struct Swap {
+    #[param(argument, map = normalize_path)]
+    path: String,
     /// Ensures that the swap area is turned off and has no entry in `/etc/fstab`. If the area is a file, the file is
     /// deleted.
-    pub const fn absent(mut self) -> Self {
-        self.0.present = false;
-        self
-    }
-}
-
-impl Declare for SwapBuilder {
-    type Out = Swap;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<Swap> {
-        self.0.validate()?;
-        Ok(self.0)
-    }
+    #[param(absent)]
+    present: bool,
+    /// Sets the size of a swap file, such as `512M` or `2G`. An existing file of a different size is replaced. If the
+    /// replacement fails, the old file is activated again.
+    size: Option<String>,
+    /// Sets the priority, from 0 to 32767. The kernel uses areas with a higher priority first.
+    priority: Option<u16>,
+    /// Manages the swap file or device and its entry in `/etc/fstab`, but never turns swapping on or off.
+    fstab_only: bool,
 }
 
 impl Swap {

@@ -1,22 +1,6 @@
 use super::signature::Signature;
 use crate::kinds::prelude::*;
 
-/// An LVM volume group; see [`volume_group()`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
-#[serde(deny_unknown_fields)]
-#[resource(kind = "core.volume-group", key = name)]
-#[resource(keep = "it may hold data; to delete the group, run `vgremove`")]
-pub struct VolumeGroup {
-    name: String,
-    devices: Vec<String>,
-    extent_size: Option<String>,
-}
-
-/// Builder for a [`VolumeGroup`]; see [`volume_group()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct VolumeGroupBuilder(VolumeGroup);
-
 /// Ensures that an LVM volume group exists and contains the given devices.
 ///
 /// ```
@@ -31,40 +15,20 @@ pub struct VolumeGroupBuilder(VolumeGroup);
 /// The group never shrinks. New devices are added, and undeclared devices stay in the group. If a device has been
 /// enlarged, its physical volume is resized. The resource fails if a declared device holds other data or belongs to
 /// another group. Pruning never removes a group.
-pub fn volume_group(name: impl Into<String>) -> VolumeGroupBuilder {
-    VolumeGroupBuilder(VolumeGroup {
-        name: name.into(),
-        devices: Vec::new(),
-        extent_size: None,
-    })
-}
-
-impl VolumeGroupBuilder {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource, Builder)]
+#[serde(deny_unknown_fields)]
+#[resource(kind = "core.volume-group", key = name)]
+#[resource(keep = "it may hold data; to delete the group, run `vgremove`")]
+#[builder(volume_group, check = validate)]
+pub struct VolumeGroup {
+    #[param(argument)]
+    name: String,
     /// Adds a disk or partition as a physical volume.
-    pub fn device(mut self, device: impl Into<String>) -> Self {
-        self.0.devices.push(device.into());
-        self
-    }
-
+    #[param(each = device)]
+    devices: Vec<String>,
     /// Sets the size of the extents of a new group, such as `16M`. LVM's default is `4M`.
-    pub fn extent_size(mut self, size: impl Into<String>) -> Self {
-        self.0.extent_size = Some(size.into());
-        self
-    }
-}
-
-impl Declare for VolumeGroupBuilder {
-    type Out = VolumeGroup;
-    crate::amendable!();
-
-    fn identity(&self) -> Result<ResourceId> {
-        Ok(self.0.id()?)
-    }
-
-    fn build(self, _: &HostView<'_>) -> Result<VolumeGroup> {
-        self.0.validate()?;
-        Ok(self.0)
-    }
+    #[param(method = extent_size(size))]
+    extent_size: Option<String>,
 }
 
 /// Validates the name of a volume group or logical volume.

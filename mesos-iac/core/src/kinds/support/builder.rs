@@ -1,30 +1,4 @@
-//! Helpers shared by the builders of the built-in resource kinds.
-
-use crate::kinds::prelude::*;
-
-/// The error for the first invalid value passed to a builder. Builder methods return the builder, not a `Result`, so
-/// the error is reported when the resource is built.
-#[derive(Debug, Clone, Default)]
-pub(in crate::kinds) struct DeferredError(Option<Error>);
-
-impl DeferredError {
-    /// Returns the value of `result`, or `None` if `result` is an error. Stores the error unless an earlier one is
-    /// already stored.
-    pub(in crate::kinds) fn catch<T>(&mut self, result: Result<T, impl Into<Error>>) -> Option<T> {
-        match result {
-            Ok(value) => Some(value),
-            Err(error) => {
-                self.0.get_or_insert(error.into());
-                None
-            }
-        }
-    }
-
-    /// Returns the stored error, if there is one.
-    pub(in crate::kinds) fn check(self) -> Result<()> {
-        self.0.map_or(Ok(()), Err)
-    }
-}
+//! Macros shared by the builders of the built-in resource kinds.
 
 /// Defines `Converge::merged_with`. Each field names the method of [`Merge`](crate::model::Merge) that combines it, so
 /// a new field does not compile until it is classified. The closure checks the result; the default is `validate`.
@@ -53,29 +27,28 @@ pub(in crate::kinds) use merge_method;
 /// Defines the builder methods `mode`, `owner` and `group`. The builder needs the fields `attributes` and
 /// `deferred_error`.
 macro_rules! attribute_methods {
-    () => {
-        /// Sets the permission bits, such as `0o640`. Unmanaged by default.
-        pub fn mode<M: TryInto<crate::words::Mode, Error: Into<crate::model::Error>>>(mut self, mode: M) -> Self {
-            self.attributes.mode = self.deferred_error.catch(mode.try_into());
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the permission bits, such as `0o640`. Unmanaged by default.
+            pub fn mode<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M) -> Self {
+                self.attributes.mode = self.deferred_error.catch(mode.try_into());
+                self
+            }
 
-        /// Sets the owner, by name or numeric ID. Unmanaged by default.
-        pub fn owner<D>(mut self, user: impl crate::words::Text<D>) -> Self {
-            let user = user.as_text();
-            self.attributes.owner = self
-                .deferred_error
-                .catch(crate::kinds::support::validate_owner_or_group(user));
-            self
-        }
+            /// Sets the owner, by name or numeric ID. Unmanaged by default.
+            pub fn owner<D>(mut self, user: impl Text<D>) -> Self {
+                let user = user.as_text();
+                self.attributes.owner = self.deferred_error.catch(validate_owner_or_group(user));
+                self
+            }
 
-        /// Sets the group, by name or numeric ID. Unmanaged by default.
-        pub fn group<D>(mut self, group: impl crate::words::Text<D>) -> Self {
-            let group = group.as_text();
-            self.attributes.group = self
-                .deferred_error
-                .catch(crate::kinds::support::validate_owner_or_group(group));
-            self
+            /// Sets the group, by name or numeric ID. Unmanaged by default.
+            pub fn group<D>(mut self, group: impl Text<D>) -> Self {
+                let group = group.as_text();
+                self.attributes.group = self.deferred_error.catch(validate_owner_or_group(group));
+                self
+            }
         }
     };
 }
@@ -83,13 +56,16 @@ pub(in crate::kinds) use attribute_methods;
 
 /// Defines the builder method `named_on`. The builder needs the field `names`.
 macro_rules! named_on_method {
-    ($noun:literal) => {
-        /// Sets a different name or path for hosts of the given operating system families.
-        ///
-        #[doc = concat!("To select the ", $noun, ", every host with this resource must declare its operating system.")]
-        pub fn named_on(mut self, families: impl AsRef<[crate::model::Family]>, name: impl Into<String>) -> Self {
-            self.names = self.names.on(families, name.into());
-            self
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets a different name or path for hosts of the given operating system families.
+            ///
+            /// Every host with this resource must then declare its operating system.
+            pub fn named_on(mut self, families: impl AsRef<[Family]>, name: impl Into<String>) -> Self {
+                self.names = self.names.on(families, name.into());
+                self
+            }
         }
     };
 }

@@ -8,7 +8,10 @@ pub(in crate::kinds) fn run_read_only(system: &dyn ReadSystem, words: &[&str]) -
 }
 
 /// Runs a command that changes nothing and must succeed, and returns its output.
-pub(in crate::kinds) fn query(system: &dyn ReadSystem, words: &[&str]) -> Result<String> {
+///
+/// # Errors
+/// The command cannot be started, or it fails.
+pub fn query(system: &dyn ReadSystem, words: &[&str]) -> Result<String> {
     stdout_or_error(words, run_read_only(system, words)?)
 }
 
@@ -28,6 +31,9 @@ pub(in crate::kinds) fn stdout_or_error(words: &[&str], output: Output) -> Resul
 }
 
 /// Runs a command that must succeed.
-pub(in crate::kinds) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
+///
+/// # Errors
+/// The command cannot be started, or it fails.
+pub fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     stdout_or_error(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
 }

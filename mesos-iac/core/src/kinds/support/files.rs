@@ -3,7 +3,10 @@
 use crate::kinds::prelude::*;
 
 /// Returns whether a path exists. Links are followed.
-pub(in crate::kinds) fn exists(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<bool> {
+///
+/// # Errors
+/// The path is not absolute, or cannot be inspected.
+pub fn exists(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<bool> {
     Ok(system.entry(&system.resolve(&AbsPath::new(path.as_ref())?)?)?.is_some())
 }
 
@@ -14,7 +17,10 @@ pub(in crate::kinds) fn real_path(system: &dyn ReadSystem, path: &str) -> String
 }
 
 /// Returns the text of a file, or `None` if the file does not exist. Replaces bytes that are not UTF-8.
-pub(in crate::kinds) fn read_text(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<Option<String>> {
+///
+/// # Errors
+/// The path is not absolute, or the file cannot be read.
+pub fn read_text(system: &dyn ReadSystem, path: impl AsRef<str>) -> Result<Option<String>> {
     let lossy = |error: std::string::FromUtf8Error| String::from_utf8_lossy(error.as_bytes()).into_owned();
     let bytes = system.read(&AbsPath::new(path.as_ref())?)?;
     Ok(bytes.map(|bytes| String::from_utf8(bytes).unwrap_or_else(lossy)))
@@ -51,12 +57,10 @@ fn replace_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&
 
 /// Replaces the lines of a file that match `is_own` with the line `new`, or removes them if `new` is `None`. Keeps all
 /// other lines, because other programs or users also edit the file.
-pub(in crate::kinds) fn set_line(
-    system: &dyn System,
-    path: &str,
-    is_own: &dyn Fn(&str) -> bool,
-    new: Option<&str>,
-) -> Result<()> {
+///
+/// # Errors
+/// The path is not absolute, or the file cannot be read or written.
+pub fn set_line(system: &dyn System, path: &str, is_own: &dyn Fn(&str) -> bool, new: Option<&str>) -> Result<()> {
     let path = system.resolve(&AbsPath::new(path)?)?;
     let content = replace_line(&system.read(&path)?.unwrap_or_default(), is_own, new);
     create_parents(system, &path)?;
@@ -88,6 +92,11 @@ pub(in crate::kinds) fn path_effect(path: &str) -> Option<Effect> {
 pub(in crate::kinds) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
     let properties = diff.changes.iter().map(|change| &change.property);
     properties.filter_map(|property| AbsPath::new(property).ok()).collect()
+}
+
+/// Normalizes a text that may be a path. Any other text, such as `LABEL=data`, stays as it is.
+pub(in crate::kinds) fn normalize_path(text: String) -> String {
+    AbsPath::new(&text).map_or(text, |path| path.as_str().to_owned())
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Helpers that several families share.
+//! Helpers that the built-in kinds share, for use in custom kinds.
 
 mod accounts;
 mod builder;
@@ -12,7 +12,9 @@ mod validation;
 pub(super) use accounts::*;
 pub(super) use builder::*;
 pub(super) use commands::*;
+pub use commands::{query, run};
 pub(super) use files::*;
+pub use files::{exists, read_text, set_line};
 pub(super) use simulated::*;
 pub(super) use size::*;
 pub(super) use tool::*;

@@ -58,25 +58,28 @@ impl ToolOptions {
 
 /// Defines the methods `user`, `variable` and `timeout` for a builder that has [`ToolOptions`] in its field `tool`.
 macro_rules! tool_methods {
-    () => {
-        /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns the
-        /// directory.
-        pub fn user<D>(mut self, user: impl crate::words::Text<D>) -> Self {
-            let user = user.as_text();
-            self.tool.set_user(user);
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns the
+            /// directory.
+            pub fn user<D>(mut self, user: impl Text<D>) -> Self {
+                let user = user.as_text();
+                self.tool.set_user(user);
+                self
+            }
 
-        /// Sets an environment variable of the tool, such as `https_proxy`. The value may contain secrets.
-        pub fn variable(mut self, name: impl Into<String>, value: impl crate::model::IntoContent) -> Self {
-            self.tool.variables.insert(name.into(), value.into_content());
-            self
-        }
+            /// Sets an environment variable of the tool, such as `https_proxy`. The value may contain secrets.
+            pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
+                self.tool.variables.insert(name.into(), value.into_content());
+                self
+            }
 
-        /// Sets the time limit for each command that the resource runs. Defaults to ten minutes.
-        pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
-            self.tool.set_timeout(timeout);
-            self
+            /// Sets the time limit for each command that the resource runs. Defaults to ten minutes.
+            pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
+                self.tool.set_timeout(timeout);
+                self
+            }
         }
     };
 }

@@ -50,15 +50,6 @@ pub struct CaCertificate {
     file: File,
 }
 
-/// Builder for a [`CaCertificate`]; see [`ca_certificate()`].
-#[derive(Debug, Clone)]
-#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
-pub struct CaCertificateBuilder {
-    name: String,
-    present: bool,
-    content: Option<ContentSource>,
-}
-
 /// Ensures that the programs of a host trust a certificate authority.
 ///
 /// ```
@@ -74,26 +65,17 @@ pub struct CaCertificateBuilder {
 /// The host must declare an operating system of the Debian, Red Hat or SUSE family. The certificate is stored as
 /// `NAME.crt` in that family's directory for CA certificates. The system's CA bundle is rebuilt when the file changes,
 /// and whenever the bundle lacks the certificate. In a sandbox, the file is written but the bundle is not rebuilt.
-pub fn ca_certificate(name: impl Into<String>) -> CaCertificateBuilder {
-    CaCertificateBuilder {
-        name: name.into(),
-        present: true,
-        content: None,
-    }
-}
-
-impl CaCertificateBuilder {
-    /// Sets the content, which must be exactly one certificate in PEM format.
-    pub fn content(mut self, content: impl IntoContent) -> Self {
-        self.content = Some(content.into_content());
-        self
-    }
-
+#[derive(Debug, Clone, Builder)]
+#[must_use = "a declaration has no effect until it is passed to `cx.add`"]
+#[builder(ca_certificate, standalone)]
+pub struct CaCertificateBuilder {
+    #[param(argument)]
+    name: String,
     /// Ensures that the certificate with this name is removed from the trust store.
-    pub const fn absent(mut self) -> Self {
-        self.present = false;
-        self
-    }
+    #[param(absent)]
+    present: bool,
+    /// Sets the content, which must be exactly one certificate in PEM format.
+    content: Option<ContentSource>,
 }
 
 impl Declare for CaCertificateBuilder {

@@ -1,7 +1,5 @@
-use super::openssl::profile_methods;
-use super::openssl::{self, Description, PROGRAM, Profile};
-use crate::kinds::files::file::file_methods;
-use crate::kinds::files::file::{File, FileBuilder, file};
+use super::openssl::{self, Description, PROGRAM, Profile, profile_methods};
+use crate::kinds::files::file::{File, FileBuilder, file, file_methods};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::prelude::*;
@@ -63,6 +61,7 @@ pub struct CertificateBuilder {
 ///
 /// The host needs OpenSSL 1.1.1 or later. To make a host trust an authority, use
 /// [`ca_certificate`](crate::kinds::ca_certificate()).
+#[reference]
 pub fn certificate(path: impl Into<String>) -> CertificateBuilder {
     let path = path.into();
     CertificateBuilder {
@@ -78,9 +77,8 @@ pub fn certificate(path: impl Into<String>) -> CertificateBuilder {
     }
 }
 
+#[reference]
 impl CertificateBuilder {
-    profile_methods!();
-
     /// Takes the public key and the subject from a certificate signing request. Use this if the private key is on
     /// another host. The names and extensions of the request are ignored. Requires `.signed_by(…)`.
     pub fn request<D>(mut self, path: impl Text<D>) -> Self {
@@ -112,9 +110,10 @@ impl CertificateBuilder {
         self.renewal_days = Some(days);
         self
     }
-
-    file_methods!();
 }
+
+profile_methods!(CertificateBuilder);
+file_methods!(CertificateBuilder);
 
 impl Declare for CertificateBuilder {
     type Out = Certificate;

@@ -1,7 +1,5 @@
-use super::openssl::profile_methods;
-use super::openssl::{self, Description, PROGRAM, Profile};
-use crate::kinds::files::file::file_methods;
-use crate::kinds::files::file::{File, FileBuilder, file};
+use super::openssl::{self, Description, PROGRAM, Profile, profile_methods};
+use crate::kinds::files::file::{File, FileBuilder, file, file_methods};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::prelude::*;
@@ -42,6 +40,7 @@ pub struct CertificateRequestBuilder {
 /// The host needs OpenSSL 1.1.1 or later. The request is replaced if its key, subject or names differ from the
 /// declaration. To avoid data loss, the resource fails if the existing file contains a private key, or has content but
 /// no PEM request. A [`certificate`](crate::kinds::certificate()) needs no request if its private key is on the same host.
+#[reference]
 pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder {
     let path = path.into();
     CertificateRequestBuilder {
@@ -53,10 +52,8 @@ pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder
     }
 }
 
-impl CertificateRequestBuilder {
-    profile_methods!();
-    file_methods!();
-}
+profile_methods!(CertificateRequestBuilder);
+file_methods!(CertificateRequestBuilder);
 
 impl Declare for CertificateRequestBuilder {
     type Out = CertificateRequest;

@@ -293,37 +293,40 @@ impl Profile {
 /// Defines the methods that certificates and certificate requests share. The builder needs the fields `profile`, `key`
 /// and `deferred_error`.
 macro_rules! profile_methods {
-    () => {
-        /// Sets the path of the private key on the host.
-        pub fn key<D>(mut self, path: impl crate::words::Text<D>) -> Self {
-            let path = path.as_text();
-            self.key = self.deferred_error.catch(crate::words::AbsPath::new(path));
-            self
-        }
+    ($builder:ident) => {
+        #[reference]
+        impl $builder {
+            /// Sets the path of the private key on the host.
+            pub fn key<D>(mut self, path: impl Text<D>) -> Self {
+                let path = path.as_text();
+                self.key = self.deferred_error.catch(AbsPath::new(path));
+                self
+            }
 
-        /// Adds host names and IP addresses as subject alternative names.
-        pub fn names<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
-            self.profile.names.extend(names.into_iter().map(Into::into));
-            self
-        }
+            /// Adds host names and IP addresses as subject alternative names.
+            pub fn names<N: Into<String>>(mut self, names: impl IntoIterator<Item = N>) -> Self {
+                self.profile.names.extend(names.into_iter().map(Into::into));
+                self
+            }
 
-        /// Sets the common name of the subject. Defaults to the first name passed to `.names(…)`.
-        pub fn common_name(mut self, name: impl Into<String>) -> Self {
-            self.profile.common_name = Some(name.into());
-            self
-        }
+            /// Sets the common name of the subject. Defaults to the first name passed to `.names(…)`.
+            pub fn common_name(mut self, name: impl Into<String>) -> Self {
+                self.profile.common_name = Some(name.into());
+                self
+            }
 
-        /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
-        pub fn subject<D>(mut self, field: impl crate::words::Text<D>, value: impl Into<String>) -> Self {
-            let field = field.as_text();
-            self.profile.fields.push((field.to_owned(), value.into()));
-            self
-        }
+            /// Adds a field to the subject: `C`, `ST`, `L`, `O`, `OU` or `emailAddress`.
+            pub fn subject<D>(mut self, field: impl Text<D>, value: impl Into<String>) -> Self {
+                let field = field.as_text();
+                self.profile.fields.push((field.to_owned(), value.into()));
+                self
+            }
 
-        /// Allows the key to sign certificates. By default, the key authenticates TLS servers and clients.
-        pub const fn authority(mut self) -> Self {
-            self.profile.is_authority = true;
-            self
+            /// Allows the key to sign certificates. By default, the key authenticates TLS servers and clients.
+            pub const fn authority(mut self) -> Self {
+                self.profile.is_authority = true;
+                self
+            }
         }
     };
 }

@@ -1,6 +1,5 @@
 use super::openssl::{self, PROGRAM};
-use crate::kinds::files::file::file_methods;
-use crate::kinds::files::file::{File, FileBuilder, file};
+use crate::kinds::files::file::{File, FileBuilder, file, file_methods};
 use crate::kinds::files::generated::{self, converge_methods};
 use crate::kinds::prelude::*;
 use std::fmt;
@@ -70,6 +69,7 @@ pub struct PrivateKeyBuilder {
 /// An existing file is never replaced. The resource fails if the file is not a key, or if an algorithm is declared and
 /// the key uses a different one. To rotate a key, rename the old file or declare another path. Neither `--prune` nor a
 /// revert by `--confirm` removes the key.
+#[reference]
 pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     let path = path.into();
     PrivateKeyBuilder {
@@ -79,6 +79,7 @@ pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     }
 }
 
+#[reference]
 impl PrivateKeyBuilder {
     /// Requires an RSA key with 2048 to 8192 bits.
     pub const fn rsa(mut self, bits: u16) -> Self {
@@ -97,9 +98,9 @@ impl PrivateKeyBuilder {
         self.algorithm = Some(Algorithm::Ed25519);
         self
     }
-
-    file_methods!();
 }
+
+file_methods!(PrivateKeyBuilder);
 
 impl Declare for PrivateKeyBuilder {
     type Out = PrivateKey;

@@ -1,9 +1,8 @@
 use crate::model::{
-    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, Invocation, Output, PackageForecast, PackageRequest,
-    PackageSource, PathChange, PathEntry, PrivateData, Probe, ReadSystem, Sha256Digest, SocketRequest, SystemError,
-    UnitDetails, UnitState,
+    Account, Facts, GroupEntry, HttpAnswer, HttpQuestion, Invocation, Output, PackageChange, PackageForecast,
+    PackageMaintenance, PackageOptions, PackageRequest, PackageSource, PathChange, PathEntry, PrivateData, Probe,
+    ReadSystem, Sha256Digest, SharedAnswers, SocketRequest, SystemError, UnitDetails, UnitState,
 };
-use crate::model::{PackageChange, PackageMaintenance, PackageOptions, SharedAnswers};
 use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;

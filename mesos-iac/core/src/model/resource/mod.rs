@@ -7,6 +7,7 @@ mod catalog_part;
 pub(crate) mod check;
 mod content;
 mod converge;
+mod deferred_error;
 mod effect;
 mod line_changes;
 mod merge;
@@ -29,6 +30,7 @@ pub use content::{Content, ContentSource, IntoContent};
 pub use converge::{
     AfterFailure, Converge, Kind, RefreshAction, Refreshed, Reload, Rerun, Resource, Restart, Timing, Work,
 };
+pub use deferred_error::DeferredError;
 pub use effect::{Effect, Effects};
 pub(crate) use line_changes::diff_lines;
 pub use merge::Merge;

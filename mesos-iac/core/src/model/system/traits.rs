@@ -1,11 +1,10 @@
 //! The interface through which resources inspect and change a machine.
 
 use crate::model::{
-    Facts, Fetch, HttpAnswer, HttpChange, HttpQuestion, Invocation, Output, PackageForecast, PackageRequest,
-    PackageSource, PrivateData, Probe, Sha256Digest, SocketRequest, SystemError, UnitAction, UnitDetails, UnitState,
-    Unpack, Uploads,
+    Facts, Fetch, HttpAnswer, HttpChange, HttpQuestion, Invocation, Output, PackageChange, PackageForecast,
+    PackageMaintenance, PackageOptions, PackageRequest, PackageSource, PrivateData, Probe, Sha256Digest, SocketRequest,
+    SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
-use crate::model::{PackageChange, PackageMaintenance, PackageOptions};
 use crate::words::{AbsPath, CommandLine, Mode, SecretSource, SecretText, ValueRef};
 use serde::{Deserialize, Serialize};
 use std::fmt;
