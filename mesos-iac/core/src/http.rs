@@ -1,10 +1,10 @@
-//! A small HTTP/1.1 client for talking to servers on a private network. The client opens one connection per request,
+//! Reads the heads of HTTP messages, and has a small HTTP/1.1 client for servers on a private network. The client opens one connection per request,
 //! and enforces size and time limits. TLS is not supported.
 
 use crate::words::{HumanDuration, SecretText};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{BufRead, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -101,14 +101,14 @@ pub fn send(request: &Request<'_>, deadline: &Deadline) -> Result<Response> {
         return Err("disconnected without a response".into());
     }
     loop {
-        let head = ResponseHead::read(&mut connection)?;
+        let head = connection.read_head()?;
         if (100..200).contains(&head.status) {
             continue;
         }
         let body = connection.read_body(&head, request.max_body)?;
         return Ok(Response {
             status: head.status,
-            location: head.location,
+            location: head.header("Location").map(str::to_owned),
             body,
         });
     }
@@ -142,49 +142,117 @@ impl Request<'_> {
     }
 }
 
-/// Status code of a response, and the headers that this client uses.
-struct ResponseHead {
-    status: u16,
-    length: Option<u64>,
-    is_chunked: bool,
-    location: Option<String>,
+type Headers = Vec<(String, String)>;
+
+/// Returns enough room for the headers in `bytes`.
+fn header_slots(bytes: &[u8]) -> Vec<httparse::Header<'_>> {
+    let head = &bytes[..bytes.len().min(MAX_HEAD_BYTES)];
+    vec![httparse::EMPTY_HEADER; memchr::memchr_iter(b'\n', head).count()]
+}
+
+fn copy_headers(headers: &[httparse::Header<'_>]) -> Headers {
+    let copy = |header: &httparse::Header<'_>| {
+        (
+            header.name.to_owned(),
+            String::from_utf8_lossy(header.value).into_owned(),
+        )
+    };
+    headers.iter().map(copy).collect()
+}
+
+fn find_header<'h>(headers: &'h Headers, name: &str) -> Option<&'h str> {
+    let header = headers.iter().rfind(|(own, _)| own.eq_ignore_ascii_case(name));
+    header.map(|(_, value)| value.as_str())
+}
+
+/// Status code and headers of a response.
+#[derive(Debug)]
+pub struct ResponseHead {
+    /// Status code, such as 200.
+    pub status: u16,
+    /// Number of bytes before the body.
+    pub length: usize,
+    headers: Headers,
 }
 
 impl ResponseHead {
-    fn read(connection: &mut Connection<'_>) -> Result<Self> {
-        let mut budget = MAX_HEAD_BYTES;
-        let line = connection.read_line(&mut budget)?;
-        let mut words = line.split(' ');
-        let is_http = words.next().is_some_and(|version| version.starts_with("HTTP/1."));
-        let status = words.next().and_then(|word| word.parse::<u16>().ok());
-        let (true, Some(status)) = (is_http, status.filter(|status| (100..600).contains(status))) else {
-            return Err("invalid response: expected HTTP/1".into());
-        };
-        let mut head = Self {
-            status,
-            length: None,
-            is_chunked: false,
-            location: None,
-        };
-        loop {
-            let line = connection.read_line(&mut budget)?;
-            if line.is_empty() {
-                return Ok(head);
+    /// Parses the start of a response. Returns `None` if the head is incomplete.
+    ///
+    /// # Errors
+    /// The response is not HTTP/1.
+    pub fn parse(bytes: &[u8]) -> Result<Option<Self>> {
+        const NOT_HTTP: &str = "invalid response: expected HTTP/1";
+        let mut slots = header_slots(bytes);
+        let mut response = httparse::Response::new(&mut slots);
+        let mut parser = httparse::ParserConfig::default();
+        parser.allow_spaces_after_header_name_in_responses(true);
+        match parser.parse_response(&mut response, bytes) {
+            Ok(httparse::Status::Partial) => Ok(None),
+            Ok(httparse::Status::Complete(length)) => Ok(Some(Self {
+                status: response
+                    .code
+                    .filter(|status| (100..600).contains(status))
+                    .ok_or(NOT_HTTP)?,
+                length,
+                headers: copy_headers(response.headers),
+            })),
+            Err(httparse::Error::HeaderName) => {
+                Err("invalid response: a header has no colon, or an invalid name".into())
             }
-            let (name, value) = line.split_once(':').ok_or("invalid response: a header has no colon")?;
-            let value = value.trim();
-            match name.to_ascii_lowercase().as_str() {
-                "content-length" => {
-                    let length = value
-                        .parse()
-                        .map_err(|_| format!("invalid response: its Content-Length is {value:?}"))?;
-                    head.length = Some(length);
-                }
-                "transfer-encoding" => head.is_chunked = value.eq_ignore_ascii_case("chunked"),
-                "location" => head.location = Some(value.to_owned()),
-                _ => {}
+            Err(_) => Err(NOT_HTTP.into()),
+        }
+    }
+
+    /// Returns the value of a header.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<&str> {
+        find_header(&self.headers, name)
+    }
+}
+
+/// Request line and headers of a request.
+pub(crate) struct RequestHead {
+    pub(crate) method: String,
+    pub(crate) target: String,
+    /// `true` if the client may send another request on the same connection.
+    pub(crate) keeps_alive: bool,
+    #[cfg_attr(
+        not(feature = "controller"),
+        expect(dead_code, reason = "only the lab forwards headers")
+    )]
+    pub(crate) headers: Headers,
+}
+
+impl RequestHead {
+    /// Reads up to the first empty line, and no further. Returns `None` if the input ends before that line.
+    ///
+    /// # Errors
+    /// The input cannot be read. An invalid request has the kind [`ErrorKind::InvalidData`].
+    pub(crate) fn read(mut input: impl BufRead) -> std::io::Result<Option<Self>> {
+        let mut bytes = Vec::new();
+        while !bytes.ends_with(b"\n\r\n") && !bytes.ends_with(b"\n\n") {
+            if input.read_until(b'\n', &mut bytes)? == 0 {
+                return Ok(None);
             }
         }
+        let mut slots = header_slots(&bytes);
+        let mut request = httparse::Request::new(&mut slots);
+        let status = request.parse(&bytes);
+        let (Ok(httparse::Status::Complete(_)), Some(method), Some(target)) = (status, request.method, request.path)
+        else {
+            return Err(std::io::Error::new(
+                ErrorKind::InvalidData,
+                "invalid request: expected HTTP/1",
+            ));
+        };
+        let headers = copy_headers(request.headers);
+        let closes = find_header(&headers, "Connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+        Ok(Some(Self {
+            method: method.to_owned(),
+            target: target.to_owned(),
+            keeps_alive: request.version == Some(1) && !closes,
+            headers,
+        }))
     }
 }
 
@@ -238,24 +306,17 @@ impl Connection<'_> {
         }
     }
 
-    /// Reads a line, returns it without the line ending, and subtracts its length from `budget`.
-    fn read_line(&mut self, budget: &mut usize) -> Result<String> {
-        let too_long = || format!("invalid response: more than {MAX_HEAD_BYTES} bytes of headers");
-        let mut searched = 0;
+    /// Reads until `parse` recognizes a complete item at the start of the unread bytes. `parse` returns the item and its
+    /// length.
+    fn read_item<T>(&mut self, parse: impl Fn(&[u8]) -> Result<Option<(usize, T)>>) -> Result<T> {
         loop {
             let unread = &self.buffer[self.position..];
-            if let Some(end) = unread[searched..].iter().position(|byte| *byte == b'\n') {
-                let end = searched + end;
-                *budget = budget.checked_sub(end + 1).ok_or_else(too_long)?;
-                let line = String::from_utf8_lossy(&unread[..end])
-                    .trim_end_matches('\r')
-                    .to_owned();
-                self.position += end + 1;
-                return Ok(line);
+            if let Some((length, item)) = parse(&unread[..unread.len().min(MAX_HEAD_BYTES)])? {
+                self.position += length;
+                return Ok(item);
             }
-            searched = unread.len();
-            if searched > *budget {
-                return Err(too_long());
+            if unread.len() >= MAX_HEAD_BYTES {
+                return Err(format!("invalid response: more than {MAX_HEAD_BYTES} bytes of headers"));
             }
             if !self.fill_buffer()? {
                 return Err("incomplete response".into());
@@ -263,14 +324,24 @@ impl Connection<'_> {
         }
     }
 
+    fn read_head(&mut self) -> Result<ResponseHead> {
+        self.read_item(|bytes| Ok(ResponseHead::parse(bytes)?.map(|head| (head.length, head))))
+    }
+
     fn read_body(&mut self, head: &ResponseHead, limit: u64) -> Result<Vec<u8>> {
         let mut body = Vec::new();
         if matches!(head.status, 204 | 304) {
             return Ok(body);
         }
-        if head.is_chunked {
+        if head
+            .header("Transfer-Encoding")
+            .is_some_and(|value| value.eq_ignore_ascii_case("chunked"))
+        {
             self.read_chunks(limit, &mut body)?;
-        } else if let Some(length) = head.length {
+        } else if let Some(text) = head.header("Content-Length") {
+            let length = text
+                .parse()
+                .map_err(|_| format!("invalid response: its Content-Length is {text:?}"))?;
             self.read_exact(length, limit, &mut body)?;
         } else {
             // The length is unknown, so read until the server closes the connection.
@@ -303,18 +374,28 @@ impl Connection<'_> {
 
     fn read_chunks(&mut self, limit: u64, body: &mut Vec<u8>) -> Result<()> {
         loop {
-            let line = self.read_line(&mut MAX_HEAD_BYTES.clone())?;
-            // Ignore chunk extensions, which follow a semicolon.
-            let size = line.split(';').next().unwrap_or_default().trim();
-            let size = u64::from_str_radix(size, 16)
-                .map_err(|_| format!("invalid response: a chunk has the size {size:?}"))?;
+            let size = self.read_item(|bytes| {
+                let Some(end) = memchr::memchr(b'\n', bytes) else {
+                    return Ok(None);
+                };
+                // The parser requires a carriage return, which some servers omit.
+                match httparse::parse_chunk_size(&[bytes[..end].trim_ascii(), b"\r\n"].concat()) {
+                    Ok(httparse::Status::Complete((_, size))) if bytes[0].is_ascii_hexdigit() => {
+                        Ok(Some((end + 1, size)))
+                    }
+                    _ => Err("invalid response: a chunk has an invalid size".into()),
+                }
+            })?;
             if size == 0 {
                 return Ok(());
             }
             self.read_exact(size, limit, body)?;
-            if !self.read_line(&mut MAX_HEAD_BYTES.clone())?.is_empty() {
-                return Err("invalid response: a chunk is longer than its size".into());
-            }
+            self.read_item(|bytes| match bytes {
+                [b'\r', b'\n', ..] => Ok(Some((2, ()))),
+                [b'\n', ..] => Ok(Some((1, ()))),
+                [] | [b'\r'] => Ok(None),
+                _ => Err("invalid response: a chunk is longer than its size".into()),
+            })?;
         }
     }
 }
@@ -431,6 +512,7 @@ mod tests {
     #[test]
     fn deadline_covers_the_whole_response() {
         let address = serve_one_request(|mut stream| {
+            stream.write_all(b"HTTP/1.1 200 OK\r\nX-Endless: ").unwrap();
             // Send one byte every 20 ms, forever. No single read times out, so only the overall deadline can end the
             // request.
             while stream.write_all(b"x").is_ok() {

@@ -1,10 +1,14 @@
-//! Parser for JSON with comments. Each parsed value records its line number and whether an importer has converted the
+//! Reads JSON with comments. Each value records its line number and whether an importer has converted the
 //! value.
 
 use super::passwords::{self, PASSWORD_PLACEHOLDER, is_secret};
 use super::program::Program;
 use super::{ConvertError, Outcome, SourceFile};
+use mesos_iac_core::internal::json::ast::{Array, Object, Value};
+use mesos_iac_core::internal::json::errors::ParseErrorKind;
+use mesos_iac_core::internal::json::{Lines, Ranged as _, Token, parse_json};
 use serde_json::Value as Json;
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::str::FromStr;
@@ -31,20 +35,22 @@ pub(super) struct Node {
 impl Node {
     /// Parses a JSON file, and copies the file's comments to the generated `program`.
     pub(super) fn parse(file: &SourceFile, program: &mut Program) -> Result<Self, ConvertError> {
-        let mut parser = Parser {
+        let reader = Reader {
             file,
-            program,
-            rest: &file.text,
-            line: 1,
+            lines: Lines::of(&file.text),
         };
-        let root = parser.parse_value(String::new(), String::new(), "")?;
-        // Allow a trailing comma, which often remains when a user copies one entry out of a JSON list.
-        parser.consume_if_next(',');
-        parser.skip_whitespace_and_comments();
-        match parser.rest.is_empty() {
-            true => Ok(root),
-            false => Err(parser.error("expected the end of the file")),
+        let text = without_final_comma(&file.text);
+        let tree = parse_json(&text, true).map_err(|error| match error.kind() {
+            ParseErrorKind::NestingDepthExceeded => reader.depth_error(error.range().start),
+            kind => reader.error(error.range().start, &kind.to_string().to_lowercase()),
+        })?;
+        for token in tree.tokens.iter().flatten() {
+            if matches!(token.token, Token::CommentLine(_) | Token::CommentBlock(_)) {
+                program.add_imported_comment(&file.name, reader.lines.number_at(token.start()), token.text(&text));
+            }
         }
+        let root = tree.value.ok_or_else(|| reader.error(text.len(), "expected a value"))?;
+        reader.read_value(&root, String::new(), String::new(), "")
     }
 
     /// Returns the field `name`, or `None` if the field is missing or `null`.
@@ -175,82 +181,60 @@ fn hide_passwords_in_arguments(arguments: &mut [Node]) {
     }
 }
 
-struct Parser<'a> {
-    file: &'a SourceFile,
-    program: &'a mut Program,
-    rest: &'a str,
-    line: usize,
+/// Blanks a comma after the document. Such a comma often remains when a user copies one entry out of a JSON list.
+fn without_final_comma(text: &str) -> Cow<'_, str> {
+    let position = parse_json(text, false).err().map(|error| error.range().start);
+    match position.map(|position| text.split_at(position)) {
+        Some((document, rest)) if rest.starts_with(',') && parse_json(document, false).is_ok() => {
+            format!("{document} {}", &rest[1..]).into()
+        }
+        _ => text.into(),
+    }
 }
 
-impl Parser<'_> {
-    fn error(&self, expectation: &str) -> ConvertError {
-        let before = &self.file.text[..self.file.text.len() - self.rest.len()];
-        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+struct Reader<'a> {
+    file: &'a SourceFile,
+    lines: Lines,
+}
+
+impl Reader<'_> {
+    fn error(&self, position: usize, expectation: &str) -> ConvertError {
+        let column = self.file.text[..position]
+            .chars()
+            .rev()
+            .take_while(|c| *c != '\n')
+            .count()
+            + 1;
         let message = format!("invalid JSON in column {column}: {expectation}");
         self.file.error(
-            self.line,
+            self.lines.number_at(position),
             message,
             "correct the file; remove line numbers and other text around the JSON",
         )
     }
 
-    fn advance(&mut self, length: usize) {
-        self.line += self.rest[..length].matches('\n').count();
-        self.rest = &self.rest[length..];
+    fn depth_error(&self, position: usize) -> ConvertError {
+        self.error(position, &format!("expected at most {MAX_DEPTH} nested values"))
     }
 
-    fn skip_whitespace_and_comments(&mut self) {
-        loop {
-            self.advance(self.rest.len() - self.rest.trim_start().len());
-            let length = match self.rest.get(..2) {
-                Some("//") => self.rest.find('\n').or(Some(self.rest.len())),
-                Some("/*") => self.rest[2..].find("*/").map(|end| end + 4),
-                _ => None,
-            };
-            let Some(length) = length else { return };
-            self.program
-                .add_imported_comment(&self.file.name, self.line, &self.rest[..length]);
-            self.advance(length);
-        }
-    }
-
-    fn consume_if_next(&mut self, symbol: char) -> bool {
-        self.skip_whitespace_and_comments();
-        self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
-    }
-
-    fn parse_scalar(&mut self) -> Option<Json> {
-        let length = match self.rest.starts_with('"') {
-            true => self.rest.len(),
-            false => self
-                .rest
-                .bytes()
-                .take_while(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte))
-                .count(),
-        };
-        let mut values = serde_json::Deserializer::from_str(&self.rest[..length]).into_iter();
-        let value = values.next()?.ok()?;
-        self.advance(values.byte_offset());
-        Some(value)
-    }
-
-    /// Parses the next JSON value, and replaces it with a placeholder if its text or its `label` suggests a secret.
-    /// `label` is usually the name of the field, such as `password`.
-    fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
+    /// Converts a value, and replaces it with a placeholder if its text or its `label` suggests a secret. `label` is
+    /// usually the name of the field, such as `password`.
+    fn read_value(&self, value: &Value<'_>, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
+        let start = value.start();
         if pointer.matches('/').count() > MAX_DEPTH {
-            return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));
+            return Err(self.depth_error(start));
         }
-        self.skip_whitespace_and_comments();
-        let line = self.line;
-        let (value, children) = if self.consume_if_next('{') {
-            (Json::Object(serde_json::Map::new()), self.parse_fields(&pointer)?)
-        } else if self.consume_if_next('[') {
-            (Json::Array(Vec::new()), self.parse_items(&pointer, label)?)
-        } else {
-            (
-                self.parse_scalar().ok_or_else(|| self.error("expected a value"))?,
-                Vec::new(),
-            )
+        let line = self.lines.number_at(start);
+        let (value, children) = match value {
+            Value::Object(object) => (
+                Json::Object(serde_json::Map::new()),
+                self.read_fields(object, &pointer)?,
+            ),
+            Value::Array(array) => (Json::Array(Vec::new()), self.read_items(array, &pointer, label)?),
+            scalar => {
+                let scalar = serde_json::from_str(scalar.text(&self.file.text));
+                (scalar.map_err(|_| self.error(start, "expected a value"))?, Vec::new())
+            }
         };
         let mut node = Node {
             name,
@@ -267,24 +251,19 @@ impl Parser<'_> {
         Ok(node)
     }
 
-    fn parse_fields(&mut self, pointer: &str) -> Result<Vec<Node>, ConvertError> {
+    fn read_fields(&self, object: &Object<'_>, pointer: &str) -> Result<Vec<Node>, ConvertError> {
         let (mut fields, mut names) = (Vec::<Node>::new(), BTreeSet::new());
-        while !self.consume_if_next('}') {
-            let Some(Json::String(name)) = self.parse_scalar() else {
-                return Err(self.error("expected a name in double quotes"));
-            };
+        for field in &object.properties {
+            let name = field.name.as_str().to_owned();
             if !names.insert(name.clone()) {
-                return Err(self.error(&format!("duplicate field {name:?}")));
-            }
-            if !self.consume_if_next(':') {
-                return Err(self.error("expected `:`"));
+                return Err(self.error(field.start(), &format!("duplicate field {name:?}")));
             }
             let label = match name.as_str() {
                 "value" => fields
                     .iter()
                     .find(|field| matches!(&*field.name, "key" | "name"))
                     .and_then(Node::text),
-                // `parse_value` hides a value whose label suggests a secret. In Marathon's `{"secret": NAME}`, NAME
+                // `read_value` hides a value whose label suggests a secret. In Marathon's `{"secret": NAME}`, NAME
                 // only refers to an entry of the secret store and need not be hidden, so pass no label.
                 "secret"
                     if ["/env/", "/volumes/", "/pullConfig"]
@@ -295,15 +274,19 @@ impl Parser<'_> {
                 }
                 _ => Some(name.clone()),
             };
-            fields.push(self.parse_value(name.clone(), child_pointer(pointer, &name), &label.unwrap_or_default())?);
-            self.expect_separator('}')?;
+            fields.push(self.read_value(
+                &field.value,
+                name.clone(),
+                child_pointer(pointer, &name),
+                &label.unwrap_or_default(),
+            )?);
         }
         Ok(fields)
     }
 
-    fn parse_items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
+    fn read_items(&self, array: &Array<'_>, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
         let mut items = Vec::<Node>::new();
-        while !self.consume_if_next(']') {
+        for item in &array.elements {
             // If the previous item is a command-line option, its name determines whether this item is a secret. For
             // example, the item after `--password` is a secret.
             let option = items
@@ -311,23 +294,16 @@ impl Parser<'_> {
                 .and_then(Node::text)
                 .filter(|text| text.starts_with('-') && !text.contains('='));
             let index = items.len();
-            items.push(self.parse_value(
+            items.push(self.read_value(
+                item,
                 index.to_string(),
                 format!("{pointer}/{index}"),
                 option.as_deref().unwrap_or(label),
             )?);
-            self.expect_separator(']')?;
         }
         if label == "args" {
             hide_passwords_in_arguments(&mut items);
         }
         Ok(items)
-    }
-
-    fn expect_separator(&mut self, end: char) -> Result<(), ConvertError> {
-        match self.consume_if_next(',') || self.rest.starts_with(end) {
-            true => Ok(()),
-            false => Err(self.error(&format!("expected `,` or `{end}`"))),
-        }
     }
 }

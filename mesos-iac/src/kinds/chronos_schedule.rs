@@ -1,8 +1,7 @@
 //! Compares ISO 8601 schedules. Chronos advances a job's schedule with every run. For example, two runs turn
 //! `R5/2026-01-01T03:00:00Z/P1D` into `R3/2026-01-03T03:00:00.000Z/P1D`.
 
-const SECONDS_PER_HOUR: i64 = 3600;
-const SECONDS_PER_DAY: i64 = 24 * SECONDS_PER_HOUR;
+use super::iso8601::{Period, SECONDS_PER_DAY, SECONDS_PER_HOUR, Time};
 
 /// Returns whether `current` is the `desired` schedule, either unchanged or advanced by some runs of the job.
 ///
@@ -81,98 +80,6 @@ impl<'a> Schedule<'a> {
             start,
             period,
         })
-    }
-}
-
-/// A point in time.
-struct Time {
-    /// Date and time as written, ignoring the UTC offset, in whole seconds since 1970-01-01 00:00.
-    local: i64,
-    /// UTC offset in seconds, positive east of UTC. `None` if the text has no offset.
-    offset: Option<i64>,
-}
-
-impl Time {
-    fn parse(time: &str) -> Option<Self> {
-        let number = |start: usize, end: usize| time.get(start..end)?.parse::<i64>().ok();
-        let (year, month, day) = (number(0, 4)?, number(5, 7)?, number(8, 10)?);
-        let (hour, minute) = (number(11, 13)?, number(14, 16)?);
-        let mut rest = time.get(16..)?;
-        let mut second = 0;
-        if let Some(seconds) = rest.strip_prefix(':') {
-            second = seconds.get(..2)?.parse::<i64>().ok()?;
-            rest = seconds.get(2..)?;
-            if let Some(fraction) = rest.strip_prefix('.') {
-                rest = fraction.trim_start_matches(|c: char| c.is_ascii_digit());
-            }
-        }
-        let offset = match rest.as_bytes() {
-            [] => None,
-            [b'Z'] => Some(0),
-            [sign @ (b'+' | b'-'), ..] => {
-                let digits: String = rest[1..].chars().filter(char::is_ascii_digit).collect();
-                let hhmm = digits.parse::<i64>().ok().filter(|_| digits.len() == 4)?;
-                let seconds = (hhmm / 100) * SECONDS_PER_HOUR + (hhmm % 100) * 60;
-                Some(if *sign == b'+' { seconds } else { -seconds })
-            }
-            _ => return None,
-        };
-        // Convert the date to days since 1970. The formula starts each year in March, so that the leap day is the last
-        // day of the year.
-        let year = if month <= 2 { year - 1 } else { year };
-        let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-        let days = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - 719_468;
-        Some(Self {
-            local: days * SECONDS_PER_DAY + hour * SECONDS_PER_HOUR + minute * 60 + second,
-            offset,
-        })
-    }
-
-    /// Returns the time as a Unix timestamp. A time without a UTC offset is treated as UTC.
-    fn unix_timestamp(&self) -> i64 {
-        self.local - self.offset.unwrap_or_default()
-    }
-}
-
-/// Time between two runs of a job. Months and days are stored separately from seconds, because their length varies.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-struct Period {
-    months: i64,
-    days: i64,
-    seconds: i64,
-}
-
-impl Period {
-    /// Parses a period such as `P1DT12H`. Returns `None` if the period is invalid or zero.
-    fn parse(text: &str) -> Option<Self> {
-        let text = text.strip_prefix('P')?;
-        let (date, time) = text.split_once('T').unwrap_or((text, ""));
-        let mut period = Self::default();
-        for (part, is_time) in [(date, false), (time, true)] {
-            let mut number = 0i64;
-            for c in part.chars() {
-                if let Some(digit) = c.to_digit(10) {
-                    number = number.checked_mul(10)?.checked_add(i64::from(digit))?;
-                    continue;
-                }
-                let (sum, factor) = match (is_time, c) {
-                    (false, 'Y') => (&mut period.months, 12),
-                    (false, 'M') => (&mut period.months, 1),
-                    (false, 'W') => (&mut period.days, 7),
-                    (false, 'D') => (&mut period.days, 1),
-                    (true, 'H') => (&mut period.seconds, SECONDS_PER_HOUR),
-                    (true, 'M') => (&mut period.seconds, 60),
-                    (true, 'S') => (&mut period.seconds, 1),
-                    _ => return None,
-                };
-                *sum = sum.checked_add(number.checked_mul(factor)?)?;
-                number = 0;
-            }
-        }
-        // Reject a period whose length in seconds overflows, because `is_same_schedule` computes that length without
-        // checking for overflow.
-        period.days.checked_mul(SECONDS_PER_DAY)?.checked_add(period.seconds)?;
-        (period != Self::default()).then_some(period)
     }
 }
 

@@ -221,10 +221,10 @@ pub(super) struct Redirect {
 
 impl Redirect {
     fn parse(response: &str) -> Self {
-        let header = |name: &str| {
-            let mut headers = response.lines().filter_map(|line| line.split_once(": "));
-            headers.find_map(|(own, value)| own.eq_ignore_ascii_case(name).then_some(value))
-        };
+        let head = mesos_iac_core::internal::http::ResponseHead::parse(response.as_bytes())
+            .ok()
+            .flatten();
+        let header = |name: &str| head.as_ref()?.header(name);
         let leader = header("Location").and_then(|url| {
             let (host, port) = url.split_once("//")?.1.split('/').next()?.rsplit_once(':')?;
             Some((host.to_owned(), port.parse().ok()?))

@@ -48,16 +48,12 @@ pub(super) fn check_port(port: u16) -> Result<u16> {
 
 /// Parses an IP address with an optional prefix length. Returns the address and the length.
 pub(super) fn parse_network(text: &str) -> Result<(IpAddr, u8)> {
-    let parse = || {
-        let (address, length) = text.split_once('/').map_or((text, None), |(one, two)| (one, Some(two)));
-        let address: IpAddr = address.parse().ok()?;
-        let longest = if address.is_ipv4() { 32 } else { 128 };
-        let length = length.map_or(Some(longest), |length| length.parse().ok())?;
-        (length <= longest).then_some((address, length))
-    };
-    parse().ok_or_else(|| {
-        Error::message(format!(
-            "invalid network {text:?}: expected an IP address or a range such as 10.0.0.0/24"
-        ))
-    })
+    let network = mesos_iac_core::internal::parse_network(text);
+    network
+        .map(|network| (network.addr(), network.prefix_len()))
+        .ok_or_else(|| {
+            Error::message(format!(
+                "invalid network {text:?}: expected an IP address or a range such as 10.0.0.0/24"
+            ))
+        })
 }

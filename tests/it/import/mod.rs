@@ -254,7 +254,7 @@ fn malformed_files_are_rejected_with_their_line() {
         ("", "x:1: invalid JSON in column 1"),
         (
             "{\n\"a\": 1\n\"b\": 2}",
-            "x:3: invalid JSON in column 1: expected `,` or `}`",
+            "x:2: invalid JSON in column 7: expected comma",
         ),
         ("{\"a\": 1, \"a\": 2}", "duplicate field \"a\""),
         (&"[".repeat(100_000), "at most 64 nested values"),

@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 24] = [
+const LAYERS: [(&str, u8); 25] = [
     ("words", 0),
     ("file_lock", 0),
     ("http", 0),
+    ("network", 0),
     ("random", 0),
     ("model", 10),
     ("kinds", 10),

@@ -22,10 +22,8 @@ pub(super) fn continuation_command(arguments: &[OsString]) -> String {
 }
 
 fn quote_for_shell(word: &[u8]) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     match str::from_utf8(word) {
-        Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
-        Ok(text) if !text.chars().any(is_unsafe_to_display) => format!("'{}'", text.replace('\'', r"'\''")),
+        Ok(text) if !text.chars().any(is_unsafe_to_display) => crate::words::shell::quote_if_needed(text).into_owned(),
         // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied unescaped.
         _ => format!("$'{}'", word.escape_ascii()),
     }

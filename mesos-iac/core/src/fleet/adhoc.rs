@@ -1,8 +1,8 @@
 use super::access::Access;
-use super::bootstrap::quote;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
 use crate::transport::{Captured, SshThreadError, run_on_ssh_thread};
+use crate::words::shell::quote;
 use crate::words::{CommandLine, HostName, HumanDuration};
 use std::rc::Rc;
 use std::time::Duration;

@@ -98,13 +98,8 @@ fn root_command_line_with_sudo_options(options: &str, script: &str) -> String {
          if command -v doas; then if command -v sudo; then doas -n sh -c : && {{ sudo -n sh -c : || r=doas; }}; \
          else r=doas; fi; fi </dev/null >/dev/null 2>&1; \
          [ $r = doas ] && exec doas -n -- sh -c \"$0\"; exec sudo {options} -- sh -c \"$0\"' {}",
-        quote(script)
+        crate::words::shell::quote(script)
     )
-}
-
-/// Quotes `text` so that a POSIX shell reads it as one literal word.
-pub(crate) fn quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

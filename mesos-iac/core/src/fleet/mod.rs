@@ -27,7 +27,6 @@ mod upload;
 pub(crate) use access::Access;
 pub use adhoc::{CommandResult, run_command};
 pub(crate) use adhoc::{run_command_with_access, run_command_with_output_limit};
-pub(crate) use bootstrap::quote;
 pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};

@@ -1,12 +1,12 @@
 //! Reboots a host whose run is suspended, and waits until the host is back.
 
 use super::access::{Access, Login};
-use super::bootstrap::quote;
 use super::conversation::last_lines;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
 use crate::model::run::exchange::Suspension;
 use crate::transport::{Captured, TransportError};
+use crate::words::shell::quote;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 

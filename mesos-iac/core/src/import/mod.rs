@@ -7,6 +7,7 @@
 pub mod ansible;
 mod convert;
 mod data;
+pub(crate) mod json;
 mod mapping;
 mod source;
 pub mod stacki;

@@ -6,7 +6,9 @@ use super::error::Context as _;
 use super::machine::{self, Lock, run, tool_command};
 use super::registry::Registry;
 use super::{Lab, LabError, Result};
+use crate::http::RequestHead;
 use crate::words::HostName;
+use crate::words::url::Url;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
@@ -55,7 +57,7 @@ impl Destination {
     /// loopback and link-local addresses. The proxy connects from outside the lab, so such an address would reach the
     /// machine that runs the lab, or its network, instead of the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
-        let mut servers = Url::parse(url)
+        let mut servers = Url::parse_http(url)
             .and_then(|url| Self::parse_all(url.server).ok())
             .unwrap_or_default();
         servers.retain(|server| match server.host.parse() {
@@ -89,26 +91,6 @@ impl fmt::Display for Destination {
             true => write!(f, "[{}]:{}", self.host, self.port),
             false => write!(f, "{}:{}", self.host, self.port),
         }
-    }
-}
-
-struct Url<'u> {
-    credentials: Option<&'u str>,
-    server: &'u str,
-    /// Part of the URL after the server, without the leading slash.
-    path: &'u str,
-}
-
-impl<'u> Url<'u> {
-    fn parse(url: &'u str) -> Option<Self> {
-        let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"))?;
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let (credentials, server) = authority.rsplit_once('@').unzip();
-        Some(Self {
-            credentials,
-            server: server.unwrap_or(authority),
-            path,
-        })
     }
 }
 
@@ -168,7 +150,7 @@ impl Upstream {
             .split(',')
             .map(|name| name.trim().trim_start_matches('.'));
         let is_direct = exceptions.any(|name| name == "*" || name == host || host.ends_with(&format!(".{name}")));
-        Url::parse(self.url.as_deref().filter(|_| !is_direct)?)
+        Url::parse_http(self.url.as_deref().filter(|_| !is_direct)?)
     }
 }
 
@@ -305,34 +287,31 @@ fn permission_denied_error(reason: impl Into<String>) -> io::Error {
 
 impl Request {
     fn read(client: &mut BufReader<&TcpStream>) -> io::Result<Self> {
-        let mut lines = client.take(MAX_REQUEST_HEAD_BYTES).lines();
-        let mut next = || {
-            lines
-                .next()
-                .unwrap_or_else(|| Err(permission_denied_error("the request is incomplete or too long")))
-        };
-        let first = next()?;
+        let head = RequestHead::read(client.take(MAX_REQUEST_HEAD_BYTES)).map_err(|error| match error.kind() {
+            ErrorKind::InvalidData => permission_denied_error(error.to_string()),
+            _ => error,
+        })?;
+        let head = head.ok_or_else(|| permission_denied_error("the request is incomplete or too long"))?;
         let mut headers = String::new();
-        while let Some(line) = Some(next()?).filter(|line| !line.is_empty()) {
-            if !["connection:", "keep-alive:", "proxy-"]
-                .iter()
-                .any(|name| line.to_lowercase().starts_with(name))
-            {
-                headers.extend([&line, "\r\n"]);
+        for (name, value) in &head.headers {
+            let lower = name.to_lowercase();
+            if !matches!(lower.as_str(), "connection" | "keep-alive") && !lower.starts_with("proxy-") {
+                headers.extend([name, ": ", value, "\r\n"]);
             }
         }
-        Self::parse(&first, headers)
+        Self::parse(&head.method, &head.target, headers)
             .ok_or_else(|| permission_denied_error("the lab forwards only GET, HEAD and CONNECT requests"))
     }
 
-    fn parse(line: &str, headers: String) -> Option<Self> {
-        let mut words = line.split(' ');
-        let (method, target) = (words.next()?, words.next()?);
+    fn parse(method: &str, target: &str, headers: String) -> Option<Self> {
         let (destination, path) = match method {
             "CONNECT" => (Destination::parse(target, 443)?, None),
             "GET" | "HEAD" if target.starts_with("http:") => {
-                let url = Url::parse(target)?;
-                (Destination::parse(url.server, 80)?, Some(url.path.to_owned()))
+                let url = Url::parse_http(target)?;
+                (
+                    Destination::parse(url.server, 80)?,
+                    Some(url.path.strip_prefix('/').unwrap_or_default().to_owned()),
+                )
             }
             _ => return None,
         };
@@ -390,7 +369,7 @@ impl Request {
             None => format!("{method} {destination} HTTP/1.1"),
         };
         let login = upstream
-            .credentials
+            .login
             .map(|text| format!("Proxy-Authorization: Basic {}\r\n", BASE64.encode(percent_decode(text))));
         server.write_all(format!("{start}\r\n{headers}{}\r\n", login.unwrap_or_default()).as_bytes())?;
         Ok(server)

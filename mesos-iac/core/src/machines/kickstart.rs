@@ -4,8 +4,9 @@ use super::error::{MachineError, Result};
 use super::network::{Subnet, static_subnet};
 use super::provider::named_method;
 use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
-use crate::fleet::quote;
 use crate::words::HostName;
+use crate::words::shell::quote;
+use crate::words::url::Url;
 use std::collections::BTreeMap;
 
 /// A provider that writes kickstart files for machines that the user boots manually. The provider's name is
@@ -111,7 +112,7 @@ sudo
 
 fn installation_source_command(machine: &MachineSpec) -> Result<String> {
     let image = machine.checked_image("the URL of an installation tree, or `cdrom`", |image| {
-        image == "cdrom" || matches!(image.split_once("://"), Some(("http" | "https" | "ftp", _)))
+        image == "cdrom" || Url::parse(image).is_some_and(|url| matches!(url.scheme, "http" | "https" | "ftp"))
     })?;
     Ok(match image {
         "cdrom" => image.to_owned(),

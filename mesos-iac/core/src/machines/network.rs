@@ -143,10 +143,9 @@ impl Subnet {
 
 /// Returns the first address and the prefix length of a range in CIDR notation.
 pub(super) fn parse_range(text: &str) -> Result<(u32, u32)> {
-    let parse = || {
-        let (base, prefix) = text.split_once('/')?;
-        let (base, prefix) = (u32::from(base.parse::<Ipv4Addr>().ok()?), prefix.parse().ok()?);
-        (base.trailing_zeros() >= 32_u32.checked_sub(prefix)?).then_some((base, prefix))
+    let parse = || match crate::network::parse_subnet(text)? {
+        ipnet::IpNet::V4(range) => Some((range.addr().into(), range.prefix_len().into())),
+        ipnet::IpNet::V6(_) => None,
     };
     parse().ok_or_else(|| {
         MachineError::invalid(

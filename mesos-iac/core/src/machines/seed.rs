@@ -1,8 +1,8 @@
 //! The initial host key of a machine, and the cloud-init configuration or script that installs the key.
 
 use super::MachineSpec;
-use crate::fleet::quote;
 use crate::model::Fingerprint;
+use crate::words::shell::quote;
 use serde_json::json;
 use ssh_key::PrivateKey;
 use std::fmt;

@@ -12,6 +12,7 @@ use crate::model::{
     Result, Sha256Digest, nearest,
 };
 use crate::words::AbsPath;
+use crate::words::url::Url;
 use mesos_iac_macros::Role;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -184,8 +185,7 @@ impl Mirror {
             return Ok(PackageOrigin::Serving);
         }
         if let Some(url) = &self.url {
-            let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
-            if rest.is_none_or(|rest| rest.contains(|c: char| !c.is_ascii_graphic() || "@?#,".contains(c))) {
+            if Url::parse_http(url).is_none() || url.contains(|c: char| !c.is_ascii_graphic() || "@?#,".contains(c)) {
                 // The message does not quote the URL, which may contain a password or a token.
                 return Err(self.error(
                     "has an invalid URL: expected `http://…` or `https://…`, without spaces, commas, a query or a password",

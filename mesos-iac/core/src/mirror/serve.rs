@@ -2,6 +2,7 @@
 //! connection.
 
 use super::{MIRRORS_DIRECTORY, PACKAGES_DIRECTORY, is_plain_name};
+use crate::http::RequestHead;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
@@ -29,37 +30,26 @@ fn serve(mirrors: &[OsString]) -> io::Result<()> {
     socket.set_write_timeout(Some(IDLE_TIMEOUT))?;
     socket.set_nodelay(true)?;
     let mut requests = BufReader::new(socket);
-    while let Some(lines) = read_request((&mut requests).take(MAX_REQUEST_BYTES))? {
-        let words: Vec<&str> = lines.iter().take(1).flat_map(|line| line.split(' ')).collect();
-        let [method @ ("GET" | "HEAD"), target, version] = words[..] else {
-            return socket.write_all(response_head("400 Bad Request", 0).as_bytes());
+    loop {
+        let request = match RequestHead::read((&mut requests).take(MAX_REQUEST_BYTES)) {
+            Ok(Some(request)) if matches!(request.method.as_str(), "GET" | "HEAD") => request,
+            Ok(None) => return Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
+            _ => return socket.write_all(response_head("400 Bad Request", 0).as_bytes()),
         };
-        match open_package_file(target, mirrors) {
+        match open_package_file(&request.target, mirrors) {
             Some(mut file) => {
                 socket.write_all(response_head("200 OK", file.metadata()?.len()).as_bytes())?;
-                if method == "GET" {
+                if request.method == "GET" {
                     io::copy(&mut file, &mut socket)?;
                 }
             }
             None => socket.write_all(response_head("404 Not Found", 0).as_bytes())?,
         }
-        if version != "HTTP/1.1" || lines.iter().any(|line| line.eq_ignore_ascii_case("connection: close")) {
-            break;
+        if !request.keeps_alive {
+            return Ok(());
         }
     }
-    Ok(())
-}
-
-/// Reads the lines of an HTTP request up to the first empty line. Returns `None` if the input ends before that line.
-fn read_request(input: impl BufRead) -> io::Result<Option<Vec<String>>> {
-    let mut lines = Vec::new();
-    for line in input.lines() {
-        match line? {
-            line if line.is_empty() => return Ok(Some(lines)),
-            line => lines.push(line),
-        }
-    }
-    Ok(None)
 }
 
 fn open_package_file(target: &str, mirrors: &[OsString]) -> Option<File> {

@@ -146,39 +146,9 @@ fn matches_hash(pattern: &[u8], name: &str) -> Option<bool> {
     Some(mac.verify_slice(&hash).is_ok())
 }
 
-/// Returns whether a pattern with the wildcards `*` and `?` matches `name`. The match is case-insensitive.
-///
-/// After a mismatch, the search backtracks only to the last `*`, which then matches one more byte. The running time is
-/// therefore at most proportional to the pattern's length times the name's length.
+/// Returns whether a pattern matches a host name, in any case.
 fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
-    matches_glob_with(pattern, name, u8::eq_ignore_ascii_case)
-}
-
-/// Matches a pattern like [`matches_glob`], but compares bytes with `is_same`.
-pub(super) fn matches_glob_with(pattern: &[u8], name: &[u8], is_same: fn(&u8, &u8) -> bool) -> bool {
-    let (mut index, mut matched) = (0, 0);
-    let mut last_star: Option<(usize, usize)> = None;
-    while matched < name.len() {
-        match pattern.get(index) {
-            Some(b'*') => {
-                last_star = Some((index, matched));
-                index += 1;
-            }
-            Some(&byte) if byte == b'?' || is_same(&byte, &name[matched]) => {
-                index += 1;
-                matched += 1;
-            }
-            _ => match last_star {
-                Some((star, end)) => {
-                    last_star = Some((star, end + 1));
-                    index = star + 1;
-                    matched = end + 1;
-                }
-                None => return false,
-            },
-        }
-    }
-    pattern[index..].iter().all(|&byte| byte == b'*')
+    crate::words::glob::matches_glob_with(pattern, name, u8::eq_ignore_ascii_case)
 }
 
 #[cfg(test)]

@@ -68,12 +68,7 @@ impl fmt::Display for CommandLine {
             if index > 0 {
                 f.write_str(" ")?;
             }
-            let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-            if !word.is_empty() && word.chars().all(is_plain) {
-                f.write_str(word)?;
-            } else {
-                write!(f, "'{}'", word.replace('\'', r"'\''"))?;
-            }
+            f.write_str(&super::shell::quote_if_needed(word))?;
         }
         Ok(())
     }

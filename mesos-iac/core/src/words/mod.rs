@@ -8,14 +8,17 @@ mod command_line;
 mod duration;
 pub(crate) mod escape;
 mod fold;
+pub(crate) mod glob;
 mod host_pattern;
 pub(crate) mod join_list;
 mod location;
 mod mode;
 mod name;
 pub(crate) mod secret;
+pub(crate) mod shell;
 mod ssh_words;
 mod system_names;
+pub(crate) mod url;
 mod value_ref;
 
 pub(crate) use abs_path::MAX_PATH_BYTES as LONGEST_PATH;

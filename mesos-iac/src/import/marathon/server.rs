@@ -8,6 +8,7 @@ use crate::import::{Conversion, ConvertError, Outcome, SourceFile};
 use crate::model::host;
 use crate::roles::Version;
 use crate::words::SecretText;
+use mesos_iac_core::internal::Url;
 use mesos_iac_core::internal::http::{Deadline, Request, send};
 use serde_json::Value as Json;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -95,11 +96,10 @@ impl<'a> Server<'a> {
         if url.contains('@') {
             return Err(invalid("pass the login with `--credentials-from env:VARIABLE`"));
         }
-        let authority = url
-            .strip_prefix("http://")
-            .map(|rest| rest.trim_end_matches('/').trim_end_matches("/v2/apps"));
-        let authority = authority
-            .filter(|authority| !authority.contains('/'))
+        let is_root = |path: &str| matches!(path.trim_end_matches('/'), "" | "/v2/apps");
+        let authority = Url::parse(url)
+            .filter(|url| url.scheme == "http" && is_root(url.path))
+            .map(|url| url.server)
             .ok_or_else(|| invalid("for HTTPS or a path prefix, save the response of /v2/apps and import that file"))?;
         let mut error = invalid("check the host name and the port, which is usually 8080");
         for address in authority.to_socket_addrs().into_iter().flatten() {

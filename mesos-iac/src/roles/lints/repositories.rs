@@ -3,6 +3,7 @@ use crate::kinds::{AptRepository, YumRepository};
 use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::words::ResourceId;
+use mesos_iac_core::internal::Url;
 
 lints! {
     REPOSITORY_GONE = Warning "repository-gone": "packages come from a repository that no longer exists";
@@ -63,14 +64,12 @@ fn contains_discontinued_repository(line: &str) -> bool {
     if line.trim_start().starts_with(['#', ';']) {
         return false;
     }
-    line.split_whitespace()
-        .filter_map(|word| word.split_once("://"))
-        .any(|(_, rest)| {
-            let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-            DISCONTINUED_REPOSITORIES
-                .iter()
-                .any(|(closed, prefix)| host.eq_ignore_ascii_case(closed) && path.starts_with(prefix))
-        })
+    line.split_whitespace().filter_map(Url::parse).any(|url| {
+        let (host, path) = (url.server, url.path.strip_prefix('/').unwrap_or_default());
+        DISCONTINUED_REPOSITORIES
+            .iter()
+            .any(|(closed, prefix)| host.eq_ignore_ascii_case(closed) && path.starts_with(prefix))
+    })
 }
 
 #[cfg(test)]

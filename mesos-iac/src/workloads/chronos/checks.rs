@@ -1,7 +1,8 @@
 //! Checks offline whether Chronos would reject a job.
 
 use super::job::Job;
-use super::schedule::{Schedule, is_period};
+use super::schedule::Schedule;
+use crate::kinds::iso8601::Period;
 use crate::model::{Code, Problem, Problems};
 use crate::workloads::checks::{find_field_with_nul, is_user_name, is_variable_name, is_word};
 use mesos_iac_core::internal::visible;
@@ -84,7 +85,11 @@ impl Job {
                 report(format!("invalid {name} {value}"), hint);
             }
         }
-        if let Some(epsilon) = self.epsilon.as_deref().filter(|epsilon| !is_period(epsilon)) {
+        if let Some(epsilon) = self
+            .epsilon
+            .as_deref()
+            .filter(|epsilon| Period::parse(epsilon).is_none())
+        {
             report(
                 format!("invalid epsilon {epsilon:?}"),
                 "use an ISO 8601 period, such as `PT10M` for ten minutes",

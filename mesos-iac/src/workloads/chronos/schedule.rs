@@ -1,3 +1,4 @@
+use crate::kinds::iso8601::{Period, Time};
 use std::fmt;
 use std::str::FromStr;
 
@@ -61,10 +62,10 @@ impl FromStr for Schedule {
             }
             _ => return Err(invalid_count()),
         };
-        if !start.is_empty() && !is_date_time(start) {
+        if !start.is_empty() && Time::parse(start).is_none() {
             return Err(ScheduleError::Start(text.to_owned(), start.to_owned()));
         }
-        if !is_period(period) {
+        if Period::parse(period).is_none() {
             return Err(ScheduleError::Period(text.to_owned(), period.to_owned()));
         }
         Ok(Self {
@@ -83,83 +84,6 @@ impl fmt::Display for Schedule {
         }
         write!(f, "/{}/{}", self.start.as_deref().unwrap_or_default(), self.period)
     }
-}
-
-/// Returns whether the text is a valid time in the format `YYYY-MM-DDThh:mm[:ss[.fff]]`, optionally followed by `Z` or
-/// a UTC offset. Rejects dates that do not exist, such as 30 February.
-fn is_date_time(text: &str) -> bool {
-    let Some((date, time)) = text.split_once('T') else {
-        return false;
-    };
-    let numbers: Option<Vec<u32>> = date.split('-').map(parse_digits).collect();
-    let Some([year, month, day]) = numbers.as_deref() else {
-        return false;
-    };
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let days = match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    if date.len() != 10 || !(1..=12).contains(month) || !(1..=days).contains(day) {
-        return false;
-    }
-    let zone = time.find(['Z', '+', '-']).unwrap_or(time.len());
-    let (time, zone) = time.split_at(zone);
-    let is_zone = match zone.as_bytes() {
-        b"" | b"Z" => true,
-        [b'+' | b'-', ..] => is_time_of_day(&zone[1..], 5) || (zone.len() == 5 && parse_digits(&zone[1..]).is_some()),
-        _ => false,
-    };
-    let whole = time.split_once('.').map_or(time, |(whole, _)| whole);
-    let fraction = time.split_once('.').map(|(_, fraction)| fraction);
-    let is_fraction = fraction.is_none_or(|fraction| whole.len() == 8 && parse_digits(fraction).is_some());
-    is_zone && is_fraction && (is_time_of_day(whole, 8) || is_time_of_day(whole, 5))
-}
-
-fn is_time_of_day(text: &str, length: usize) -> bool {
-    let numbers: Option<Vec<u32>> = text.split(':').map(parse_digits).collect();
-    let in_range = |numbers: &[u32]| numbers.iter().zip([23, 59, 59]).all(|(number, max)| *number <= max);
-    text.len() == length && numbers.is_some_and(|numbers| (2..=3).contains(&numbers.len()) && in_range(&numbers))
-}
-
-fn parse_digits(text: &str) -> Option<u32> {
-    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    is_number.then(|| text.parse().ok()).flatten()
-}
-
-/// Returns whether the text is a non-zero period of the form `P[nY][nM][nW][nD][T[nH][nM][nS]]`.
-pub(super) fn is_period(text: &str) -> bool {
-    let Some(rest) = text.strip_prefix('P') else {
-        return false;
-    };
-    let (date, time) = match rest.split_once('T') {
-        Some((_, "")) => return false,
-        Some((date, time)) => (date, time),
-        None => (rest, ""),
-    };
-    let mut sum = 0u64;
-    for (part, units) in [(date, "YMWD"), (time, "HMS")] {
-        let mut remaining = units;
-        let mut number = String::new();
-        for c in part.chars() {
-            if c.is_ascii_digit() {
-                number.push(c);
-                continue;
-            }
-            let (Some(index), Ok(value)) = (remaining.find(c), number.parse::<u32>()) else {
-                return false;
-            };
-            remaining = &remaining[index + 1..];
-            sum += u64::from(value);
-            number.clear();
-        }
-        if !number.is_empty() {
-            return false;
-        }
-    }
-    sum > 0
 }
 
 #[cfg(test)]

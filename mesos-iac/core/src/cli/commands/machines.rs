@@ -8,13 +8,13 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::in_lab;
 use crate::cli::selection::selected_names;
 use crate::cli::session::OutputSettings;
-use crate::fleet::quote;
 use crate::lab::Lab;
 use crate::machines::{
     Action, Change, HostKeyReplacement, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
     with_launched_machines,
 };
 use crate::model::{Cluster, Host, HostSelection, HostView, SelectionError};
+use crate::words::shell::quote;
 use crate::words::{HostName, HumanDuration, fold_names, visible};
 use clap::Args;
 use serde_json::{Value as Json, json};

@@ -1,10 +1,14 @@
-//! A JSON parser. Unlike `serde_json`, it keeps the line number and the original spelling of each value.
+//! Reads JSON, and keeps the line number and the original spelling of each value.
 
 use super::scalars;
 use super::yaml::deduplicate_with_warnings;
+use crate::import::json::{Lines, parse_json};
 use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
+use jsonc_parser::ast::{Object, Value};
+use jsonc_parser::common::Ranged as _;
+use jsonc_parser::errors::ParseErrorKind;
 use serde::de::IgnoredAny;
 
 pub(super) fn validate(source: &Source) -> Result<(), Problem> {
@@ -16,72 +20,62 @@ pub(super) fn validate(source: &Source) -> Result<(), Problem> {
 
 pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
     validate(source)?;
-    Parser {
+    let tree = parse_json(&source.text, false).map_err(|error| {
+        let at = source.at(error.line_display());
+        let too_deep = check_depth(usize::MAX, &at)
+            .err()
+            .filter(|_| matches!(error.kind(), ParseErrorKind::NestingDepthExceeded));
+        too_deep.unwrap_or_else(|| {
+            error_at(
+                &at,
+                format!("invalid JSON: {}", error.kind().to_string().to_lowercase()),
+            )
+        })
+    })?;
+    let root = tree
+        .value
+        .ok_or_else(|| error_at(&source.at(1), "invalid JSON: expected a value"))?;
+    Converter {
         source,
         warnings,
-        rest: &source.text,
-        line: 1,
+        lines: Lines::of(&source.text),
         values: 0,
     }
-    .parse_item(0)
+    .convert(&root, 0)
 }
 
-/// Parser for JSON that has already been validated. It does not check the syntax again.
-struct Parser<'a> {
+struct Converter<'a> {
     source: &'a Source,
     warnings: &'a mut Problems,
-    rest: &'a str,
-    line: usize,
+    lines: Lines,
     values: usize,
 }
 
-impl Parser<'_> {
-    fn skip_separators(&mut self) {
-        let rest = self.rest.trim_start_matches([' ', '\t', '\n', ',', ':']);
-        self.line += self.rest[..self.rest.len() - rest.len()].matches('\n').count();
-        self.rest = rest;
-    }
-
-    fn consume_bracket(&mut self, bracket: char) -> bool {
-        self.skip_separators();
-        self.rest.strip_prefix(bracket).map(|rest| self.rest = rest).is_some()
-    }
-
-    fn parse_item(&mut self, depth: usize) -> Result<Item, Problem> {
-        self.skip_separators();
-        let at = self.source.at(self.line);
+impl Converter<'_> {
+    fn convert(&mut self, value: &Value<'_>, depth: usize) -> Result<Item, Problem> {
+        let at = self.source.at(self.lines.number_at(value.start()));
         self.values += 1;
         check_limit(self.values, MAX_VALUES, "values", &at)?;
         check_depth(depth, &at)?;
-        let value = if self.consume_bracket('[') {
-            let mut items = Vec::new();
-            while !self.consume_bracket(']') {
-                items.push(self.parse_item(depth + 1)?);
+        let value = match value {
+            Value::Array(array) => {
+                let items = array.elements.iter().map(|item| self.convert(item, depth + 1));
+                Data::List(items.collect::<Result<_, _>>()?)
             }
-            Data::List(items)
-        } else if self.consume_bracket('{') {
-            self.parse_object(depth)?
-        } else if self.rest.starts_with('"') {
-            scalars::text_or_template(&self.parse_string()?)
-        } else {
-            let end = self
-                .rest
-                .find([' ', '\t', '\n', ',', ']', '}'])
-                .unwrap_or(self.rest.len());
-            let (word, rest) = self.rest.split_at(end);
-            self.rest = rest;
-            scalars::parse_json(word)
+            Value::Object(object) => self.convert_object(object, depth)?,
+            Value::StringLit(text) => scalars::text_or_template(&text.value),
+            word => scalars::parse_json(word.text(&self.source.text)),
         };
         Ok(Item { value, at })
     }
 
-    fn parse_object(&mut self, depth: usize) -> Result<Data, Problem> {
+    fn convert_object(&mut self, object: &Object<'_>, depth: usize) -> Result<Data, Problem> {
         let mut entries = Vec::new();
-        while !self.consume_bracket('}') {
-            let at = self.source.at(self.line);
+        for field in &object.properties {
+            let at = self.source.at(self.lines.number_at(field.start()));
             entries.push(Variable::new(
-                self.parse_string()?,
-                self.parse_item(depth + 1)?.value,
+                field.name.as_str(),
+                self.convert(&field.value, depth + 1)?.value,
                 &at,
             ));
         }
@@ -93,17 +87,5 @@ impl Parser<'_> {
             }
         }
         Ok(Data::Map(deduplicate_with_warnings(entries, self.warnings)))
-    }
-
-    fn parse_string(&mut self) -> Result<String, Problem> {
-        let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter();
-        let text = strings.next().and_then(Result::ok);
-        self.rest = &self.rest[strings.byte_offset()..];
-        text.ok_or_else(|| {
-            error_at(
-                &self.source.at(self.line),
-                "invalid JSON: a string contains half of a surrogate pair",
-            )
-        })
     }
 }

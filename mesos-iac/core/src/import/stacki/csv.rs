@@ -4,6 +4,7 @@ use crate::import::source::{MAX_VALUES, Source, add_problem_within_limit, check_
 use crate::import::{Data, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
+use csv_core::{ReadFieldResult, ReaderBuilder, Terminator};
 use std::collections::BTreeSet;
 
 /// The non-blank cells of a row, each named after its column.
@@ -89,6 +90,11 @@ fn find_header<'a>(source: &'a Source, key: &str, warnings: &mut Problems) -> Re
                     line,
                     separator,
                     cells: 0,
+                    splitter: ReaderBuilder::new()
+                        .delimiter(separator as u8)
+                        .terminator(Terminator::Any(b'\n'))
+                        .build(),
+                    buffer: vec![0; rest.len() + 1],
                 });
             }
             add_problem_within_limit(
@@ -111,50 +117,57 @@ struct Reader<'a> {
     line: usize,
     separator: char,
     cells: usize,
+    splitter: csv_core::Reader,
+    buffer: Vec<u8>,
 }
 
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Read a comment line as a single cell, because a comment may contain unbalanced quotes.
-        let separator = if self.rest.starts_with('#') {
-            '\n'
-        } else {
-            self.separator
-        };
+        // Read a comment as a single cell, because it may contain unbalanced quotes. The splitter would skip an empty
+        // line without counting it.
+        let (line, rest) = self.rest.split_once('\n').unwrap_or((self.rest, ""));
+        if line.starts_with('#') || line.trim_matches(' ').is_empty() {
+            (self.rest, self.line) = (rest, self.line + 1);
+            return Ok(vec![line.trim().to_owned()]);
+        }
         let mut cells = Vec::new();
         loop {
             self.cells += 1;
             check_limit(self.cells, MAX_VALUES, "cells", &at)?;
-            let quoted = self.read_quoted_cell(&at)?;
-            let (plain, rest) = self
-                .rest
-                .split_at(self.rest.find([separator, '\n']).unwrap_or(self.rest.len()));
-            if quoted.is_some() && !plain.trim().is_empty() {
-                return Err(error_at(&at, "invalid cell: text follows the closing quote")
-                    .hint("write a quote within a cell as `\"\"`"));
-            }
-            cells.push(quoted.unwrap_or_else(|| plain.trim().to_owned()));
-            self.rest = rest.get(1..).unwrap_or_default();
-            if !rest.starts_with(self.separator) {
-                self.line += 1;
+            let (cell, is_last) = self.read_cell(&at)?;
+            cells.push(cell);
+            if is_last {
                 return Ok(cells);
             }
         }
     }
 
-    /// Reads the next cell if it is in quotes.
-    fn read_quoted_cell(&mut self, at: &Location) -> Result<Option<String>, Problem> {
-        self.rest = self.rest.trim_start_matches(' ');
-        let mut parts = Vec::new();
-        while let Some(rest) = self.rest.strip_prefix('"') {
-            let (part, rest) = rest
-                .split_once('"')
-                .ok_or_else(|| error_at(at, "missing closing quote"))?;
-            self.line += part.matches('\n').count();
-            self.rest = rest;
-            parts.push(part);
+    /// Returns the next cell, and whether it ends its record.
+    fn read_cell(&mut self, at: &Location) -> Result<(String, bool), Problem> {
+        let input = self.rest.trim_start_matches(' ');
+        let (result, read, written) = self.splitter.read_field(input.as_bytes(), &mut self.buffer);
+        let (raw, rest) = input.split_at(read);
+        (self.rest, self.line) = (rest, self.line + raw.matches('\n').count());
+        let is_last = result != ReadFieldResult::Field { record_end: false };
+        let text = String::from_utf8_lossy(&self.buffer[..written]);
+        if !raw.starts_with('"') {
+            return Ok((text.trim().to_owned(), is_last));
         }
-        Ok((!parts.is_empty()).then(|| parts.join("\"")))
+        // The splitter accepts any quoting. A missing quote would silently swallow all later rows.
+        let raw = if result == ReadFieldResult::InputEmpty {
+            raw
+        } else {
+            &raw[..read - 1]
+        };
+        let text = &text[..text.len().saturating_sub(raw.len() - raw.trim_end().len())];
+        if raw.trim_end() == format!("\"{}\"", text.replace('"', "\"\"")) {
+            Ok((text.to_owned(), is_last))
+        } else if raw[1..].replace("\"\"", "").contains('"') {
+            Err(error_at(at, "invalid cell: text follows the closing quote")
+                .hint("write a quote within a cell as `\"\"`"))
+        } else {
+            Err(error_at(at, "missing closing quote"))
+        }
     }
 }

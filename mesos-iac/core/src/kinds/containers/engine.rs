@@ -246,10 +246,8 @@ impl Engine {
 }
 
 fn parse_response(reply: &[u8]) -> Option<(u16, String)> {
-    let reply = String::from_utf8_lossy(reply);
-    let (head, body) = reply.split_once("\r\n\r\n")?;
-    let status = head.strip_prefix("HTTP/1.")?.split(' ').nth(1)?.parse().ok()?;
-    Some((status, body.to_owned()))
+    let head = crate::http::ResponseHead::parse(reply).ok()??;
+    Some((head.status, String::from_utf8_lossy(&reply[head.length..]).into_owned()))
 }
 
 /// Returns the message of an error response.

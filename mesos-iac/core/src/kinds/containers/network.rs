@@ -1,5 +1,6 @@
 use super::engine::{Engine, engine_methods, json_items, json_text, validate_object_name};
 use crate::kinds::prelude::*;
+use crate::network::parse_subnet;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -80,27 +81,10 @@ impl ContainerNetworkBuilder {
 
 engine_methods!(ContainerNetworkBuilder, resource);
 
-/// Returns the network address as a number: the first `length` bits of `address`, followed by zeros.
-fn network_address(address: IpAddr, length: u32) -> Option<u128> {
-    let (bits, width) = match address {
-        IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
-    };
-    Some(bits & u128::MAX.checked_shl(width.checked_sub(length)?)?)
-}
-
-/// Parses `ADDRESS/LENGTH`. Returns `None` if the text is malformed or the address has host bits set.
-fn parse_subnet(subnet: &str) -> Option<(IpAddr, u32)> {
-    let (address, length) = subnet.split_once('/')?;
-    let (address, length): (IpAddr, u32) = (address.parse().ok()?, length.parse().ok()?);
-    let width = if address.is_ipv4() { 32 } else { 128 };
-    (network_address(address, length)? == network_address(address, width)?).then_some((address, length))
-}
-
 fn subnet_contains(subnet: &str, address: &str) -> bool {
     parse_subnet(subnet)
-        .zip(address.parse().ok())
-        .is_some_and(|((first, length), address)| network_address(address, length) == network_address(first, length))
+        .zip(address.parse::<IpAddr>().ok())
+        .is_some_and(|(subnet, address)| subnet.contains(&address))
 }
 
 impl ContainerNetwork {

@@ -5,6 +5,7 @@ use crate::kinds::prelude::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest as _, Sha256};
 
@@ -75,21 +76,18 @@ impl Password {
     }
 
     fn postgres_md5(&self, user: &str) -> String {
-        format!("md5{}", hex(&md5(format!("{}{user}", self.0).as_bytes())))
+        format!("md5{}", hex(&Md5::digest(format!("{}{user}", self.0))))
     }
 
     /// Computes the SCRAM-SHA-256 verifier of the password (RFC 5802), in the storage format of RFC 5803.
     fn scram_verifier(&self, iterations: u32, salt: &[u8]) -> Result<String> {
         let keyed = |key: &[u8]| Hmac::<Sha256>::new_from_slice(key).map_err(|error| Error::message(error.to_string()));
         let sign = |key: &Hmac<Sha256>, data: &[u8]| key.clone().chain_update(data).finalize().into_bytes();
-        let key = keyed(self.0.as_bytes())?;
-        let mut block = sign(&key, &[salt, &[0, 0, 0, 1]].concat());
-        let mut salted = block;
-        for _ in 1..iterations {
-            block = sign(&key, &block);
-            salted.iter_mut().zip(block).for_each(|(sum, byte)| *sum ^= byte);
-        }
-        let key = keyed(&salted)?;
+        let key = keyed(&pbkdf2::pbkdf2_hmac_array::<Sha256, 32>(
+            self.0.as_bytes(),
+            salt,
+            iterations,
+        ))?;
         Ok(format!(
             "{SCRAM_PREFIX}{iterations}:{}${}:{}",
             STANDARD.encode(salt),
@@ -179,47 +177,12 @@ fn sha256_crypt(password: &[u8], salt: &[u8], rounds: u32) -> String {
     text
 }
 
-/// Returns the MD5 digest (RFC 1321). Only old PostgreSQL passwords need it.
-fn md5(data: &[u8]) -> Vec<u8> {
-    const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
-    let mut padded = [data, &[0x80]].concat();
-    padded.resize((padded.len() + 8).next_multiple_of(64) - 8, 0);
-    padded.extend((data.len() as u64 * 8).to_le_bytes());
-    let mut state = [0x6745_2301_u32, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
-    for block in padded.chunks(64) {
-        let [mut a, mut b, mut c, mut d] = state;
-        for (step, angle) in (1..=64_u8).enumerate() {
-            let (mixed, word) = match step / 16 {
-                0 => (b & c | !b & d, step),
-                1 => (d & b | !d & c, 5 * step + 1),
-                2 => (b ^ c ^ d, 3 * step + 5),
-                _ => (c ^ (b | !d), 7 * step),
-            };
-            let word = u32::from_le_bytes(std::array::from_fn(|byte| block[word % 16 * 4 + byte]));
-            #[expect(
-                clippy::cast_possible_truncation,
-                clippy::cast_sign_loss,
-                reason = "the RFC defines it so"
-            )]
-            let constant = (f64::from(angle).sin().abs() * 4_294_967_296.0) as u32;
-            let sum = a.wrapping_add(mixed).wrapping_add(constant).wrapping_add(word);
-            (a, d, c, b) = (d, c, b, b.wrapping_add(sum.rotate_left(SHIFTS[step / 16][step % 4])));
-        }
-        for (sum, part) in state.iter_mut().zip([a, b, c, d]) {
-            *sum = sum.wrapping_add(part);
-        }
-    }
-    state.into_iter().flat_map(u32::to_le_bytes).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn digests_match_reference_values() {
-        assert_eq!(hex(&md5(b"")), "d41d8cd98f00b204e9800998ecf8427e");
-        assert_eq!(hex(&md5(&b"1234567890".repeat(8))), "57edf4a22be3c955ac49da2e2107b67a");
         assert_eq!(
             sha256_crypt(b"Hello world!", b"saltstring", 5000),
             "5B8vYYiY.CVt1RlTTf8KbXBH3hsxY/GNooZaBBGWEc5"

@@ -2,6 +2,7 @@
 
 use crate::kinds::prelude::*;
 use crate::model::{HttpQuestion, PROXY_FILE, parse_proxies};
+use crate::words::url::Url;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use std::fmt;
@@ -90,7 +91,7 @@ impl Request {
     pub(in crate::kinds) fn validate(&self) -> Result<()> {
         let url = &self.url;
         let server = host_and_port(url);
-        if server.contains('@') {
+        if parse_without_query(url).is_some_and(|url| url.login.is_some()) {
             // Omit the URL from the error message, because the URL contains a password.
             return Err(Error::message(
                 "invalid URL of an HTTP request: expected no user or password; use `.basic_auth(…)`",
@@ -345,9 +346,11 @@ impl Request {
 
 /// Returns the host and port of an HTTP or HTTPS URL, or `""` for any other URL.
 fn host_and_port(url: &str) -> &str {
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    rest.and_then(|rest| rest.split(['/', '?', '#']).next())
-        .unwrap_or_default()
+    parse_without_query(url).map_or("", |url| url.server)
+}
+
+fn parse_without_query(url: &str) -> Option<Url<'_>> {
+    Url::parse_http(url.split(['?', '#']).next()?)
 }
 
 /// Returns the host of a URL if it is `localhost` or a loopback address.
@@ -382,11 +385,8 @@ pub(super) fn build_curl_command(
 ) -> Result<(Invocation, PrivateData)> {
     reject_simulated_host(url, system)?;
     let seconds = format!("{:.3}", timeout.as_secs_f64());
-    // `--disable` makes curl ignore `.curlrc`. It must be the first option.
-    let mut words = vec!["curl", "--disable", "--silent", "--show-error", "--globoff"];
-    words.extend(["--proto", "=http,https", "--max-time", &seconds]);
-    words.extend(options);
-    words.extend(["--url", url]);
+    // `--disable` makes curl ignore `.curlrc`.
+    let words = crate::model::curl_words(url, &[&["--disable", "--max-time", &seconds], options].concat());
     let settings = system.read(&AbsPath::new(PROXY_FILE)?)?.unwrap_or_default();
     let proxies = parse_proxies(&String::from_utf8_lossy(&settings)).into_iter();
     let data = PrivateData {

@@ -4,6 +4,7 @@ use crate::kinds::files::existing_entry::{path_conflict, require_lasting_target}
 use crate::kinds::files::file::resolve_location;
 use crate::kinds::prelude::*;
 use crate::model::Fetch;
+use crate::words::url::Url;
 
 /// A downloaded file; see [`download()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -74,11 +75,8 @@ attribute_methods!(DownloadBuilder);
 pub(super) fn validate_download_url(url: &str) -> Result<String> {
     let shown = without_login(url);
     validate_single_line("download URL", &shown)?;
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    let authority = rest.and_then(|rest| rest.split('/').next()).unwrap_or_default();
     // Reject brackets and braces, because curl would expand them as patterns.
-    if authority.is_empty()
-        || authority.contains('@')
+    if Url::parse_http(url).is_none_or(|url| url.server.is_empty() || url.login.is_some())
         || url.contains(|c: char| c.is_whitespace() || c.is_control() || "[]{}\\".contains(c))
     {
         return Err(Error::message(format!(

@@ -1,5 +1,6 @@
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
 use crate::kinds::prelude::*;
+use crate::words::url::Url;
 
 /// The Git reference that records the last commit that a run checked out. Without it, a commit that a force push has
 /// removed upstream would be mistaken for local work.
@@ -215,9 +216,7 @@ fn is_valid_reference_name(name: &str) -> bool {
 impl GitCheckout {
     /// Returns the scheme and server of an HTTP or HTTPS URL.
     fn http_server(&self) -> Option<String> {
-        let (scheme, rest) = self.url.split_once("://")?;
-        let server = rest.split('/').next()?.rsplit('@').next()?;
-        matches!(scheme, "http" | "https").then(|| format!("{scheme}://{server}"))
+        Url::parse_http(&self.url).map(|url| format!("{}://{}", url.scheme, url.server))
     }
 
     fn has_token(&self) -> bool {

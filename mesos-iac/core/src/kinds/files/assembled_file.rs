@@ -1,9 +1,9 @@
-use super::exclusive::matches_glob;
 use super::file::{File, FileBuilder, file, file_methods};
 use super::generated::{self, converge_methods};
 use super::tree::missing_path_error;
 use crate::kinds::prelude::*;
 use crate::model::check_content_length;
+use crate::words::glob::matches_glob;
 
 /// Name patterns of files that are never included in an assembled file: hidden files, and files left behind by editors
 /// and package managers.

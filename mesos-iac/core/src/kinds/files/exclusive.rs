@@ -2,6 +2,7 @@
 
 use super::existing_entry::describe_entry;
 use crate::kinds::prelude::*;
+use crate::words::glob::matches_glob;
 
 /// Maximum number of entries to remove at once. A directory with more unmanaged entries probably contains data, not a
 /// few leftover files.
@@ -246,25 +247,6 @@ fn shared_directory_reason(path: &AbsPath) -> Option<&'static str> {
     } else {
         None
     }
-}
-
-/// Returns whether a name matches a pattern. `*` matches any text, and `?` matches any character.
-pub(super) fn matches_glob(pattern: &str, name: &str) -> bool {
-    let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
-    // `matched[n]` is true if the pattern symbols processed so far match the first `n` characters of the name.
-    let mut matched = vec![false; name.len() + 1];
-    matched[0] = true;
-    for symbol in pattern {
-        let mut next = vec![false; name.len() + 1];
-        for index in 0..=name.len() {
-            next[index] = match symbol {
-                '*' => matched[..=index].contains(&true),
-                symbol => index > 0 && matched[index - 1] && (symbol == '?' || symbol == name[index - 1]),
-            };
-        }
-        matched = next;
-    }
-    matched.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]

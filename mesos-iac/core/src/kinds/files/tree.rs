@@ -3,10 +3,11 @@
 //! In the diff, an entry's properties are named `PROPERTY of NAME`, such as `content of index.html`. Properties of the
 //! tree's root are named just `PROPERTY`.
 
-use super::exclusive::{self, matches_glob};
+use super::exclusive;
 use super::existing_entry::{describe_entry, path_conflict};
 use crate::kinds::prelude::*;
 use crate::model::{join_relative_path, list_tree};
+use crate::words::glob::matches_glob;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of entries in a source directory on the host. The number is limited because a diff lists each entry.

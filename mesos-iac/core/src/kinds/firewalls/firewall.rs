@@ -102,20 +102,12 @@ pub(super) fn format_range((first, last): (u16, u16), separator: char) -> String
 
 /// Validates an address or a network, and returns its shortest form.
 pub(super) fn normalize_network(text: &str) -> Result<String> {
-    let parse = || {
-        let (address, length) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
-        let address: IpAddr = address.parse().ok()?;
-        let (bits, width) = match address {
-            IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
-            IpAddr::V6(address) => (address.to_bits(), 128),
-        };
-        let length = length.map_or(Some(width), |length| length.parse().ok())?;
-        match width.checked_sub(length)? {
-            0 => Some(address.to_string()),
-            host_bits => (bits.trailing_zeros() >= host_bits).then(|| format!("{address}/{length}")),
-        }
-    };
-    parse().ok_or_else(|| {
+    let network = crate::network::parse_network(text).filter(|network| network.addr() == network.network());
+    let shortest = network.map(|network| match network.prefix_len() == network.max_prefix_len() {
+        true => network.addr().to_string(),
+        false => network.to_string(),
+    });
+    shortest.ok_or_else(|| {
         Error::message(format!(
             "invalid address {text:?}: expected an IP address, or a network without host bits such as `10.0.0.0/8`"
         ))

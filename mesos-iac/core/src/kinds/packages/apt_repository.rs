@@ -5,6 +5,7 @@ use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
 use crate::kinds::prelude::*;
 use crate::model::PackageSource;
+use crate::words::url::Url;
 use std::fmt::Write as _;
 
 /// Directory in which the signing keys from the definition are installed.
@@ -193,13 +194,9 @@ impl AptRepositoryBuilder {
 /// Returns the file name prefix that apt uses for a suite's package lists in `/var/lib/apt/lists`.
 /// The prefix is the URI of the suite without scheme and credentials, with `_` instead of `/`.
 fn package_list_prefix(uri: &str, suite: &str) -> String {
-    let location = match uri.split_once("://") {
-        Some((_, location)) => {
-            let authority = location.find('/').unwrap_or(location.len());
-            let host = location[..authority].rfind('@').map_or(0, |index| index + 1);
-            // apt omits the brackets around an IPv6 address when it names a package list file, so remove them here too.
-            &location[host..].replace(['[', ']'], "")
-        }
+    let location = match Url::parse(uri) {
+        // apt omits the brackets around an IPv6 address when it names a package list file, so remove them here too.
+        Some(url) => &[url.server, url.path].concat().replace(['[', ']'], ""),
         None => uri.split_once(':').map_or(uri, |(_, location)| location),
     };
     let slash = if location.ends_with('/') { "" } else { "/" };

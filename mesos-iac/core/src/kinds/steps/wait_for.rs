@@ -1,6 +1,7 @@
 use super::guard::{Guard, IntoGuard, RenderedGuard};
 use crate::kinds::prelude::*;
 use crate::model::{HttpQuestion, SocketAddress, SocketRequest};
+use crate::words::url::Url;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -173,16 +174,16 @@ fn parse_http_condition(url: &str, status: u16) -> Result<WaitCondition> {
              without spaces; for host names and HTTPS, use `.command([\"curl\", \"-fsS\", URL])`"
         ))
     };
-    let is_plain = |rest: &&str| rest.bytes().all(|byte| byte.is_ascii_graphic());
-    let rest = url.strip_prefix("http://").filter(is_plain).ok_or_else(invalid)?;
-    let (server, path) = rest.find('/').map_or((rest, "/"), |index| rest.split_at(index));
+    let is_plain = url.bytes().all(|byte| byte.is_ascii_graphic());
+    let parts = Url::parse(url).filter(|url| is_plain && url.scheme == "http" && url.login.is_none());
+    let Url { server, path, .. } = parts.ok_or_else(invalid)?;
     let has_port = server.contains(':') && !server.ends_with(']');
     let address = match parse_address(&format!("{server}{}", if has_port { "" } else { ":80" })) {
         Ok(SocketAddress::Tcp(address)) => address,
         Ok(SocketAddress::Named(name, port)) if name == "localhost" => (Ipv4Addr::LOCALHOST, port).into(),
         _ => return Err(invalid()),
     };
-    let path = path.to_owned();
+    let path = if path.is_empty() { "/" } else { path }.to_owned();
     Ok(WaitCondition::Http { address, path, status })
 }
 

@@ -1,6 +1,7 @@
 //! Validates the options of resources.
 
 use crate::kinds::prelude::*;
+use crate::words::url::Url;
 use std::time::Duration;
 
 /// Returns the error for a missing object. If an earlier resource may create the object, a plan reports this error as
@@ -45,9 +46,10 @@ pub(in crate::kinds) fn is_word(text: &str, punctuation: &str) -> bool {
 
 /// Rejects a URL that contains a password or could be mistaken for an option.
 pub(in crate::kinds) fn check_url_or_path(noun: &str, url: &str, alternative: &str) -> Result<()> {
-    let authority = url.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-    let login = authority.and_then(|authority| authority.rsplit_once('@'));
-    if login.is_some_and(|(login, _)| login.contains(':')) {
+    if Url::parse(url)
+        .and_then(|url| url.login)
+        .is_some_and(|login| login.contains(':'))
+    {
         return Err(Error::message(format!(
             "invalid {noun}: the URL contains a password; pass it as a secret with {alternative}"
         )));

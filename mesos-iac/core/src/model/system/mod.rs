@@ -1,5 +1,6 @@
 //! The interface through which resources inspect and change a machine, with its data.
 
+mod curl;
 mod error;
 mod facts;
 mod family;
@@ -15,6 +16,7 @@ mod tree;
 mod unit;
 mod unit_text;
 
+pub(crate) use curl::curl_words;
 pub use error::{Ended, SystemError};
 pub use facts::{Arch, DeclaredFacts, FactMismatch, Facts, Os};
 pub use family::{ByFamily, Family, by_family};

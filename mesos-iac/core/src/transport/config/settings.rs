@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use super::super::known_hosts_line::matches_glob_with;
 use super::super::target::Target;
 use super::SshConfigError;
 use super::syntax::{Keyword, Line, expand_tokens};
+use crate::words::glob::matches_glob_with;
 
 /// Input for looking up the settings of one host.
 pub(super) struct SettingsQuery<'q> {
