@@ -1,7 +1,7 @@
 #!/bin/bash
-# Tests the instructions in docs/getting-started.md by creating the project that they describe. Creates it three times,
+# Tests the instructions in docs/start/getting-started.md by creating the project that they describe. Creates it three times,
 # with mesos-iac taken from a local directory, from a git repository and from packaged crates. Also builds the agents
-# that docs/running.md and docs/custom-kinds.md describe. Then tests the crates in tests/outside.
+# that docs/reference/agents.md and docs/guide/custom-kinds.md describe. Then tests the crates in tests/outside.
 # Fails if a command fails or prints a warning.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
@@ -14,7 +14,7 @@ export CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-false}
 # Prints the code block that starts with the text $1, from the documentation page $2 (default: getting-started).
 block() {
     awk -v first="$1" '/^```/ { inside = !inside; if (!inside && found) exit; next }
-        inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-getting-started}.md"
+        inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-start/getting-started}.md"
 }
 
 # Creates the project in $place/$1/lab, and changes into that directory.
@@ -57,16 +57,16 @@ cargo add --quiet mesos-iac --features testing
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
 echo '== agents'
-block 'use mesos_iac::prelude::*;' custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
+block 'use mesos_iac::prelude::*;' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
 mkdir src/bin
-block 'use third_party_exporters' custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
+block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
 sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
 # Without `@1`, Cargo would select the newest release and rebuild everything.
 cargo add --quiet serde@1 --features derive
-without_warnings run_block 'cargo install' custom-kinds
+without_warnings run_block 'cargo install' guide/custom-kinds
 grep -q '"site.hosts-entry":1' "$place/output"
 without_warnings target/installed/bin/lab check
-without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' running
+without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' reference/agents
 # Each executable contains digests of the library sources that it was built from, and the program `lab` rejects an agent
 # whose digests differ from its own. Check that building an agent with other features does not change them.
 digests=$(source_digests target/installed/bin/lab)

@@ -1,4 +1,4 @@
-//! Tests the operations of `docs/mesos-operations.md` while tasks run.
+//! Tests the operations of `docs/guide/mesos-operations.md` while tasks run.
 
 use super::cluster::{AGENTS, Cluster, MASTERS, login, strings, turns};
 use super::packages::packages;

@@ -1,5 +1,5 @@
-//! Generates two pages of the manual and tests that they are current. `docs/resources.md` comes from the doc comments
-//! of the resource kinds, and `docs/lints.md` comes from the lints. Also checks the links, quoted output and examples
+//! Generates two pages of the manual and tests that they are current. `docs/kinds/README.md` comes from the doc comments
+//! of the resource kinds, and `docs/reference/lints.md` comes from the lints. Also checks the links, quoted output and examples
 //! on all pages.
 
 use crate::repository::rules::rust_files;

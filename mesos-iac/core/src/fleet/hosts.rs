@@ -621,7 +621,7 @@ async fn diagnose_start_failure(error: HostError, channel: Channel, program: &Ag
     {
         let path = program.path().display();
         Some(format!(
-            "use a static mesos-iac agent, see docs/running.md: {path} needs a newer C library than the host has"
+            "use a static mesos-iac agent, see docs/reference/agents.md: {path} needs a newer C library than the host has"
         ))
     } else {
         None

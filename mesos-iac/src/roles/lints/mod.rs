@@ -14,7 +14,7 @@
 //! let lab = Cluster::new("lab").allow(&lints::TWO_MASTERS, "downtime is acceptable in this lab");
 //! ```
 //!
-//! All lints are described in `docs/lints.md` and by the `lints` command.
+//! All lints are described in `docs/reference/lints.md` and by the `lints` command.
 
 /// Defines a `static` for each lint from its level, name and summary. The lint's help page is read from
 /// `pages/NAME.md`.

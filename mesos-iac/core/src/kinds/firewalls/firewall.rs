@@ -1,7 +1,6 @@
 //! Helpers shared by all kinds of firewall resources.
 
 use crate::kinds::prelude::*;
-use std::net::IpAddr;
 
 /// A command that restores the earlier state of a running firewall. Definitions never declare this resource.
 /// `apply --confirm` records it, to run it if the changes must be reverted.
