@@ -57,7 +57,7 @@ cargo add --quiet mesos-iac --features testing
 without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
 echo '== agents'
-block 'use mesos_iac::prelude::*;' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
+block 'use mesos_iac::kinds::support' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
 mkdir src/bin
 block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
 sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml

@@ -561,15 +561,3 @@ fn invalid_steps_are_rejected() {
         assert!(problems.contains(expected), "{problems}");
     }
 }
-
-/// A builder method that sets a time limit must be named `timeout`. Only commands keep the name `time_out`, because
-/// that name is already released. The test searches `docs/kinds/README.md`, which lists the methods of all builders.
-#[test]
-fn only_commands_have_a_method_named_time_out() {
-    let page = include_str!("../../../docs/kinds/README.md");
-    let rows: Vec<&str> = page.lines().filter(|line| line.contains("time_out")).collect();
-    assert!(
-        matches!(rows[..], [row] if row.contains("the command is terminated")),
-        "{rows:#?}"
-    );
-}

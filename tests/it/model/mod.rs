@@ -2,6 +2,7 @@
 
 mod attributes;
 pub(crate) mod composition;
+mod custom_kinds;
 mod definition;
 mod endpoints;
 mod selection;

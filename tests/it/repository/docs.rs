@@ -1,34 +1,22 @@
-//! Generates two pages of the manual and tests that they are current. `docs/kinds/README.md` comes from the doc comments
-//! of the resource kinds, and `docs/reference/lints.md` comes from the lints. Also checks the links, quoted output and examples
-//! on all pages.
+//! Generates `docs/reference/lints.md` and tests that it is current. Also checks the links, quoted output and examples on
+//! all pages.
 
-use crate::repository::rules::rust_files;
 use crate::support::{Lab, repository};
 use mesos_iac::lint::{self, Lint};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use syn::parse::ParseStream;
-use syn::{
-    Attribute, Expr, ExprLit, FnArg, Ident, ImplItem, Item, ItemFn, Lit, Meta, Pat, ReturnType, Token, Type, UseTree,
-    Visibility,
-};
 
-const UPDATE_COMMAND: &str = "INSTA_UPDATE=always cargo test --test it docs::";
-
-#[test]
-fn resources_page_is_current() {
-    assert_page_is_current("resources.md", &generate_resources_page());
-}
+const UPDATE_COMMAND: &str = "INSTA_UPDATE=always cargo test --test it repository::";
 
 #[test]
 fn lints_page_is_current() {
-    assert_page_is_current("lints.md", &generate_lints_page());
+    assert_page_is_current("reference/lints.md", &generate_lints_page());
 }
 
 /// Asserts that a page in `docs/` equals the generated text. With `INSTA_UPDATE=always`, overwrites the page instead.
-fn assert_page_is_current(name: &str, generated: &str) {
+pub(super) fn assert_page_is_current(name: &str, generated: &str) {
     let path = repository().join("docs").join(name);
     if should_update_pages() {
         fs::write(path, generated).unwrap();
@@ -51,309 +39,6 @@ fn should_update_pages() -> bool {
     std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always")
 }
 
-// Generation of resources.md
-
-const KINDS_DIRECTORY: &str = "mesos-iac/core/src/kinds";
-
-const RESOURCES_INTRODUCTION: &str = "\
-# Resources
-
-<!-- Generated from the doc comments of the resource kinds by tests/it/repository/docs.rs. Do not edit. -->
-
-A resource describes one part of a host's desired state. Roles declare resources with `cx.add(…)` or `#[resource(…)]`.
-Properties that are not set are left unchanged.
-
-[Order, restarts and reloads](definitions.md#order) work the same for all kinds. If no kind on this page fits, write a
-[custom kind](custom-kinds.md). The API reference describes each kind in full: `cargo doc --open -p mesos-iac`.
-
-Each name links to an example. A real host is a [container with systemd](../tests/testbed/README.md) and Debian's tools.
-";
-
-/// Resource kinds that cannot be tested completely on a test host, because test hosts share this machine's kernel. Each
-/// entry describes how the kind is tested.
-const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
-    ("kernel_module", "real `modprobe` for the files; fake host for loading"),
-    ("logical_volume", "real tools on loop devices, without activation"),
-    (
-        "selinux_boolean",
-        "real `semanage` in its own store; fake host for `setsebool`",
-    ),
-    (
-        "selinux_context",
-        "real `semanage` in its own store; fake host for `restorecon`",
-    ),
-    ("swap", "real `mkswap`; fake host for `swapon`"),
-    ("volume_group", "real tools on loop devices, without activation"),
-];
-
-/// Directories with the definitions and roles that the tests apply to real hosts.
-const HOST_DEFINITION_DIRECTORIES: [&str; 3] = ["examples", "tests/clusters", "mesos-iac/src/roles/haproxy"];
-
-/// Describes where a resource kind is tested. `definitions` is the source code of the definitions for test hosts.
-/// Panics if that code never declares the kind.
-fn describe_test_coverage(name: &str, definitions: &str) -> String {
-    let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
-    let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
-    assert!(
-        is_declared,
-        "`{name}` has no test on a host: add one to tests/hosts/life_cycles"
-    );
-    let partly = PARTLY_TESTED_KINDS.iter().find(|(kind, _)| *kind == name);
-    let limits = partly.map(|(_, limits)| *limits);
-    let server = if name.starts_with("mysql_") {
-        " with MariaDB"
-    } else {
-        ""
-    };
-    limits.map_or_else(|| format!("real host{server}"), str::to_owned)
-}
-
-/// Documentation of a function that declares a resource, such as `file`.
-struct KindDocumentation {
-    name: String,
-    summary: String,
-    example: String,
-    /// Builder methods with their summaries.
-    methods: Vec<(String, String)>,
-}
-
-fn generate_resources_page() -> String {
-    let kinds = read_kinds();
-    let mut page = String::from(RESOURCES_INTRODUCTION);
-    // To check that every resource kind is tested, read the definitions that the tests apply to hosts. Skip the
-    // `*_workload.rs` files: they are benchmarks and do not verify the state of a host. Also skip the definitions that
-    // only run in sandboxes.
-    let skipped = ["_workload.rs", "/coordinated.rs", "/inventories.rs", "/mistakes.rs"];
-    let files = HOST_DEFINITION_DIRECTORIES
-        .iter()
-        .flat_map(|directory| rust_files(&repository().join(directory)))
-        .filter(|file| !skipped.iter().any(|name| file.to_string_lossy().ends_with(name)));
-    let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
-    page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
-    for KindDocumentation { name, summary, .. } in &kinds {
-        let sentence = first_sentence(summary);
-        let ensures = sentence.trim_start_matches("Ensures that ").trim_end_matches('.');
-        let proof = describe_test_coverage(name, &definitions);
-        writeln!(page, "| [`{name}`](#{name}) | {ensures} | {proof} |").unwrap();
-    }
-    for KindDocumentation {
-        name,
-        summary,
-        example,
-        methods,
-    } in &kinds
-    {
-        write!(page, "\n## {name}\n\n{summary}\n\n```rust,ignore\n{example}```\n").unwrap();
-        if !methods.is_empty() {
-            page += "\n| method | effect |\n|---|---|\n";
-        }
-        for (call, effect) in methods {
-            writeln!(page, "| `{call}` | {effect} |").unwrap();
-        }
-    }
-    page
-}
-
-/// Reads the documentation of all resource kinds from their source files. Panics if a kind has no summary or no
-/// example.
-fn read_kinds() -> Vec<KindDocumentation> {
-    let directory = repository().join(KINDS_DIRECTORY);
-    let shared_methods = shared_methods(&directory);
-    let mut kinds = Vec::new();
-    let mut missing = Vec::new();
-    for (module, name) in exported_functions(&directory) {
-        let source = parse_rust_file(&directory.join(format!("{module}.rs")));
-        let function = find_function(&source, &name).unwrap();
-        let doc = doc_comment_text(&function.attrs);
-        let kind = KindDocumentation {
-            summary: first_paragraph(&doc),
-            example: first_example(&doc),
-            methods: builder_methods(&source, &return_type_name(function), &shared_methods),
-            name,
-        };
-        if !kind.summary.starts_with("Ensures that ") {
-            missing.push(format!(
-                "`{}` has no summary that starts with `Ensures that`",
-                kind.name
-            ));
-        }
-        if kind.example.is_empty() {
-            missing.push(format!("`{}` has no example", kind.name));
-        }
-        let undocumented = kind.methods.iter().filter(|(_, summary)| summary.is_empty());
-        missing.extend(undocumented.map(|(call, _)| format!("`{}`: `{call}` has no summary", kind.name)));
-        kinds.push(kind);
-    }
-    assert!(
-        missing.is_empty(),
-        "incomplete doc comments in {KINDS_DIRECTORY}:\n{}",
-        missing.join("\n")
-    );
-    kinds
-}
-
-fn parse_rust_file(path: &Path) -> syn::File {
-    let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    syn::parse_file(&text).unwrap()
-}
-
-/// Returns the functions that `mod.rs` exports, each with its module.
-fn exported_functions(directory: &Path) -> Vec<(String, String)> {
-    let mut functions = Vec::new();
-    for item in parse_rust_file(&directory.join("mod.rs")).items {
-        if let Item::Use(item) = item
-            && matches!(item.vis, Visibility::Public(_))
-            && let UseTree::Path(path) = item.tree
-        {
-            let mut names = Vec::new();
-            collect_names(&path.tree, &mut names);
-            let is_function = |name: &String| name.starts_with(|first: char| first.is_ascii_lowercase());
-            functions.extend(
-                names
-                    .into_iter()
-                    .filter(is_function)
-                    .map(|name| (path.ident.to_string(), name)),
-            );
-        }
-    }
-    functions
-}
-
-fn collect_names(tree: &UseTree, names: &mut Vec<String>) {
-    match tree {
-        UseTree::Name(name) => names.push(name.ident.to_string()),
-        UseTree::Group(group) => group.items.iter().for_each(|tree| collect_names(tree, names)),
-        _ => {}
-    }
-}
-
-fn find_function<'s>(source: &'s syn::File, name: &str) -> Option<&'s ItemFn> {
-    source.items.iter().find_map(|item| match item {
-        Item::Fn(function) if function.sig.ident == name => Some(function),
-        _ => None,
-    })
-}
-
-fn type_name(of: &Type) -> String {
-    match of {
-        Type::Path(path) => path.path.segments.last().unwrap().ident.to_string(),
-        _ => String::new(),
-    }
-}
-
-fn return_type_name(function: &ItemFn) -> String {
-    match &function.sig.output {
-        ReturnType::Type(_, returned) => type_name(returned),
-        ReturnType::Default => String::new(),
-    }
-}
-
-/// Returns the call syntax and the summary of each public method of a builder. Includes methods that a macro generates.
-fn builder_methods(
-    source: &syn::File,
-    builder: &str,
-    shared: &BTreeMap<String, Vec<ImplItem>>,
-) -> Vec<(String, String)> {
-    let mut methods = Vec::new();
-    for item in &source.items {
-        if let Item::Impl(block) = item
-            && block.trait_.is_none()
-            && type_name(&block.self_ty) == builder
-        {
-            for item in &block.items {
-                match item {
-                    ImplItem::Macro(call) => {
-                        match call.mac.path.get_ident().and_then(|name| shared.get(&name.to_string())) {
-                            Some(items) => methods.extend(items.iter().filter_map(describe_method)),
-                            None => methods.push(call.mac.parse_body_with(parse_method_macro).unwrap()),
-                        }
-                    }
-                    item => methods.extend(describe_method(item)),
-                }
-            }
-        }
-    }
-    methods
-}
-
-fn describe_method(item: &ImplItem) -> Option<(String, String)> {
-    let ImplItem::Fn(method) = item else { return None };
-    if !matches!(method.vis, Visibility::Public(_)) {
-        return None;
-    }
-    let arguments: Vec<String> = method.sig.inputs.iter().filter_map(argument_name).collect();
-    let call = format!(".{}({})", method.sig.ident, arguments.join(", "));
-    Some((
-        call,
-        first_paragraph(&doc_comment_text(&method.attrs)).replace('|', "\\|"),
-    ))
-}
-
-/// Parses a macro call that generates a one-argument method, and returns the method's call syntax and summary. The
-/// macro's input is a doc comment, the method name, and further arguments that are ignored.
-fn parse_method_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
-    let attributes = input.call(Attribute::parse_outer)?;
-    let name: Ident = input.parse()?;
-    while input.parse::<Option<Token![,]>>()?.is_some() {
-        input.parse::<Expr>()?;
-    }
-    Ok((
-        format!(".{name}({name})"),
-        first_paragraph(&doc_comment_text(&attributes)).replace('|', "\\|"),
-    ))
-}
-
-fn argument_name(argument: &FnArg) -> Option<String> {
-    match argument {
-        FnArg::Typed(typed) => match &*typed.pat {
-            Pat::Ident(name) => Some(name.ident.to_string()),
-            _ => None,
-        },
-        FnArg::Receiver(_) => None,
-    }
-}
-
-/// Returns the methods that macros add to several builders, keyed by macro name. The macros are defined in
-/// `builder.rs`, `sql.rs` and `tool.rs`.
-fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
-    let mut macros = BTreeMap::new();
-    let files = ["builder.rs", "sql.rs", "tool.rs"].map(|file| parse_rust_file(&directory.join(file)));
-    for item in files.into_iter().flat_map(|file| file.items) {
-        if let Item::Macro(item) = item
-            && let Some(name) = item
-                .ident
-                .filter(|name| name != "impl_declare" && name != "merge_method")
-        {
-            let rule = item.mac.tokens.to_string();
-            let body = rule
-                .split_once("=>")
-                .map_or("", |(_, body)| body.trim().trim_end_matches(';'));
-            let block: syn::ItemImpl = syn::parse_str(&format!("impl Builder {body}")).unwrap();
-            macros.insert(name.to_string(), block.items);
-        }
-    }
-    macros
-}
-
-// Parsing of doc comments
-
-fn doc_comment_text(attributes: &[Attribute]) -> String {
-    let mut doc = String::new();
-    for attribute in attributes {
-        if let Meta::NameValue(pair) = &attribute.meta
-            && pair.path.is_ident("doc")
-            && let Expr::Lit(ExprLit {
-                lit: Lit::Str(line), ..
-            }) = &pair.value
-        {
-            let line = line.value();
-            doc += line.strip_prefix(' ').unwrap_or(&line);
-            doc.push('\n');
-        }
-    }
-    doc
-}
-
 // Generation of lints.md
 
 const LINTS_INTRODUCTION: &str = "\
@@ -364,8 +49,8 @@ const LINTS_INTRODUCTION: &str = "\
 Lints find mistakes in definitions that are otherwise valid. `check` runs all lints. `plan` and `apply` stop if a lint with level
 `error` finds something. `lints NAME` prints the description of a lint in the terminal.
 
-If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a reason. `check --deny-warnings` treats warnings as
-errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
+If a finding is intended, [allow the lint](../guide/definitions.md#allow-a-lint) with a reason. `check --deny-warnings` treats warnings as
+errors. You can also [write your own lint](../guide/custom-kinds.md#write-your-own-lint).
 ";
 
 /// Title of each group of lints, and the source files that define the group's lints. A lint from an unlisted file
@@ -444,8 +129,10 @@ fn read_sources(directory: &Path, sources: &mut Vec<(PathBuf, String)>) {
 /// Returns the README and all pages of the manual.
 fn read_readme_and_manual() -> Vec<(PathBuf, String)> {
     let mut paths = vec![repository().join("README.md")];
-    let manual = fs::read_dir(repository().join("docs")).unwrap();
-    paths.extend(manual.map(|entry| entry.unwrap().path()));
+    for part in fs::read_dir(repository().join("docs")).unwrap() {
+        let pages = fs::read_dir(part.unwrap().path()).unwrap();
+        paths.extend(pages.map(|entry| entry.unwrap().path()));
+    }
     paths
         .into_iter()
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
@@ -524,15 +211,13 @@ fn quoted_output_is_current() {
 }
 
 /// Rustdoc does not compile `rust,ignore` examples, so each one must be a copy of code that is compiled in
-/// `tests/third-party`. `resources.md` is exempt, because its examples come from doc comments.
+/// `tests/third-party`. The options of kinds are exempt, because their examples come from doc comments.
 #[test]
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();
     read_sources(&repository().join("tests/third-party"), &mut sources);
-    for (path, text) in read_readme_and_manual()
-        .into_iter()
-        .filter(|(path, _)| !path.ends_with("resources.md"))
-    {
+    for (path, text) in read_readme_and_manual() {
+        let text = text.split(super::kind_pages::MARKER).next().unwrap();
         for example in text
             .split("```rust,ignore\n")
             .skip(1)
@@ -541,5 +226,24 @@ fn ignored_examples_are_compiled_elsewhere() {
             let is_compiled = sources.iter().any(|(_, source)| source.contains(example));
             assert!(is_compiled, "{}: no source contains\n{example}", path.display());
         }
+    }
+}
+
+#[test]
+fn every_page_is_within_two_clicks_of_the_readme() {
+    let pages = read_readme_and_manual();
+    let mut reached = BTreeSet::from([pages[0].0.canonicalize().unwrap()]);
+    for _ in 0..2 {
+        let from = reached.clone();
+        for (path, text) in pages
+            .iter()
+            .filter(|(path, _)| from.contains(&path.canonicalize().unwrap()))
+        {
+            let files = text.split("](").filter_map(|rest| rest.split([')', '#']).next());
+            reached.extend(files.filter_map(|file| path.parent()?.join(file).canonicalize().ok()));
+        }
+    }
+    for (path, _) in pages {
+        assert!(reached.contains(&path.canonicalize().unwrap()), "{}", path.display());
     }
 }

@@ -26,7 +26,7 @@ fn assert_described<'w>(page: &str, words: impl IntoIterator<Item = &'w str>) {
 }
 
 #[test]
-fn running_md_describes_every_command() {
+fn manual_describes_every_command() {
     let help = Lab::new("stacki_mesos").run(&["--help"]).expect(0).stdout;
     let (_, commands) = help.split_once("Commands:\n").unwrap();
     let (commands, _) = commands.split_once("\n\n").unwrap();
@@ -35,7 +35,7 @@ fn running_md_describes_every_command() {
         .filter_map(|line| line.split_whitespace().next())
         .collect();
     assert!(names.contains(&"apply"));
-    let page = read_page("running.md");
+    let page = read_page("reference/commands.md");
     for name in names {
         let is_described = page
             .lines()
@@ -46,7 +46,7 @@ fn running_md_describes_every_command() {
 }
 
 #[test]
-fn running_md_describes_the_json_output() {
+fn manual_describes_the_json_output() {
     let lab = Lab::new("stacki_mesos");
     let mut names = BTreeSet::new();
     for command in ["apply", "apply", "plan"] {
@@ -73,7 +73,7 @@ fn running_md_describes_the_json_output() {
         names.contains("ResourceFinished") && names.contains("planned"),
         "{names:?}"
     );
-    assert_described(&read_page("running.md"), names.iter().map(String::as_str));
+    assert_described(&read_page("reference/json-output.md"), names.iter().map(String::as_str));
 }
 
 fn field_names(value: &Value) -> impl Iterator<Item = String> {
@@ -87,7 +87,7 @@ fn tests_named_in_measurements_md_exist() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
-    let page = read_page("measurements.md");
+    let page = read_page("reference/measurements.md");
     let mut count = 0;
     for command in page.lines().flat_map(code_spans) {
         if let Some((_, arguments)) = command.split_once("cargo test --test it ") {
@@ -106,7 +106,7 @@ fn tests_named_in_measurements_md_exist() {
 fn messages_in_troubleshooting_md_are_current() {
     let mut sources = String::new();
     read_sources(&repository().join("mesos-iac"), &mut sources);
-    let page = read_page("troubleshooting.md");
+    let page = read_page("reference/troubleshooting.md");
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());

@@ -3,5 +3,6 @@
 mod ci_steps;
 mod docs;
 mod documentation;
+mod kind_pages;
 pub(crate) mod rules;
 mod wording;

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
+use std::io::{self, BufReader, ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::Path;
@@ -449,6 +449,7 @@ fn tunnel(mut input: BufReader<&TcpStream>, mut server: &TcpStream) -> io::Resul
 mod tests {
     use super::super::Member;
     use super::*;
+    use std::io::BufRead as _;
     use tempfile::TempDir;
 
     /// Starts a server that echoes the request line and headers of one request. Returns the server's port.

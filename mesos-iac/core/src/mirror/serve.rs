@@ -5,7 +5,7 @@ use super::{MIRRORS_DIRECTORY, PACKAGES_DIRECTORY, is_plain_name};
 use crate::http::RequestHead;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read as _, Write as _};
+use std::io::{self, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;

@@ -399,7 +399,7 @@ impl Converge for FirewalldRule {
         if let ZoneItem::Service(name) = &self.item
             && self.present
             && is_running
-            && read_text(system, &custom_service_path(name))?.is_some()
+            && read_text(system, custom_service_path(name))?.is_some()
         {
             // Reload the daemon if it does not know the custom service yet, because the daemon reads new service files
             // only on a reload.

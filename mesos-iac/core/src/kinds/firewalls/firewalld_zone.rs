@@ -60,8 +60,8 @@ pub(super) fn zone_path(zone: &str) -> String {
 
 /// Returns the permanent configuration of a zone, or `None` if the zone does not exist.
 pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<String>> {
-    match read_text(system, &zone_path(zone))? {
-        None => read_text(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{zone}.xml")),
+    match read_text(system, zone_path(zone))? {
+        None => read_text(system, format!("{BUILT_IN_ZONES_DIRECTORY}/{zone}.xml")),
         own => Ok(own),
     }
 }
@@ -163,7 +163,7 @@ impl FirewalldZone {
     }
 
     fn require_deletable(&self, system: &dyn ReadSystem) -> Result<()> {
-        let reason = if read_text(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{}.xml", self.name))?.is_some() {
+        let reason = if read_text(system, format!("{BUILT_IN_ZONES_DIRECTORY}/{}.xml", self.name))?.is_some() {
             "it is built in"
         } else if default_zone(system)? == self.name {
             "it is the default zone; select another one with `firewalld_default_zone(…)`"

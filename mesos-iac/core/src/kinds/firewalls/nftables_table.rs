@@ -280,7 +280,7 @@ impl Converge for NftablesTable {
         // matches the rules that were last loaded.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path_with_extension("nft"))) {
             let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
-            let record = read_text(system, &self.path_with_extension("loaded"))?.unwrap_or_default();
+            let record = read_text(system, self.path_with_extension("loaded"))?.unwrap_or_default();
             match record.strip_prefix(&self.loaded_file_header(system)?) {
                 Some(loaded) => diff.compare(RUNNING_TABLE_PROPERTY, current, Some(loaded.to_owned())),
                 None => diff.push(RUNNING_TABLE_PROPERTY, "unknown rules", "the declared rules"),

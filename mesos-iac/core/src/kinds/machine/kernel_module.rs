@@ -137,12 +137,12 @@ impl Declare for KernelModuleBuilder {
 
 impl KernelModule {
     fn is_built_in(&self, system: &dyn ReadSystem) -> Result<bool> {
-        if exists(system, &format!("/sys/module/{}", self.name))? {
+        if exists(system, format!("/sys/module/{}", self.name))? {
             return Ok(true);
         }
         // Search `modules.builtin` too, because built-in modules without parameters have no directory in `/sys/module`.
         let release = read_text(system, "/proc/sys/kernel/osrelease")?.unwrap_or_default();
-        let list = read_text(system, &format!("/lib/modules/{}/modules.builtin", release.trim()))?.unwrap_or_default();
+        let list = read_text(system, format!("/lib/modules/{}/modules.builtin", release.trim()))?.unwrap_or_default();
         Ok(list.replace('-', "_").contains(&format!("/{}.ko\n", self.name)))
     }
 

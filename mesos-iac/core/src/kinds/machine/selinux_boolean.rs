@@ -101,12 +101,12 @@ impl Converge for SelinuxBoolean {
         let policy = configured_policy_name(system)?;
         let mut local = String::new();
         for root in ["/etc", "/var/lib"] {
-            local += &read_text(system, &format!("{root}/selinux/{policy}/active/booleans.local"))?.unwrap_or_default();
+            local += &read_text(system, format!("{root}/selinux/{policy}/active/booleans.local"))?.unwrap_or_default();
         }
         let stored = variable_value(&local, &self.name).map(|value| on_or_off(value == "1"));
         diff.compare("at boot", stored, Some(desired));
         if is_enabled(system)? {
-            let state = read_text(system, &format!("/sys/fs/selinux/booleans/{}", self.name))?.unwrap_or_default();
+            let state = read_text(system, format!("/sys/fs/selinux/booleans/{}", self.name))?.unwrap_or_default();
             if state.is_empty() {
                 return Err(missing_error("SELinux boolean", &self.name));
             }

@@ -296,7 +296,7 @@ impl Mount {
             return Ok(false);
         }
         if let Some(number) = mounted.strip_prefix("/dev/loop") {
-            let image = read_text(system, &format!("/sys/block/loop{number}/loop/backing_file"))?.unwrap_or_default();
+            let image = read_text(system, format!("/sys/block/loop{number}/loop/backing_file"))?.unwrap_or_default();
             if image.trim_end() == desired {
                 return Ok(false);
             }

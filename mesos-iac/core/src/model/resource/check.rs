@@ -141,6 +141,14 @@ impl<T: Into<Self>> From<Option<T>> for Shown {
 }
 
 impl Diff {
+    /// Compares a single text property. The diff is empty if `current` is the desired text.
+    #[must_use]
+    pub fn of(property: &str, current: Option<&str>, desired: &str) -> Self {
+        let mut diff = Self::new();
+        diff.compare(property, current.map(str::to_owned), Some(desired.to_owned()));
+        diff
+    }
+
     /// Creates an empty diff.
     #[must_use]
     pub const fn new() -> Self {

@@ -102,6 +102,18 @@ pub struct Effects {
 }
 
 impl Effects {
+    /// Returns the effects of a resource that manages one named part of a file, such as a line. Returns no effects if
+    /// `path` is not absolute.
+    #[must_use]
+    pub fn editing(path: impl AsRef<str>, part: &str) -> Self {
+        let Ok(path) = AbsPath::new(path) else {
+            return Self::none();
+        };
+        Self::none()
+            .read(Effect::Path(path.clone()))
+            .write(Effect::FilePart(path, part.to_owned()))
+    }
+
     /// Creates an empty set of effects.
     #[must_use]
     pub fn none() -> Self {

@@ -1,0 +1,139 @@
+//! Generates the options on the pages in `docs/kinds` with the command `reference`, and tests that they are current.
+
+use super::docs::assert_page_is_current;
+use super::rules::rust_files;
+use crate::support::{Lab, repository};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs;
+
+/// Line after which a page is generated.
+pub(super) const MARKER: &str = "<!-- The rest of this page is generated from doc comments by tests/it/repository/kind_pages.rs. Do not edit it. -->\n";
+
+/// Directories with the definitions and roles that the tests apply to test hosts.
+const HOST_DEFINITION_DIRECTORIES: [&str; 3] = ["examples", "tests/clusters", "mesos-iac/src/roles/haproxy"];
+
+#[derive(Deserialize)]
+struct Kind {
+    name: String,
+    module: String,
+    summary: String,
+}
+
+fn reference(arguments: &[&str]) -> String {
+    let words = [&["reference"], arguments].concat();
+    Lab::new("stacki_mesos").run(&words).expect(0).stdout
+}
+
+fn kinds_by_family() -> BTreeMap<String, Vec<Kind>> {
+    let mut families = BTreeMap::<_, Vec<_>>::new();
+    for kind in serde_json::from_str::<Vec<Kind>>(&reference(&["--format", "json"])).unwrap() {
+        let family = kind.module.split("::").nth(2).unwrap().to_owned();
+        families.entry(family).or_default().push(kind);
+    }
+    families
+}
+
+/// Returns the hand-written start of a page.
+fn read_prose(name: &str) -> String {
+    let text = fs::read_to_string(repository().join("docs/kinds").join(name)).unwrap();
+    text.split_once(MARKER).unwrap().0.to_owned()
+}
+
+#[test]
+fn pages_of_kinds_are_current() {
+    let mut index = read_prose("README.md") + MARKER;
+    for (family, kinds) in kinds_by_family() {
+        let page = format!("{family}.md");
+        let prose = read_prose(&page);
+        let title = prose.lines().next().unwrap().trim_start_matches("# ");
+        write!(index, "\n## [{title}]({page})\n\n| kind | ensures |\n|---|---|\n").unwrap();
+        for Kind { name, summary, .. } in &kinds {
+            let ensures = summary.strip_prefix("Ensures that ");
+            let ensures = ensures.unwrap_or_else(|| panic!("`{name}` has no summary that starts with `Ensures that`"));
+            writeln!(
+                index,
+                "| [`{name}`]({page}#{name}) | {} |",
+                ensures.trim_end_matches('.')
+            )
+            .unwrap();
+            let (_, table) = prose.split_once("## Pruning and reverting").unwrap();
+            let mut names = table.lines().filter_map(|row| row.split('|').nth(1));
+            assert!(
+                names.any(|cell| cell.contains(&format!("`{name}`"))),
+                "{page} does not say how `{name}` is pruned"
+            );
+        }
+        let options = reference(&kinds.iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>());
+        assert_eq!(
+            options.matches("```rust").count(),
+            kinds.len(),
+            "a kind of {page} has no example"
+        );
+        assert!(!options.contains("` |  |"), "a method of {page} has no summary");
+        assert_page_is_current(
+            &format!("kinds/{page}"),
+            &format!("{prose}{MARKER}\n## All kinds and options\n\n{options}"),
+        );
+    }
+    assert_page_is_current("kinds/README.md", &index);
+}
+
+#[test]
+fn every_exported_kind_is_in_the_reference() {
+    let listed: Vec<String> = kinds_by_family()
+        .into_values()
+        .flatten()
+        .map(|kind| kind.name)
+        .collect();
+    let files = rust_files(&repository().join("mesos-iac/core/src/kinds"));
+    for file in files
+        .iter()
+        .filter(|file| file.ends_with("mod.rs") && !file.ends_with("support/mod.rs"))
+    {
+        let text = fs::read_to_string(file).unwrap();
+        let lists = text
+            .split("pub use ")
+            .skip(1)
+            .filter_map(|rest| rest.split(';').next()?.split_once("::"));
+        for name in lists.flat_map(|(_, list)| list.split(['{', '}', ',', ' ', '\n'])) {
+            let is_function = name.starts_with(|first: char| first.is_ascii_lowercase());
+            assert!(
+                !is_function || listed.iter().any(|kind| kind == name),
+                "`{name}` needs `#[reference]`"
+            );
+        }
+    }
+}
+
+#[test]
+fn every_kind_is_declared_on_a_test_host() {
+    // Skip the benchmarks, which do not verify the state of a host, and the definitions that only run in sandboxes.
+    let skipped = ["_workload.rs", "/coordinated.rs", "/inventories.rs", "/mistakes.rs"];
+    let files = HOST_DEFINITION_DIRECTORIES
+        .iter()
+        .flat_map(|directory| rust_files(&repository().join(directory)))
+        .filter(|file| !skipped.iter().any(|name| file.to_string_lossy().ends_with(name)));
+    let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
+    let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
+    for Kind { name, .. } in kinds_by_family().into_values().flatten() {
+        assert!(
+            definitions.match_indices(&format!("{name}(")).any(is_call),
+            "`{name}` has no test on a host: add one to tests/hosts/life_cycles"
+        );
+    }
+}
+
+/// A builder method that sets a time limit must be named `timeout`. Only commands keep the name `time_out`, because
+/// that name is already released.
+#[test]
+fn only_commands_have_a_method_named_time_out() {
+    let kinds: Vec<Kind> = kinds_by_family().into_values().flatten().collect();
+    let options = reference(&kinds.iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>());
+    let rows: Vec<&str> = options.lines().filter(|line| line.contains("time_out")).collect();
+    assert!(
+        matches!(rows[..], [row] if row.contains("the command is terminated")),
+        "{rows:#?}"
+    );
+}
