@@ -145,10 +145,20 @@ fn builder_derive_explains_mistakes() {
             "only to the key",
         ),
         ("#[builder(dir)]", "#[param(each = b)] a: u8", "`each` needs"),
+        ("#[builder(dir)]", "#[builder(absent)] a: bool", "belongs on the struct"),
+        ("#[builder(dir)] #[param(skip)]", "", "belongs on a field"),
+        (
+            "#[builder(dir, standalone)]",
+            "#[param(argument)] a: AbsPath",
+            "deferred_error",
+        ),
+        ("#[builder(dir)]", "after: u8", "would hide"),
+        ("#[builder(dir)]", "a: AbsPath", "no default"),
         ("#[builder(dir)]", "a: BTreeMap<u8, u8>", "a map needs"),
     ] {
-        let input =
-            format!(r#"#[resource(kind = "a.b", key = name)] {builder} struct Dir {{ name: String, {field} }}"#);
+        let input = format!(
+            r#"#[resource(kind = "a.b", key = name)] {builder} struct Dir {{ #[param(argument)] name: String, {field} }}"#
+        );
         let messages = builder::derive(parse(&input)).1.messages();
         assert!(
             matches!(&messages[..], [only] if only.contains(expected)),

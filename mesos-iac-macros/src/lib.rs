@@ -50,7 +50,7 @@ pub fn derive_builder(input: TokenStream) -> TokenStream {
     join_tokens_and_errors(builder::derive(input.into()))
 }
 
-/// Adds hand-written parts of a builder to the output of the command `reference`.
+/// Adds hand-written parts of a builder to the output of the command `list kinds`.
 ///
 /// Put it on an `impl` block to list its `pub` methods, or on a function that returns a builder.
 #[proc_macro_attribute]

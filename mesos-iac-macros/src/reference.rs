@@ -1,4 +1,4 @@
-//! Registers the documentation of builders, which the command `reference` prints.
+//! Registers the documentation of builders, which the command `list kinds` prints.
 
 use crate::derive_input::doc_text;
 use crate::errors::Errors;

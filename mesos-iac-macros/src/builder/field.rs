@@ -11,6 +11,18 @@ const KEYS: [&str; 11] = [
     "absent", "argument", "computed", "default", "each", "map", "method", "named_on", "parse", "skip", "value",
 ];
 
+/// Methods that every builder has.
+const DECLARE_METHODS: [&str; 8] = [
+    "after",
+    "before",
+    "build",
+    "identity",
+    "reload_on",
+    "rerun_on",
+    "restart_on",
+    "retry",
+];
+
 /// The way in which a field gets its value.
 pub(super) enum Role {
     Setter,
@@ -31,7 +43,7 @@ pub(super) struct Param<'a> {
     /// Name of the setter's argument.
     pub(super) argument: Option<Ident>,
     pub(super) is_named_on: bool,
-    default: Option<Expr>,
+    pub(super) default: Option<Expr>,
     map: Option<Expr>,
     pub(super) parse: Option<Expr>,
     /// Value that a setter without an argument assigns.
@@ -57,6 +69,12 @@ impl<'a> Param<'a> {
             parse: None,
             value: None,
         };
+        if let Some(attribute) = attributes_named(&field.attrs, "builder").next() {
+            return Err(syn::Error::new_spanned(
+                attribute,
+                "`#[builder(…)]` belongs on the struct: write `#[param(…)]`",
+            ));
+        }
         for attribute in attributes_named(&field.attrs, "param") {
             attribute.parse_nested_meta(|meta| param.parse_key(&meta))?;
         }
@@ -115,6 +133,13 @@ impl<'a> Param<'a> {
                 "`absent`, `method`, `parse` and `value` need a setter, but this field has none"
             } else if !is_argument && self.map.is_some() {
                 "`map` needs `argument`; a setter takes `parse`"
+            } else if has_setter && DECLARE_METHODS.iter().any(|name| self.method == name) {
+                "this setter would hide a method of `Declare`: rename it with `#[param(method = name)]`"
+            } else if matches!(self.role, Role::Setter)
+                && self.default.is_none()
+                && type_name(&self.field.ty) == "AbsPath"
+            {
+                "a path has no default: add `#[param(argument)]` or `#[param(default = \"/path\")]`, or use `Option<AbsPath>`"
             } else if is_argument && self.default.is_some() {
                 "an argument cannot have a default"
             } else if self.is_named_on && !(is_argument && type_name(&self.field.ty) == "String") {
@@ -186,6 +211,9 @@ pub(super) enum Shape<'a> {
 
 impl<'a> Shape<'a> {
     pub(super) fn of(field: &'a Type) -> Self {
+        if let Type::Group(group) = field {
+            return Self::of(&group.elem);
+        }
         let Type::Path(path) = field else {
             return Self::Single(field);
         };

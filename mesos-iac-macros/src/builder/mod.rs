@@ -72,7 +72,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         }
         return (TokenStream::new(), errors);
     };
-    let key = crate::resource::key_field(&input);
+    let key = crate::resource::key_field(&input).filter(|_| !args.is_standalone);
     let builder = Builder {
         input: &input,
         args: &args,
@@ -112,8 +112,22 @@ impl Builder<'_> {
             let message = "missing key: add `#[resource(kind = \"owner.kind\", key = field)]`, or `standalone`";
             errors.add(&self.input.ident, message);
         }
+        let has_errors = !is_standalone || self.params.iter().any(|param| param.name == "deferred_error");
+        let has_path = |param: &&Param<'_>| field::type_name(&param.field.ty) == "AbsPath";
+        if let Some(path) = self.params.iter().find(has_path).filter(|_| !has_errors) {
+            errors.add(
+                path.name,
+                "a path can be invalid: add the field `deferred_error: DeferredError`, and check it in `build`",
+            );
+        }
+        for attribute in attributes_named(&self.input.attrs, "param") {
+            errors.add(attribute, "`#[param(…)]` belongs on a field");
+        }
         for param in self.params {
-            let is_key = !is_standalone && self.key.is_some_and(|key| key.name == param.name);
+            let is_key = self.key.is_some_and(|key| key.name == param.name);
+            if is_key && param.default.is_none() && !matches!(param.role, Role::Argument | Role::Computed(_)) {
+                errors.add(param.name, "the key has no value: add `#[param(argument)]`");
+            }
             if !is_key && (param.is_named_on || matches!(param.role, Role::Computed(_))) {
                 errors.add(
                     param.name,
@@ -145,7 +159,7 @@ impl Builder<'_> {
         let doc = doc_text(&self.input.attrs);
         let reference = register(&name, Some((self.function, &doc)), &methods);
         let function = self.generate_function();
-        let builder = (self.key.filter(|_| !self.args.is_standalone)).map(|key| self.generate_builder(key));
+        let builder = self.key.map(|key| self.generate_builder(key));
         quote! {
             #function
             #builder

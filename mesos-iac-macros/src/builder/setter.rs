@@ -64,6 +64,21 @@ impl Input {
     fn list(param: &Param<'_>, item: &Type) -> Self {
         let name = param.argument.clone().unwrap_or_else(|| param.name.clone());
         let items = quote!(::core::iter::IntoIterator::into_iter(#name));
+        if type_name(item) == "AbsPath" {
+            let arguments = vec![(
+                name,
+                quote!(impl ::core::iter::IntoIterator<Item: ::core::convert::AsRef<::core::primitive::str>>),
+            )];
+            let paths = quote!(::core::iter::Iterator::map(#items, ::mesos_iac::AbsPath::new));
+            let value =
+                quote!(::core::iter::Iterator::collect::<::core::result::Result<::std::vec::Vec<_>, _>>(#paths));
+            return Self {
+                arguments,
+                value,
+                can_fail: true,
+                ..Self::default()
+            };
+        }
         let (generics, item, value) = match is_plain(item) {
             true => (quote!(), quote!(#item), items),
             false => (
@@ -107,7 +122,7 @@ pub(super) fn generate(param: &Param<'_>, owner: &TokenStream, vis: &Visibility)
     let input = match (&param.role, shape, &param.value) {
         (Role::Argument | Role::Computed(_) | Role::Skipped, ..) => return None,
         (_, _, Some(value)) => fixed(quote!(#value)),
-        (_, Shape::Single(of), _) if type_name(of) == "bool" => fixed(quote!(true)),
+        (_, Shape::Single(of), _) if type_name(of) == "bool" && param.parse.is_none() => fixed(quote!(true)),
         (Role::Setter, Shape::List(item), _) => Input::list(param, item),
         (_, Shape::Single(of) | Shape::Optional(of) | Shape::List(of), _) => Input::single(param, of),
         (_, Shape::Map(key, value), _) => Input::entry(key, value),

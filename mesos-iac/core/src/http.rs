@@ -1,5 +1,5 @@
-//! Reads the heads of HTTP messages, and has a small HTTP/1.1 client for servers on a private network. The client opens one connection per request,
-//! and enforces size and time limits. TLS is not supported.
+//! Reads the heads of HTTP messages, and has a small HTTP/1.1 client for servers on a private network. The client opens
+//! one connection per request, and enforces size and time limits. TLS is not supported.
 
 use crate::words::{HumanDuration, SecretText};
 use base64::Engine as _;
@@ -185,7 +185,9 @@ impl ResponseHead {
         let mut slots = header_slots(bytes);
         let mut response = httparse::Response::new(&mut slots);
         let mut parser = httparse::ParserConfig::default();
-        parser.allow_spaces_after_header_name_in_responses(true);
+        parser
+            .allow_spaces_after_header_name_in_responses(true)
+            .ignore_invalid_headers_in_responses(true);
         match parser.parse_response(&mut response, bytes) {
             Ok(httparse::Status::Partial) => Ok(None),
             Ok(httparse::Status::Complete(length)) => Ok(Some(Self {
@@ -196,9 +198,6 @@ impl ResponseHead {
                 length,
                 headers: copy_headers(response.headers),
             })),
-            Err(httparse::Error::HeaderName) => {
-                Err("invalid response: a header has no colon, or an invalid name".into())
-            }
             Err(_) => Err(NOT_HTTP.into()),
         }
     }
@@ -306,8 +305,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Reads until `parse` recognizes a complete item at the start of the unread bytes. `parse` returns the item and its
-    /// length.
+    /// Reads until `parse` recognizes a complete item at the start of the unread bytes. `parse` returns the item and
+    /// its length.
     fn read_item<T>(&mut self, parse: impl Fn(&[u8]) -> Result<Option<(usize, T)>>) -> Result<T> {
         loop {
             let unread = &self.buffer[self.position..];
@@ -378,9 +377,10 @@ impl Connection<'_> {
                 let Some(end) = memchr::memchr(b'\n', bytes) else {
                     return Ok(None);
                 };
-                // The parser requires a carriage return, which some servers omit.
-                match httparse::parse_chunk_size(&[bytes[..end].trim_ascii(), b"\r\n"].concat()) {
-                    Ok(httparse::Status::Complete((_, size))) if bytes[0].is_ascii_hexdigit() => {
+                // The parser requires a carriage return, which some servers omit, and reads an empty line as 0.
+                let line = bytes[..end].trim_ascii();
+                match httparse::parse_chunk_size(&[line, b"\r\n"].concat()) {
+                    Ok(httparse::Status::Complete((_, size))) if line.first().is_some_and(u8::is_ascii_hexdigit) => {
                         Ok(Some((end + 1, size)))
                     }
                     _ => Err("invalid response: a chunk has an invalid size".into()),
@@ -535,5 +535,17 @@ mod tests {
             stream.read_to_end(&mut Vec::new()).ok();
         });
         assert_eq!(get(address, Duration::from_secs(30)).unwrap().body, b"ok");
+    }
+
+    #[test]
+    fn sloppy_response_is_read_whole_or_not_at_all() {
+        let read = |rest: &'static str| {
+            let address = serve_one_request(move |mut stream| {
+                write!(stream, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n{rest}").unwrap();
+            });
+            get(address, Duration::from_secs(5)).map(|response| response.body)
+        };
+        assert_eq!(read("X App: 1\r\nX: a\x01\r\n\r\n 2\nhe\n0\n\n"), Ok(b"he".to_vec()));
+        read("\r\n2\r\nhe\r\n\r\n3\r\nllo\r\n0\r\n\r\n").unwrap_err();
     }
 }

@@ -6,7 +6,7 @@ use super::program::Program;
 use super::{ConvertError, Outcome, SourceFile};
 use mesos_iac_core::internal::json::ast::{Array, Object, Value};
 use mesos_iac_core::internal::json::errors::ParseErrorKind;
-use mesos_iac_core::internal::json::{Lines, Ranged as _, Token, parse_json};
+use mesos_iac_core::internal::json::{Lines, Ranged as _, Token, describe_json_error, parse_json, scan_json};
 use serde_json::Value as Json;
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -39,10 +39,15 @@ impl Node {
             file,
             lines: Lines::of(&file.text),
         };
+        // The parser lets a string span lines, and would report a missing quote at a later place.
+        let mut strings = scan_json(&file.text).filter(|(token, _)| matches!(token, Token::String(_)));
+        if let Some((_, place)) = strings.find(|(_, place)| file.text[place.clone()].contains('\n')) {
+            return Err(reader.error(place.start, "missing closing quote"));
+        }
         let text = without_final_comma(&file.text);
         let tree = parse_json(&text, true).map_err(|error| match error.kind() {
             ParseErrorKind::NestingDepthExceeded => reader.depth_error(error.range().start),
-            kind => reader.error(error.range().start, &kind.to_string().to_lowercase()),
+            _ => reader.error(error.range().start, &describe_json_error(&error)),
         })?;
         for token in tree.tokens.iter().flatten() {
             if matches!(token.token, Token::CommentLine(_) | Token::CommentBlock(_)) {

@@ -256,6 +256,11 @@ fn malformed_files_are_rejected_with_their_line() {
             "{\n\"a\": 1\n\"b\": 2}",
             "x:2: invalid JSON in column 7: expected comma",
         ),
+        (
+            "{\n\"a\": \"x,\n\"b\": 2}",
+            "x:2: invalid JSON in column 6: missing closing quote",
+        ),
+        ("[\"a\\udEAD\"]", "invalid escape"),
         ("{\"a\": 1, \"a\": 2}", "duplicate field \"a\""),
         (&"[".repeat(100_000), "at most 64 nested values"),
         ("<kickstart>\n<post>a && b</post></kickstart>", "x:2: invalid XML"),

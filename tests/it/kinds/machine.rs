@@ -86,6 +86,7 @@ fn invalid_input_is_rejected() {
             "invalid logrotate script",
         ),
         (recipe!(filesystem("/dev/a")), "invalid file system type"),
+        (recipe!(filesystem("sdb1").fstype("xfs")), "absolute"),
         (
             recipe!(filesystem("/dev/a").fstype("xfs").label("thirteen-long")),
             "at most 12",

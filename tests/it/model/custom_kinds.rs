@@ -25,6 +25,7 @@ struct Quota {
     mode: Option<Mode>,
     strict: bool,
     ports: Vec<u16>,
+    paths: Vec<AbsPath>,
     #[param(each = tag)]
     tags: Vec<String>,
     #[param(each = option)]
@@ -110,12 +111,12 @@ fn setters_follow_the_types_of_the_fields() {
         .mode(0o640)
         .strict()
         .ports([1, 2]);
-    let builder = builder.tag("a").tag("b").option("x", 1).absent();
+    let builder = builder.paths(["/a/"]).tag("a").tag("b").option("x", 1).absent();
     assert_eq!(
         fields(&compile(host("a").role(Quotas(builder))).unwrap()),
         json!({
             "user": "anna", "file": "/srv/q", "megabytes": 5, "mode": Mode::new(0o640).unwrap(), "strict": true,
-            "ports": [1, 2], "tags": ["a", "b"], "options": {"x": 1}, "present": false,
+            "ports": [1, 2], "paths": ["/a"], "tags": ["a", "b"], "options": {"x": 1}, "present": false,
         })
     );
 }
@@ -132,6 +133,7 @@ fn derived_builder_can_be_amended_and_renamed() {
 fn invalid_options_and_conflicts_fail_the_compilation() {
     for (builder, expected) in [
         (quota("anna").file("relative"), "relative"),
+        (quota("anna").paths(["/a", "relative"]), "relative"),
         (quota("anna").limit(0), "invalid limit 0"),
         (quota("anna").file("/etc/shared").strict(), "needs its own file"),
     ] {

@@ -1,5 +1,5 @@
-//! Generates `docs/reference/lints.md` and tests that it is current. Also checks the links, quoted output and examples on
-//! all pages.
+//! Generates `docs/reference/lints.md` and tests that it is current. Also checks the links, quoted output and examples
+//! on all pages.
 
 use crate::support::{Lab, repository};
 use mesos_iac::lint::{self, Lint};

@@ -1,4 +1,4 @@
-//! Generates the options on the pages in `docs/kinds` with the command `reference`, and tests that they are current.
+//! Generates the options on the pages in `docs/kinds` with the command `list kinds`, and tests that they are current.
 
 use super::docs::assert_page_is_current;
 use super::rules::rust_files;
@@ -22,7 +22,7 @@ struct Kind {
 }
 
 fn reference(arguments: &[&str]) -> String {
-    let words = [&["reference"], arguments].concat();
+    let words = [&["list", "kinds"], arguments].concat();
     Lab::new("stacki_mesos").run(&words).expect(0).stdout
 }
 
@@ -65,7 +65,7 @@ fn pages_of_kinds_are_current() {
                 "{page} does not say how `{name}` is pruned"
             );
         }
-        let options = reference(&kinds.iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>());
+        let options = reference(&[&kinds.iter().map(|kind| &*kind.name).collect::<Vec<_>>().join(",")]);
         assert_eq!(
             options.matches("```rust").count(),
             kinds.len(),
@@ -129,8 +129,7 @@ fn every_kind_is_declared_on_a_test_host() {
 /// that name is already released.
 #[test]
 fn only_commands_have_a_method_named_time_out() {
-    let kinds: Vec<Kind> = kinds_by_family().into_values().flatten().collect();
-    let options = reference(&kinds.iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>());
+    let options = reference(&["--all"]);
     let rows: Vec<&str> = options.lines().filter(|line| line.contains("time_out")).collect();
     assert!(
         matches!(rows[..], [row] if row.contains("the command is terminated")),

@@ -63,8 +63,6 @@ pub(super) enum Command {
     Check(commands::CheckArguments),
     /// List all lints, or describe one
     Lints(commands::LintsArguments),
-    /// List all kinds of resources, or describe some
-    Reference(commands::ReferenceArguments),
     /// List hosts, roles, attributes, resources or workloads
     List(commands::ListArguments),
     /// Show where an attribute value comes from, or why a host has or lacks a resource
@@ -181,7 +179,6 @@ impl Command {
             | Self::Launch(_)
             | Self::Terminate(_)
             | Self::Lints(_)
-            | Self::Reference(_)
             | Self::Explain(_)
             | Self::Lab(_)
             | Self::Show(_)

@@ -226,7 +226,7 @@ fn run_built_in_command(
         // Commands such as `lints` and `list attributes` must work even while a required attribute is unset. Compiling
         // the cluster would then fail, so they do not call the closure `compiled`.
         Command::Lints(command) => commands::show_lints(&terminal, command.name.as_deref()),
-        Command::Reference(command) => commands::show_reference(&terminal, &command),
+        Command::List(command) if command.what == ListSubject::Kinds => commands::list_kinds(&terminal, &command),
         Command::List(command) if command.what == ListSubject::Attributes => {
             commands::list_attributes(&terminal, &define()?, command.all, &command.selection)
         }

@@ -271,7 +271,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Checks the roles that this run has installed. A role that fails stays uninstalled, so the next run checks it again.
+    /// Checks the roles that this run has installed. A role that fails stays uninstalled, so the next run checks it
+    /// again.
     fn check_installations(&mut self) {
         for role in 0..self.turns.updates.len() {
             let status = self.turns.status.roles[role];

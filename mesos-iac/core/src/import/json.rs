@@ -1,7 +1,9 @@
 //! Parses JSON into a tree that keeps the position and the spelling of each value.
 
-use jsonc_parser::errors::ParseError;
-use jsonc_parser::{CollectOptions, CommentCollectionStrategy, ParseOptions, ParseResult};
+use jsonc_parser::errors::{ParseError, ParseErrorKind};
+use jsonc_parser::tokens::Token;
+use jsonc_parser::{CollectOptions, CommentCollectionStrategy, ParseOptions, ParseResult, Scanner, ScannerOptions};
+use std::ops::Range;
 
 /// Parses JSON that may have comments and trailing commas. If `keeps_comments` is set, the result has all tokens.
 ///
@@ -46,5 +48,20 @@ impl Lines {
     #[must_use]
     pub fn number_at(&self, position: usize) -> usize {
         self.0.partition_point(|end| *end < position) + 1
+    }
+}
+
+/// Returns the tokens before the first invalid one, each with its position. Unlike parsing, this needs no memory.
+pub fn scan_json(text: &str) -> impl Iterator<Item = (Token<'_>, Range<usize>)> {
+    let mut scanner = Scanner::new(text, &ScannerOptions::default());
+    std::iter::from_fn(move || Some((scanner.scan().ok()??, scanner.token_start()..scanner.token_end())))
+}
+
+/// Describes a syntax error without quoting the text, which may be a secret.
+#[must_use]
+pub fn describe_json_error(error: &ParseError) -> String {
+    match error.kind() {
+        ParseErrorKind::String(_) => "invalid escape or missing closing quote in a string".to_owned(),
+        kind => kind.to_string().to_lowercase(),
     }
 }

@@ -8,8 +8,8 @@ pub(crate) fn matches_glob(pattern: &str, name: &str) -> bool {
 
 /// Returns whether a name matches a pattern, with symbols that `is_same` compares.
 ///
-/// After a mismatch, the search backtracks only to the last `*`, which then matches one more symbol. The running time is
-/// therefore at most proportional to the pattern's length times the name's length.
+/// After a mismatch, the search backtracks only to the last `*`, which then matches one more symbol. The running time
+/// is therefore at most proportional to the pattern's length times the name's length.
 pub(crate) fn matches_glob_with<T: PartialEq + From<u8>>(
     pattern: &[T],
     name: &[T],

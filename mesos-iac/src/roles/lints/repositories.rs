@@ -64,12 +64,16 @@ fn contains_discontinued_repository(line: &str) -> bool {
     if line.trim_start().starts_with(['#', ';']) {
         return false;
     }
-    line.split_whitespace().filter_map(Url::parse).any(|url| {
-        let (host, path) = (url.server, url.path.strip_prefix('/').unwrap_or_default());
-        DISCONTINUED_REPOSITORIES
-            .iter()
-            .any(|(closed, prefix)| host.eq_ignore_ascii_case(closed) && path.starts_with(prefix))
-    })
+    line.split_whitespace()
+        .filter_map(Url::parse)
+        // The finding quotes the line, so it must have no password.
+        .filter(|url| url.login.is_none())
+        .any(|url| {
+            let (host, path) = (url.server, url.path.strip_prefix('/').unwrap_or_default());
+            DISCONTINUED_REPOSITORIES
+                .iter()
+                .any(|(closed, prefix)| host.eq_ignore_ascii_case(closed) && path.starts_with(prefix))
+        })
 }
 
 #[cfg(test)]

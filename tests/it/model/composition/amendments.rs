@@ -344,6 +344,11 @@ fn every_built_in_builder_is_amendable() {
             );
             builders += 1;
         }
+        // `#[derive(Builder)]` writes the other implementations.
+        builders += text
+            .lines()
+            .filter(|line| line.starts_with("#[builder(") && !line.contains("standalone"))
+            .count();
     }
     assert!(builders > 75, "only {builders} builders were found");
 }

@@ -40,9 +40,9 @@ pub(in crate::cli) struct ApplyArguments {
     /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
     #[arg(long)]
     pub(in crate::cli) prune: bool,
-    /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts files,
-    /// directories, links and units by itself, even after a reboot. Packages, users and commands are not reverted; the run
-    /// lists them
+    /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts
+    /// files, directories, links and units by itself, even after a reboot. Packages, users and commands are not
+    /// reverted; the run lists them
     #[arg(long, value_name = "TIME", conflicts_with = "sandbox")]
     pub(in crate::cli) confirm: Option<HumanDuration>,
     #[command(flatten)]

@@ -32,6 +32,8 @@ pub(in crate::cli) enum ListSubject {
     Attributes,
     Resources,
     Workloads,
+    /// Kinds of resources. Name some instead of hosts, or add `--all`, for their options in Markdown
+    Kinds,
 }
 
 /// Runs `list attributes`. Works even if some required attributes are unset.
@@ -66,6 +68,7 @@ pub(in crate::cli) fn list(
         ListSubject::Attributes => attribute_rows(&session.cluster, all),
         ListSubject::Resources => resource_rows(&hosts),
         ListSubject::Workloads => workload_rows(session),
+        ListSubject::Kinds => super::reference::kind_rows(),
     };
     table::write(&session.terminal, &rows)?;
     Ok(ExitCode::SUCCESS)

@@ -36,7 +36,7 @@ pub(super) use list::{ListArguments, ListSubject, list, list_attributes};
 pub(super) use machines::{LaunchArguments, TerminateArguments, launch, terminate};
 pub(super) use mirror::{MirrorCommand, run_mirror_command};
 pub(super) use plan::{PlanArguments, run_read_only_command};
-pub(super) use reference::{ReferenceArguments, show_reference};
+pub(super) use reference::list_kinds;
 pub(super) use render::{RenderArguments, render};
 pub(super) use run::{RunArguments, run};
 pub(super) use show::{ShowArguments, show};

@@ -1,3 +1,4 @@
+use super::list::ListArguments;
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
@@ -7,14 +8,6 @@ use crate::model::registry::BuilderReference;
 use serde::Serialize;
 use std::io::Write as _;
 use std::process::ExitCode;
-
-/// Arguments of `reference`.
-#[derive(Debug, clap::Args)]
-pub(in crate::cli) struct ReferenceArguments {
-    /// Kinds to describe in Markdown, such as `file`
-    #[arg(value_name = "KIND")]
-    names: Vec<String>,
-}
 
 /// Documentation of a function that declares a resource, such as `file`.
 #[derive(Serialize)]
@@ -32,30 +25,24 @@ struct Method {
     summary: String,
 }
 
-/// Runs `reference`: lists all kinds of resources, or describes some. Does not need a cluster definition.
-pub(in crate::cli) fn show_reference(
+/// Runs `list kinds`: lists all kinds of resources, or describes some. Does not need a cluster definition.
+pub(in crate::cli) fn list_kinds(
     terminal: &OutputSettings<'_>,
-    arguments: &ReferenceArguments,
+    arguments: &ListArguments,
 ) -> Result<ExitCode, CliError> {
-    let all = collect_pages();
-    if arguments.names.is_empty() {
-        let row = |page: &KindPage| {
-            Row(vec![
-                ("name", Cell::text(page.name)),
-                ("module", Cell::text(page.module)),
-                ("summary", Cell::text(first_sentence(&page.summary))),
-            ])
-        };
-        table::write(terminal, &all.iter().map(row).collect::<Vec<_>>())?;
+    let names = arguments.selection.limit.as_deref();
+    if names.is_none() && !arguments.all {
+        table::write(terminal, &kind_rows())?;
         return Ok(ExitCode::SUCCESS);
     }
-    let mut pages = Vec::new();
-    for name in &arguments.names {
+    let all = collect_pages();
+    let mut pages: Vec<&KindPage> = all.iter().filter(|_| names.is_none()).collect();
+    for name in names.iter().flat_map(|names| names.split(',')) {
         if all.iter().all(|page| page.name != name) {
             let hint = nearest(
                 name,
                 all.iter().map(|page| page.name),
-                "run `reference` to list all kinds",
+                "name the function that declares the resource; `list kinds` lists them",
             );
             return Err(CliError::usage(format!("unknown kind `{name}`")).with_hint(hint));
         }
@@ -69,11 +56,23 @@ pub(in crate::cli) fn show_reference(
     Ok(ExitCode::SUCCESS)
 }
 
+pub(super) fn kind_rows() -> Vec<Row> {
+    let row = |page: &KindPage| {
+        Row(vec![
+            ("name", Cell::text(page.name)),
+            ("module", Cell::text(page.module)),
+            ("summary", Cell::text(first_sentence(&page.summary))),
+        ])
+    };
+    collect_pages().iter().map(row).collect()
+}
+
 fn collect_pages() -> Vec<KindPage> {
     let mut parts: Vec<&BuilderReference> = inventory::iter().collect();
     parts.sort_by_key(|part| (part.module, part.line));
     let page = |function: &&BuilderReference| {
-        // Builders in different modules may have the same name. Other modules count only if they define no such builder.
+        // Builders in different modules may have the same name. Other modules count only if they define no such
+        // builder.
         let is_defined_in = |module| parts.iter().any(|part| part.defines(function.builder, module));
         let is_own = |part: &&&BuilderReference| {
             let is_near = part.crate_name() == function.crate_name() && !is_defined_in(part.module);

@@ -2,13 +2,14 @@
 
 use super::scalars;
 use super::yaml::deduplicate_with_warnings;
-use crate::import::json::{Lines, parse_json};
+use crate::import::json::{Lines, describe_json_error, parse_json, scan_json};
 use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use jsonc_parser::ast::{Object, Value};
 use jsonc_parser::common::Ranged as _;
 use jsonc_parser::errors::ParseErrorKind;
+use jsonc_parser::tokens::Token;
 use serde::de::IgnoredAny;
 
 pub(super) fn validate(source: &Source) -> Result<(), Problem> {
@@ -20,17 +21,23 @@ pub(super) fn validate(source: &Source) -> Result<(), Problem> {
 
 pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
     validate(source)?;
+    let lines = Lines::of(&source.text);
+    // Each comma starts a value. Count them first, because the tree is much larger than the text.
+    let mut commas = scan_json(&source.text).filter(|(token, _)| *token == Token::Comma);
+    if let Some((_, place)) = commas.nth(MAX_VALUES) {
+        check_limit(
+            MAX_VALUES + 1,
+            MAX_VALUES,
+            "values",
+            &source.at(lines.number_at(place.start)),
+        )?;
+    }
     let tree = parse_json(&source.text, false).map_err(|error| {
         let at = source.at(error.line_display());
         let too_deep = check_depth(usize::MAX, &at)
             .err()
             .filter(|_| matches!(error.kind(), ParseErrorKind::NestingDepthExceeded));
-        too_deep.unwrap_or_else(|| {
-            error_at(
-                &at,
-                format!("invalid JSON: {}", error.kind().to_string().to_lowercase()),
-            )
-        })
+        too_deep.unwrap_or_else(|| error_at(&at, format!("invalid JSON: {}", describe_json_error(&error))))
     })?;
     let root = tree
         .value
@@ -38,7 +45,7 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     Converter {
         source,
         warnings,
-        lines: Lines::of(&source.text),
+        lines,
         values: 0,
     }
     .convert(&root, 0)

@@ -40,7 +40,8 @@ enum DesiredState {
 /// Ensures that a Docker or Podman container is running.
 ///
 /// The container is recreated only if its declaration or its image changes. If the new container does not start, the
-/// old one is restored. A missing image is pulled; [`container_image`](crate::kinds::container_image()) has more options.
+/// old one is restored. A missing image is pulled; [`container_image`](crate::kinds::container_image()) has more
+/// options.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -386,8 +386,8 @@ macro_rules! port_method {
     ($builder:ident) => {
         #[reference]
         impl $builder {
-            /// Selects the server by its port, if the host runs several servers. The port also identifies the server's Unix
-            /// socket, whose name contains the port number.
+            /// Selects the server by its port, if the host runs several servers. The port also identifies the server's
+            /// Unix socket, whose name contains the port number.
             pub const fn port(mut self, port: u16) -> Self {
                 self.resource.server.port = Some(port);
                 self
@@ -402,8 +402,8 @@ macro_rules! option_file_method {
     ($builder:ident) => {
         #[reference]
         impl $builder {
-            /// Makes the client read this option file in addition to the default ones. The file can set the socket, user
-            /// and password.
+            /// Makes the client read this option file in addition to the default ones. The file can set the socket,
+            /// user and password.
             pub fn option_file(mut self, path: impl Into<String>) -> Self {
                 self.resource.server.option_file = Some(path.into());
                 self

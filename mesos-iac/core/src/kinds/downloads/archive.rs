@@ -20,8 +20,8 @@ pub struct Archive {
 /// Ensures that a directory contains the unpacked files of an archive. Each unpacking replaces the whole directory,
 /// which deletes all other files in it.
 ///
-/// The archive is a file on the host. The [`download`](crate::kinds::download()), [`file`](crate::kinds::file()) or package that
-/// provides it is applied first.
+/// The archive is a file on the host. The [`download`](crate::kinds::download()), [`file`](crate::kinds::file()) or
+/// package that provides it is applied first.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -43,9 +43,9 @@ pub struct ArchiveFiles {
 /// [`archive`](crate::kinds::archive()) if the directory holds only one archive's files.
 ///
 /// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`. Its files are then copied from there, as
-/// [`copy`](crate::kinds::copy()) would copy them. Every run compares the copies with the unpacked files and repairs any
-/// differences. Existing directories keep their owner, group and mode. Copied files are never removed, even if a newer
-/// archive lacks them or the resource is removed from the definition. Sandboxes report the result as unknown.
+/// [`copy`](crate::kinds::copy()) would copy them. Every run compares the copies with the unpacked files and repairs
+/// any differences. Existing directories keep their owner, group and mode. Copied files are never removed, even if a
+/// newer archive lacks them or the resource is removed from the definition. Sandboxes report the result as unknown.
 #[derive(Debug, Clone, Builder)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 #[builder(archive_files, standalone)]

@@ -15,9 +15,9 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
-/// A managed part of a file, such as a line or a block; see [`line()`](crate::kinds::line()), [`block()`](crate::kinds::block()),
-/// [`ini_setting()`](crate::kinds::ini_setting()), [`replacement()`](crate::kinds::replacement()) and
-/// [`hosts_entry()`](crate::kinds::hosts_entry()).
+/// A managed part of a file, such as a line or a block; see [`line()`](crate::kinds::line()),
+/// [`block()`](crate::kinds::block()), [`ini_setting()`](crate::kinds::ini_setting()),
+/// [`replacement()`](crate::kinds::replacement()) and [`hosts_entry()`](crate::kinds::hosts_entry()).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.edit", key = target)]
@@ -473,8 +473,8 @@ macro_rules! verify_method {
     ($builder:ident) => {
         #[reference]
         impl $builder {
-            /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
-            /// file: `.verify(["visudo", "-cf", "{}"])`.
+            /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the
+            /// new file: `.verify(["visudo", "-cf", "{}"])`.
             pub fn verify<W: Into<String>>(mut self, command: impl Words<W>) -> Self {
                 let command = CommandLine::new(command.into_words());
                 self.options.verify = self.options.deferred_error.catch(command);
@@ -506,16 +506,16 @@ macro_rules! position_methods {
     ($builder:ident) => {
         #[reference]
         impl $builder {
-            /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
-            /// end of the file.
+            /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at
+            /// the end of the file.
             pub fn insert_after<D>(mut self, pattern: impl Text<D>) -> Self {
                 let pattern = pattern.as_text();
                 self.rule.position = crate::kinds::edits::text::Position::After(self.options.parse_pattern(pattern));
                 self
             }
 
-            /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
-            /// end of the file.
+            /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at
+            /// the end of the file.
             pub fn insert_before<D>(mut self, pattern: impl Text<D>) -> Self {
                 let pattern = pattern.as_text();
                 self.rule.position = crate::kinds::edits::text::Position::Before(self.options.parse_pattern(pattern));

@@ -15,8 +15,8 @@ use crate::model::TreeAttributes;
 /// ```
 ///
 /// The directory must exist. Resources that create the directory or write into it, such as an
-/// [`archive`](crate::kinds::archive()), are applied first. If another resource declares a path inside the directory, that
-/// path keeps its own attributes.
+/// [`archive`](crate::kinds::archive()), are applied first. If another resource declares a path inside the directory,
+/// that path keeps its own attributes.
 ///
 /// Symbolic links inside the directory are neither followed nor changed. Hard links share their attributes, so changing
 /// a file also changes its hard links outside the directory. The resource therefore refuses to change a file with

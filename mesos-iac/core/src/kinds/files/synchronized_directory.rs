@@ -60,8 +60,8 @@ enum Entry {
 ///
 /// The files are read when your program runs on the controller, and become part of the catalog. The catalog digest
 /// therefore covers their content, and the host needs no `rsync`. The source is limited to 8 MiB and 5,000 entries; use
-/// an [`archive`](crate::kinds::archive()) for larger trees. The files must not contain secrets, because plans show their
-/// content.
+/// an [`archive`](crate::kinds::archive()) for larger trees. The files must not contain secrets, because plans show
+/// their content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
 /// regardless of the controller's umask. Existing entries keep their attributes, except that a file's execute

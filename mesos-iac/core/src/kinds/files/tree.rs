@@ -550,9 +550,9 @@ macro_rules! tree_methods {
                 self
             }
 
-            /// Ignores the files and directories that match a pattern, including everything in those directories. A pattern
-            /// without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and `a/b`, match
-            /// paths relative to the top directory.
+            /// Ignores the files and directories that match a pattern, including everything in those directories. A
+            /// pattern without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and
+            /// `a/b`, match paths relative to the top directory.
             pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
                 self$(.$resource)?.options
                     .excluding

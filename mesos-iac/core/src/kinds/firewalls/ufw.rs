@@ -22,9 +22,9 @@ const RPM_INIT_SCRIPT: &str = "/usr/libexec/ufw/ufw-init";
 /// # }
 /// ```
 ///
-/// Properties that are not set are left unchanged. The resource is applied after all [`ufw_rule`](crate::kinds::ufw_rule())
-/// resources of the host, and is skipped if one of them fails. If a run enabled ufw, `--prune` disables ufw again, but
-/// does not restore the default policies.
+/// Properties that are not set are left unchanged. The resource is applied after all
+/// [`ufw_rule`](crate::kinds::ufw_rule()) resources of the host, and is skipped if one of them fails. If a run enabled
+/// ufw, `--prune` disables ufw again, but does not restore the default policies.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.ufw", key = name)]

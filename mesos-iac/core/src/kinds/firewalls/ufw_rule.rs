@@ -51,8 +51,8 @@ pub struct UfwRuleBuilder {
 /// ```
 ///
 /// The first matching rule applies. A new rule is added at the end, and an existing rule keeps its position. Rules take
-/// effect only if [`ufw`](crate::kinds::ufw()) is enabled. Declared rules are compared with ufw's rule files, not with the
-/// rules in the kernel.
+/// effect only if [`ufw`](crate::kinds::ufw()) is enabled. Declared rules are compared with ufw's rule files, not with
+/// the rules in the kernel.
 #[reference]
 pub fn ufw_rule() -> UfwRuleBuilder {
     UfwRuleBuilder {

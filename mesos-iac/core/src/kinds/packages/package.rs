@@ -645,8 +645,8 @@ macro_rules! version_methods {
                 self
             }
 
-            /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
-            /// up that release.
+            /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to
+            /// look up that release.
             pub const fn latest(mut self) -> Self {
                 self.resource.latest = true;
                 self

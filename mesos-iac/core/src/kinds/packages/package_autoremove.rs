@@ -15,9 +15,9 @@ use crate::model::PackageMaintenance;
 /// ```
 ///
 /// The plan lists every package to remove. The removal runs after the `package` resources and after
-/// [`package_upgrade`](crate::kinds::package_upgrade()). A `package` resource marks its package as manually installed, which
-/// protects it from the removal. If such a resource is ordered after the removal, its package may still look unused.
-/// The removal then fails instead of removing that package.
+/// [`package_upgrade`](crate::kinds::package_upgrade()). A `package` resource marks its package as manually installed,
+/// which protects it from the removal. If such a resource is ordered after the removal, its package may still look
+/// unused. The removal then fails instead of removing that package.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.package-autoremove", key = name)]

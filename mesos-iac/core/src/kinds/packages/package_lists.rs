@@ -33,8 +33,8 @@ pub struct PackageListsBuilder(Duration);
 /// ```
 ///
 /// The download runs after the repositories are configured and before packages are installed. Only `.latest()` and
-/// [`package_upgrade`](crate::kinds::package_upgrade()) need this resource. Any other `package` resource downloads the lists
-/// by itself if they do not contain its package.
+/// [`package_upgrade`](crate::kinds::package_upgrade()) need this resource. Any other `package` resource downloads the
+/// lists by itself if they do not contain its package.
 #[reference]
 pub fn package_lists(max_age: Duration) -> PackageListsBuilder {
     PackageListsBuilder(max_age)

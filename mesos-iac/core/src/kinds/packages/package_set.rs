@@ -25,6 +25,7 @@ pub fn packages<N: Into<String>>(names: impl IntoIterator<Item = N>) -> Packages
     Packages(names.into_iter().map(|name| package(name)).collect())
 }
 
+#[reference]
 impl<A> Packages<A> {
     /// Changes the declaration of each package, for example to add options or dependencies.
     pub fn each<B: Add>(self, change: impl FnMut(A) -> B) -> Packages<B> {

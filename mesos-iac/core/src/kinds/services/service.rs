@@ -50,8 +50,7 @@ pub struct Service {
     /// process sleeps, listens on a TCP port and has no other socket. For a service that tells systemd when it is
     /// ready, the default is not to watch. For any service that was in a failed state before the start, the default is
     /// three seconds. Set a longer time for a program that takes longer to fail.
-    // Time to watch the service after a start or restart. Earlier releases lack this field. Omit it when it is unset,
-    // so that the serialized catalog and its digest stay the same across releases.
+    // Earlier releases lack this field. Omit it when it is unset, so that the catalog and its digest stay the same.
     #[param(method = watch_for(time))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     watch: Option<Duration>,

@@ -12,8 +12,8 @@ pub struct Guard {
 }
 
 /// A value that can be used as a guard: a command line as an array of words, a [`Probe`], or a
-/// [`command`](crate::kinds::command()) without guards of its own. During planning, a guard runs only if it is marked as
-/// read-only.
+/// [`command`](crate::kinds::command()) without guards of its own. During planning, a guard runs only if it is marked
+/// as read-only.
 pub trait IntoGuard {
     /// Converts the value to a guard.
     ///

@@ -108,6 +108,7 @@ impl Converge for Filesystem {
     });
 
     fn validate(&self) -> Result<()> {
+        AbsPath::new(&self.device)?;
         let max = self.tools()?.max_label;
         match &self.label {
             Some(label) if with_sample_values(label).len() > max => Err(invalid_error(

@@ -61,8 +61,8 @@ macro_rules! tool_methods {
     ($builder:ident) => {
         #[reference]
         impl $builder {
-            /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns the
-            /// directory.
+            /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns
+            /// the directory.
             pub fn user<D>(mut self, user: impl Text<D>) -> Self {
                 let user = user.as_text();
                 self.tool.set_user(user);

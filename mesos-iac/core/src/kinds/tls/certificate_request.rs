@@ -39,7 +39,8 @@ pub struct CertificateRequestBuilder {
 ///
 /// The host needs OpenSSL 1.1.1 or later. The request is replaced if its key, subject or names differ from the
 /// declaration. To avoid data loss, the resource fails if the existing file contains a private key, or has content but
-/// no PEM request. A [`certificate`](crate::kinds::certificate()) needs no request if its private key is on the same host.
+/// no PEM request. A [`certificate`](crate::kinds::certificate()) needs no request if its private key is on the same
+/// host.
 #[reference]
 pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder {
     let path = path.into();

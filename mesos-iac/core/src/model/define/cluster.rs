@@ -418,9 +418,10 @@ impl ClusterBuilder {
     /// Prevents roles from seeing hosts in other environments. For example, a load balancer in `staging` then never
     /// finds the app servers of `production`.
     ///
-    /// With this setting, [`Cx::hosts_with`](crate::model::Cx::hosts_with), [`Cx::hosts_where`](crate::model::Cx::hosts_where) and
-    /// [`Cx::endpoints`](crate::model::Cx::endpoints) return only hosts that are in the caller's environment or have no
-    /// environment. If the caller's host has no environment, all hosts remain visible.
+    /// With this setting, [`Cx::hosts_with`](crate::model::Cx::hosts_with),
+    /// [`Cx::hosts_where`](crate::model::Cx::hosts_where) and [`Cx::endpoints`](crate::model::Cx::endpoints) return
+    /// only hosts that are in the caller's environment or have no environment. If the caller's host has no environment,
+    /// all hosts remain visible.
     ///
     /// ```
     /// # use mesos_iac::prelude::*;
@@ -461,7 +462,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Adds hosts declared with [`host`](crate::model::host()), [`hosts`](crate::model::hosts()) or an enum with `#[derive(Hosts)]`.
+    /// Adds hosts declared with [`host`](crate::model::host()), [`hosts`](crate::model::hosts()) or an enum with
+    /// `#[derive(Hosts)]`.
     pub fn hosts(mut self, hosts: impl Into<Hosts>) -> Self {
         let hosts = hosts.into();
         self.hosts.extend(hosts.hosts);

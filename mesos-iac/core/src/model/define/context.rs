@@ -512,8 +512,8 @@ impl<'w> Cx<'w> {
     /// Declares a value that this host reads during each run.
     ///
     /// By default, the host reads the value after applying the resource that provides the observed file or program. An
-    /// observation created with [`completed`](crate::model::completed) instead waits for all resources that the role has
-    /// declared so far.
+    /// observation created with [`completed`](crate::model::completed) instead waits for all resources that the role
+    /// has declared so far.
     ///
     /// # Errors
     /// The path, the command or an option of the observation is invalid.

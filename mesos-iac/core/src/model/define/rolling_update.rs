@@ -166,8 +166,8 @@ impl RollingUpdate {
         self
     }
 
-    /// Adds a check that a host must pass within the [`timeout`](Self::timeout) after its first installation of the role.
-    /// The check runs after all rolling updates of the run.
+    /// Adds a check that a host must pass within the [`timeout`](Self::timeout) after its first installation of the
+    /// role. The check runs after all rolling updates of the run.
     pub fn install_check(mut self, check: impl Into<HostCheck>) -> Self {
         self.install_checks.push(check.into());
         self
@@ -193,7 +193,8 @@ impl RollingUpdate {
         self
     }
 
-    /// Creates a rolling update from the [`Rollout`] that [`Declares::rollout`](crate::model::Declares::rollout) returns.
+    /// Creates a rolling update from the [`Rollout`] that [`Declares::rollout`](crate::model::Declares::rollout)
+    /// returns.
     ///
     /// The rollout's gate becomes the health check. [`Gate::Http`] and [`Gate::Unit`] are built in, but cannot identify
     /// a leader. Any other gate needs a [`GateRegistration`]; without one, the update has no health check.

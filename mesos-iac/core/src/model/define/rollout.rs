@@ -2,8 +2,8 @@ use serde::Serialize;
 use std::fmt;
 
 /// The constraints for a rolling update of a role's hosts: their order, how many may be down at once, and the health
-/// check. Returned by [`Declares::rollout`](crate::model::Declares::rollout). [`RollingUpdate`](crate::model::RollingUpdate) has
-/// further settings.
+/// check. Returned by [`Declares::rollout`](crate::model::Declares::rollout).
+/// [`RollingUpdate`](crate::model::RollingUpdate) has further settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Rollout {
     /// The order of the hosts.
@@ -55,8 +55,8 @@ pub enum Gate {
         /// The HTTP port of the master.
         port: u16,
     },
-    /// Passes if the leading master has accepted the Mesos agent. If that master cannot be asked, passes if the agent has
-    /// found it.
+    /// Passes if the leading master has accepted the Mesos agent. If that master cannot be asked, passes if the agent
+    /// has found it.
     MesosAgent {
         /// The HTTP port of the agent.
         port: u16,

@@ -14,8 +14,8 @@ use std::ops::Range;
 ///
 /// The search finds the whole value, with or without surrounding white space. It also finds each line of at least four
 /// bytes, and any fragment of at least eight bytes. Values that were escaped once or twice with a
-/// [`SecretForm`](crate::model::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are not
-/// found.
+/// [`SecretForm`](crate::model::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are
+/// not found.
 ///
 /// In a private key, only the secret numbers are redacted. The other parts of the key are public, because they also
 /// occur in its certificate.

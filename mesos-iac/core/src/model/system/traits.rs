@@ -428,7 +428,8 @@ pub trait ReadSystem: Send + Sync {
     ///
     /// # Errors
     /// The server can't be reached in time, or the response is invalid or larger than
-    /// [`MOST_HTTP_BYTES`](crate::model::MOST_HTTP_BYTES). A response with a status such as 404 or 500 is returned as `Ok`.
+    /// [`MOST_HTTP_BYTES`](crate::model::MOST_HTTP_BYTES). A response with a status such as 404 or 500 is returned as
+    /// `Ok`.
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
         Err(SystemError::Unknowable {
             system: "this system".into(),
