@@ -96,7 +96,7 @@ pub(super) fn reservation_limits_smaller_resources(bed: &Bed) {
     cluster.call("RESERVE_RESOURCES", "a2", reservation.clone());
     let is_stored = || bed.succeeds_on("a2", "grep -r database /var/lib/mesos/meta/resources/*.state");
     eventually("the reservation", Duration::from_secs(30), is_stored);
-    cluster.setup.agents.resources = "cpus:2;mem:512;disk:1024".to_owned();
+    "cpus:2;mem:512;disk:1024".clone_into(&mut cluster.setup.agents.resources);
     cluster.setup.agents.tasks_may_be_lost = true;
     cluster.run(&["apply"], 4).assert_output_contains("database");
     tasks.assert_running_on(&AGENTS);

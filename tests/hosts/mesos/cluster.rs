@@ -25,12 +25,12 @@ pub(super) fn strings(words: &[&str]) -> Vec<String> {
 }
 
 /// Script that makes the Mesos agent of a host see only version 2 of control groups, whatever the machine has.
-pub(super) const HIDE_CGROUP_V1: &str = r#"mkdir -p /etc/systemd/system/mesos-slave.service.d &&
+pub(super) const HIDE_CGROUP_V1: &str = r"mkdir -p /etc/systemd/system/mesos-slave.service.d &&
 cat >/etc/systemd/system/mesos-slave.service.d/cgroup-v2.conf <<'END'
 [Service]
 ExecStart=
 ExecStart=/usr/bin/unshare --mount sh -ec 'umount --recursive --lazy /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec mesos-init-wrapper slave'
-END"#;
+END";
 
 pub(super) struct Cluster<'b> {
     pub(super) bed: &'b Bed,
