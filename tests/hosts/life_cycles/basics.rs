@@ -9,6 +9,7 @@ pub(super) fn groups() -> Vec<Group> {
     vec![
         CASES.group("basics", &["basics-1"], TESTS).quick(),
         CASES.group("basics-rocky", &["basics-2:rocky9"], RPM_TESTS),
+        CASES.group("agent", &["basics-3"], AGENT_TESTS).needs_agent().quick(),
     ]
 }
 
@@ -80,15 +81,6 @@ const TESTS: &[Test] = &[
         }
         .verify(host);
     }),
-    ("installed_agent", |host| {
-        LifeCycle {
-            case: "agent",
-            is_applied: "cmp /usr/local/bin/mesos-iac-agent /var/lib/mesos-iac/agents/*",
-            drift: "echo edited >/usr/local/bin/mesos-iac-agent",
-            pruning: Pruning::Undoes("test ! -e /usr/local/bin/mesos-iac-agent"),
-        }
-        .verify(host);
-    }),
     ("apt_pin", |host| {
         LifeCycle {
             case: "apt-pin",
@@ -109,6 +101,17 @@ const TESTS: &[Test] = &[
         .verify(host);
     }),
 ];
+
+// The test program is larger than a file may be, so it cannot install itself.
+const AGENT_TESTS: &[Test] = &[("installed_agent", |host| {
+    LifeCycle {
+        case: "agent",
+        is_applied: "cmp /usr/local/bin/mesos-iac-agent /var/lib/mesos-iac/agents/*",
+        drift: "echo edited >/usr/local/bin/mesos-iac-agent",
+        pruning: Pruning::Undoes("test ! -e /usr/local/bin/mesos-iac-agent"),
+    }
+    .verify(&host.with_static_agent());
+})];
 
 const RPM_TESTS: &[Test] = &[("yum_repository", |host| {
     LifeCycle {
