@@ -122,11 +122,16 @@ impl AgentState {
     }
 }
 
+/// Uncertainty of the time that a master reports, which has whole seconds.
+const CLOCK_RESOLUTION_SECONDS: f64 = 1.2;
+
 /// Entry of an agent in the list of the leading master.
 pub(super) struct Registration {
     entry: Json,
     /// True if the master accepted the agent after the last start of the agent.
     is_current: bool,
+    /// True if the registration is so new that it would also count for an agent that restarted now.
+    pub(super) is_recent: bool,
 }
 
 /// Drain status of a Mesos agent, as reported by the leading master.
@@ -157,6 +162,10 @@ impl Registration {
             let is_after_start = |field| entry[field].as_f64().is_some_and(|time| time >= start);
             Self {
                 is_current: is_after_start("registered_time") || is_after_start("reregistered_time"),
+                is_recent: ["registered_time", "reregistered_time"].into_iter().any(|field| {
+                    let times = master_time.zip(entry[field].as_f64());
+                    times.is_some_and(|(now, registered)| now - registered < CLOCK_RESOLUTION_SECONDS)
+                }),
                 entry: entry.clone(),
             }
         }))

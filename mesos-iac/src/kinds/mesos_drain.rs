@@ -156,6 +156,7 @@ struct AcceptedAgent<'s> {
     state: AgentState,
     leader: Client<'s>,
     status: DrainStatus,
+    is_recent: bool,
 }
 
 impl MesosDrain {
@@ -178,6 +179,7 @@ impl MesosDrain {
         let registration = Registration::read(&leader, &state)?.filter(Registration::is_connected);
         Ok(registration.map(|registration| AcceptedAgent {
             status: registration.drain_status(),
+            is_recent: registration.is_recent,
             state,
             leader,
         }))
@@ -189,11 +191,11 @@ impl MesosDrain {
     }
 
     /// Gives a running agent time to register with a new leader. An agent that the leader refuses passes after that
-    /// time.
+    /// time. Also lets a new registration age, so that it cannot pass for the one after the restart.
     fn await_registration(&self, system: &dyn ReadSystem) -> Result<Check> {
         let started = Instant::now();
         while started.elapsed() < REGISTRATION_TIMEOUT
-            && self.find_accepted_agent(system)?.is_none()
+            && self.find_accepted_agent(system)?.is_none_or(|agent| agent.is_recent)
             && AgentState::read_if_running(&self.agent, system)?.is_some()
         {
             std::thread::sleep(POLL_INTERVAL);
@@ -234,7 +236,9 @@ impl MesosDrain {
     }
 
     fn start_drain(&self, system: &dyn System) -> Result<()> {
-        let AcceptedAgent { state, leader, status } = self.require_accepted_agent(system)?;
+        let AcceptedAgent {
+            state, leader, status, ..
+        } = self.require_accepted_agent(system)?;
         if !self.uses_drain_call(&state) {
             return self.add_maintenance_window(&leader, &MachineId::of(&state), system);
         }
@@ -360,6 +364,7 @@ impl MesosDrain {
             state: agent,
             leader,
             status,
+            ..
         } = self.require_accepted_agent(system)?;
         // Reactivate the agent only if it still has the ID that was drained. An agent that has registered with a new ID
         // is already active.
