@@ -22,7 +22,7 @@ pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, Transpo
         .env_clear()
         .env("PATH", COMMAND_SEARCH_PATH)
         .current_dir("/");
-    let started = process::start(&mut shell, host, |status, _| {
+    let started = process::start(&mut shell, host, |process::Ended { status, .. }| {
         Ok(match status.code() {
             Some(code) => ExitStatus::exited(code.cast_unsigned()),
             None => ExitStatus::signalled(status.signal().unwrap_or_default().to_string()),

@@ -1,7 +1,6 @@
 //! Runs commands through the user's OpenSSH client, with one `ssh` process per command.
 
 use std::ffi::OsString;
-use std::process::ExitStatus as ProcessStatus;
 
 use tokio::process::Command;
 
@@ -10,6 +9,7 @@ use super::error::TransportError;
 use super::known_hosts::HostRecords;
 use super::openssh_arguments::build_ssh_arguments;
 use super::openssh_failure::parse_transport_error;
+use super::process::Ended;
 use super::target::{LoginKeys, SshOptions, Target};
 
 /// A session that uses the OpenSSH client. It holds only the client's arguments, because each command starts its own
@@ -66,7 +66,7 @@ impl OpenSshSession {
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());
-        let interpret = move |status, tail: &[u8]| interpret_exit_status(status, &target, &options, tail);
+        let interpret = move |ended| interpret_exit_status(&ended, &target, &options);
         super::process::start(&mut process, &self.target.host, interpret).map_err(|error| TransportError::OpenSsh {
             host: self.target.host.clone(),
             program: self.options.openssh_program.clone(),
@@ -79,18 +79,42 @@ impl OpenSshSession {
     }
 }
 
-fn interpret_exit_status(
-    status: ProcessStatus,
-    target: &Target,
-    options: &SshOptions,
-    tail: &[u8],
-) -> Result<ExitStatus, TransportError> {
+fn interpret_exit_status(ended: &Ended, target: &Target, options: &SshOptions) -> Result<ExitStatus, TransportError> {
+    let status = ended.status;
     match status.code() {
-        Some(255) => Err(parse_transport_error(target, options, &String::from_utf8_lossy(tail))),
+        Some(255) => Err(
+            match parse_transport_error(target, options, &String::from_utf8_lossy(&ended.stderr_tail)) {
+                // The client has the same words for a connection that breaks before the login and after it.
+                TransportError::Handshake { host, why, .. } if ended.has_output => TransportError::Lost { host, why },
+                error => error,
+            },
+        ),
         Some(code) => Ok(ExitStatus::exited(code.cast_unsigned())),
         None => Err(TransportError::Lost {
             host: target.host.clone(),
             why: format!("{}: {status}", options.openssh_program.display()),
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt as _;
+
+    use super::*;
+    use crate::transport::openssh_failure::tests::options;
+    use crate::transport::target::tests::target;
+
+    #[test]
+    fn reset_after_output_is_a_lost_connection() {
+        for (has_output, kind) in [(false, "handshake"), (true, "lost")] {
+            let ended = Ended {
+                status: std::process::ExitStatus::from_raw(255 << 8),
+                has_output,
+                stderr_tail: b"Connection reset by 192.0.2.1 port 22\r\n".to_vec(),
+            };
+            let result = interpret_exit_status(&ended, &target("zk1", "192.0.2.1", 22), &options());
+            assert_eq!(result.unwrap_err().kind(), kind);
+        }
     }
 }

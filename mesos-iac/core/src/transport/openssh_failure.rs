@@ -158,13 +158,13 @@ fn find_known_key_location(output: &str) -> Option<Place> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::time::Duration;
 
     use super::super::target::tests::target;
     use super::*;
 
-    fn options() -> SshOptions {
+    pub(in crate::transport) fn options() -> SshOptions {
         SshOptions {
             known_hosts: vec!["/known_hosts".into()],
             identities: Vec::new(),

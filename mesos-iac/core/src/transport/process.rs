@@ -17,12 +17,20 @@ const STDERR_TAIL_SIZE: usize = 16 * 1024;
 /// process behind, which may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Starts a process and returns a channel to it. When the process ends, `interpret` receives its exit status and the
-/// last part of its standard error, and returns the channel's result.
+/// What is known about a process when it has ended.
+pub(super) struct Ended {
+    pub(super) status: ProcessStatus,
+    /// `true` if the process wrote to its standard output.
+    pub(super) has_output: bool,
+    /// The last [`STDERR_TAIL_SIZE`] bytes of its standard error.
+    pub(super) stderr_tail: Vec<u8>,
+}
+
+/// Starts a process and returns a channel to it. When the process ends, `interpret` returns the channel's result.
 pub(super) fn start(
     command: &mut Command,
     host: &str,
-    interpret: impl FnOnce(ProcessStatus, &[u8]) -> Result<ExitStatus, TransportError> + Send + 'static,
+    interpret: impl FnOnce(Ended) -> Result<ExitStatus, TransportError> + Send + 'static,
 ) -> std::io::Result<Channel> {
     let child = command
         .stdin(Stdio::piped())
@@ -42,12 +50,12 @@ async fn transfer_until_exit(
     mut child: Child,
     ends: TransportEnds,
     host: String,
-    interpret: impl FnOnce(ProcessStatus, &[u8]) -> Result<ExitStatus, TransportError>,
+    interpret: impl FnOnce(Ended) -> Result<ExitStatus, TransportError>,
 ) {
     let (input, output, errors) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (ended, has_ended) = watch::channel(false);
     let work = async {
-        let (status, (), tail, ()) = tokio::join!(
+        let (status, has_output, stderr_tail, ()) = tokio::join!(
             async {
                 let status = child.wait().await;
                 ended.send_replace(true);
@@ -58,7 +66,11 @@ async fn transfer_until_exit(
             forward_input(input, ends.input, has_ended.clone()),
         );
         let status = match status {
-            Ok(status) => interpret(status, &tail),
+            Ok(status) => interpret(Ended {
+                status,
+                has_output,
+                stderr_tail,
+            }),
             Err(error) => Err(TransportError::Lost {
                 host,
                 why: error.to_string(),
@@ -90,12 +102,16 @@ async fn forward_input(pipe: Option<ChildStdin>, mut input: DuplexStream, mut ha
     }
 }
 
-async fn forward_output(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) {
-    let Some(mut pipe) = pipe else { return };
+/// Forwards standard output, and returns `true` if there was any.
+async fn forward_output(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) -> bool {
+    let Some(mut pipe) = pipe else { return false };
     let mut buffer = vec![0; CHUNK_BYTES];
+    let mut has_output = false;
     while let Ok(length @ 1..) = pipe.read(&mut buffer).await {
+        has_output = true;
         output.send(Ok(buffer[..length].to_vec())).await;
     }
+    has_output
 }
 
 /// Forwards standard error, and returns the last [`STDERR_TAIL_SIZE`] bytes.
