@@ -9,7 +9,10 @@ pub(super) fn groups() -> Vec<Group> {
     vec![
         CASES.group("basics", &["basics-1"], TESTS).quick(),
         CASES.group("basics-rocky", &["basics-2:rocky9"], RPM_TESTS),
-        CASES.group("agent", &["basics-3"], AGENT_TESTS).needs_agent().quick(),
+        CASES
+            .group("basics-agent", &["basics-3"], AGENT_TESTS)
+            .needs_agent()
+            .quick(),
     ]
 }
 
