@@ -17,7 +17,7 @@ const STDERR_TAIL_SIZE: usize = 16 * 1024;
 /// process behind, which may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What is known about a process when it has ended.
+/// The result of a process that has ended.
 pub(super) struct Ended {
     pub(super) status: ProcessStatus,
     /// `true` if the process wrote to its standard output.
