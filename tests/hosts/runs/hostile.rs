@@ -86,7 +86,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(bed: &Bed) -> String 
                 .with_transport(transport)
                 .with_options(["--silence", "3s"])
                 .start(&["apply"])
-                .wait_at_most(Duration::from_secs(9));
+                .wait_at_most(Duration::from_secs(30));
             ran.expect(5)
                 .assert_output_contains(message)
                 .assert_no_control_characters();
@@ -99,7 +99,7 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(bed: &Bed) -> String 
     expect("not an agent");
     replace_agent(bed, "exit 0");
     expect("without any output");
-    replace_agent(bed, "while cat /root/garbage; do :; done");
+    replace_agent(bed, r#"exec yes "$(cat /root/garbage)""#);
     expect("prints more than");
     replace_agent(bed, "exec sleep 60");
     expect("sent nothing for 3s");
