@@ -1,6 +1,6 @@
 //! A web shop on Debian and Rocky Linux. Its server roles find each other, so a new app server needs no other edit.
 //!
-//! Try it with `DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop`.
+//! Try it with `DATABASE_PASSWORD=Xk3vq8Tz cargo run --example web_shop -- apply --sandbox target/shop`.
 
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;

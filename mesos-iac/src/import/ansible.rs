@@ -106,6 +106,8 @@ impl<'a> Setting<'a> {
     fn id(&self) -> SettingId {
         let value = &self.variable.value;
         let text = match value.text() {
+            // Aliases of YAML can expand a few lines to millions of values, which are too many to search for passwords.
+            None if count_values(value) > MAX_SHOWN_VALUES => "(a large value)".to_owned(),
             _ if self.is_secret() => PASSWORD_PLACEHOLDER.to_owned(),
             Some(text) => text.to_owned(),
             None => value.to_json().to_string(),
@@ -166,7 +168,16 @@ struct Importer<'a> {
 
 impl<'a> Importer<'a> {
     fn import_host(&mut self, entry: &'a InventoryHost) -> Option<ImportedHost<'a>> {
-        let mut host = built!(host(entry.name.as_str()));
+        let mut host = built!(host(super::imported_host_name(&entry.name).as_str()));
+        if entry.name.contains(':')
+            && !self
+                .inventory
+                .variables(entry)
+                .into_values()
+                .any(|variable| CONNECTION_VARIABLES[0].contains(&variable.name.as_str()))
+        {
+            host = call!(host, connect(entry.name.as_str()));
+        }
         let error = find_host_error(&host);
         self.program.record_item_at(
             &entry.at,
@@ -195,6 +206,14 @@ impl<'a> Importer<'a> {
                 };
             self.outcomes.insert(setting.id(), outcome);
         }
+        let is_built_in = |name: &String, setting: &mut Setting<'_>| {
+            *name == setting.variable.name && setting.variable.is_built_in_setting()
+        };
+        self.outcomes.extend(
+            settings
+                .extract_if(.., is_built_in)
+                .map(|(_, setting)| (setting.id(), Outcome::Carried)),
+        );
         let group = self.inventory.groups_of(entry).last().map(|group| group.name.as_str());
         let appliance = group.filter(|name| *name != "ungrouped");
         if let Some(name) = appliance {
@@ -258,6 +277,15 @@ impl<'a> Importer<'a> {
                     self.site.type_of(name).is_some()
                 });
                 self.site.declare(&name, AttributeType::Flag);
+                let (own, others): (Vec<_>, Vec<_>) = in_group
+                    .iter()
+                    .partition(|member| member.appliance == Some(&group.name));
+                if !own.is_empty() {
+                    let others: Vec<&str> = others.iter().map(|member| member.entry.name.as_str()).collect();
+                    self.program.add_todo(format!(
+"the appliance {} lacks these hosts of its group, because a host has one appliance: {}; give the group its roles \
+ with the attribute {name}", group.name, others.join(", ")));
+                }
                 for member in in_group {
                     member.host.code = member
                         .host
@@ -373,5 +401,16 @@ fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option
         ("connection", "local") => Some(call!(host, connect("local"))),
         ("connection", "ssh" | "smart" | "paramiko" | "paramiko_ssh") => Some(host),
         _ => None,
+    }
+}
+
+/// Maximum number of values of a list that the first comment of the program repeats.
+const MAX_SHOWN_VALUES: usize = 1000;
+
+fn count_values(data: &Data) -> usize {
+    match data {
+        Data::List(items) => items.iter().map(|item| count_values(&item.value)).sum(),
+        Data::Map(entries) => entries.iter().map(|entry| count_values(&entry.value)).sum(),
+        _ => 1,
     }
 }

@@ -60,14 +60,15 @@ mesos_iac_core::program_command!(ImportCommand::command, run);
 fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     let import =
         ImportCommand::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
-    let conversion = convert(import, &cx)?;
+    let mut remarks = String::new();
+    let conversion = convert(import, &cx, &mut remarks)?;
     let mut output = CommandOutput::new(match cx.wants_json() {
         true => format!("{}\n", serde_json::json!(conversion)),
         false => conversion.program.clone(),
     });
     let todos = conversion.todos.len() + conversion.errors.len();
     output.remarks = format!(
-        "import: {}, {todos} to do; see the first comment of the program\n",
+        "{remarks}import: {}, {todos} to do; see the first comment of the program\n",
         conversion.summary()
     );
     if !conversion.is_complete() {
@@ -76,10 +77,10 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     Ok(output)
 }
 
-fn convert(import: ImportCommand, cx: &CommandCx<'_>) -> Result<Conversion, CommandError> {
+fn convert(import: ImportCommand, cx: &CommandCx<'_>, remarks: &mut String) -> Result<Conversion, CommandError> {
     Ok(match import {
-        ImportCommand::Stacki { files, release } => stacki::convert(&read_source_files(&files)?, release)?,
-        ImportCommand::Bde { files } => bde::convert(&read_source_files(&files)?)?,
+        ImportCommand::Stacki { files, release } => stacki::convert(&read_source_files(&files, remarks)?, release)?,
+        ImportCommand::Bde { files } => bde::convert(&read_source_files(&files, remarks)?)?,
         ImportCommand::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
         ImportCommand::Marathon {
             sources,
@@ -95,7 +96,7 @@ fn convert(import: ImportCommand, cx: &CommandCx<'_>) -> Result<Conversion, Comm
                     marathon::convert_server(url, credentials.as_ref())?
                 }
                 files if !has_url && credentials_from.is_none() => {
-                    marathon::convert(&read_source_files(files)?, marathon_version)?
+                    marathon::convert(&read_source_files(files, remarks)?, marathon_version)?
                 }
                 _ => {
                     let error = CommandError::usage("invalid arguments: expected either files or one URL");
@@ -114,17 +115,23 @@ fn parse_secret_source(text: &str) -> Result<SecretSource, CommandError> {
         .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))
 }
 
-fn read_source_files(paths: &[String]) -> Result<Vec<SourceFile>, CommandError> {
+fn read_source_files(paths: &[String], remarks: &mut String) -> Result<Vec<SourceFile>, CommandError> {
     let read = |path: &String| {
         let error = |reason: String| {
             CommandError::usage(format!("cannot read {path}: {reason}")).hint("pass the path of a text file in UTF-8")
         };
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         let limit = MAX_FILE_MIB << 20;
-        let length = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text));
+        let length = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
         match length.map_err(|reason| error(reason.to_string()))? as u64 > limit {
             true => Err(error(format!("expected at most {MAX_FILE_MIB} MiB"))),
-            false => Ok(SourceFile::new(path, &text)),
+            false => {
+                let (text, guessed) = super::decode_text(&bytes);
+                remarks.extend(guessed.map(|line| {
+                    format!("warning: {path}:{line}: the file is not UTF-8, so it is read as Windows-1252\n")
+                }));
+                Ok(SourceFile::new(path, &text))
+            }
         }
     };
     paths.iter().map(read).collect()

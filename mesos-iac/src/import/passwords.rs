@@ -54,7 +54,8 @@ const HARMLESS_ENDINGS: [&str; 12] = [
 
 /// Configuration keywords that are never treated as passwords. Examples are `files` in the line `passwd: files` of
 /// `nsswitch.conf`, and `required` in PAM's `password required …`.
-const HARMLESS_VALUES: [&str; 13] = [
+const HARMLESS_VALUES: [&str; 14] = [
+    "builtin",
     "yes",
     "no",
     "true",
@@ -123,23 +124,39 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     let has_last_word = words
         .last()
         .is_some_and(|last| SECRET_SUFFIXES.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
-    (is_camel_case || has_last_word || SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part)))
+    let has_inner_word = words
+        .windows(2)
+        .any(|pair| pair[0] != "proxy" && ["pass", "pw", "psk"].contains(&pair[1]));
+    let is_setting = words.len() > 1
+        && words
+            .last()
+            .is_some_and(|last| SETTING_WORDS.split(' ').any(|word| word == *last))
+        || joined.ends_with("dialog");
+    !is_setting
+        && (is_camel_case
+            || has_last_word
+            || has_inner_word
+            || SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part)))
         && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
 }
 
 /// Returns whether `value` is a secret: either `name` suggests one, or `value` contains a password.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
-    let is_setting =
-        value.is_empty() || is_standard_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
+    let is_setting = value.is_empty()
+        || is_standard_path(value)
+        || is_plain_url(value)
+        || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
     is_secret_name(name) && !is_setting || !find_passwords(value).is_empty()
 }
 
 /// Returns whether a value is a path below a standard directory such as `/etc`. Such a value may name a key file, but
 /// is not a secret itself.
 fn is_standard_path(value: &str) -> bool {
-    ["/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/."]
-        .iter()
-        .any(|start| value.starts_with(start))
+    [
+        "/bin/", "/sbin/", "/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/.",
+    ]
+    .iter()
+    .any(|start| value.starts_with(start))
         && value.chars().all(|c| c.is_ascii_alphanumeric() || "/._-~".contains(c))
 }
 
@@ -158,7 +175,12 @@ fn is_harmless(value: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.'))
     };
     let first_word = value.split_whitespace().next();
+    let is_column_type = ["varchar(", "char("]
+        .iter()
+        .any(|start| value.to_lowercase().starts_with(start));
     entity.or(variable).is_some_and(is_name)
+        || is_column_type
+        || is_plain_url(value)
         || is_standard_path(value)
         || first_word.is_none_or(|word| HARMLESS_VALUES.contains(&word.to_lowercase().as_str()))
 }
@@ -236,4 +258,17 @@ pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
         hidden.replace_range(range, &lines.collect::<Vec<_>>().join("\n"));
     }
     hidden
+}
+
+/// The last words of settings about secrets, such as `password_max_days`.
+const SETTING_WORDS: &str = "age algorithm command count days encryption endpoint expiry format header history \
+    interval len lifetime max method min name policy program retries size type uri";
+
+/// Returns whether a value is a URL without a login, a query, or a part that is long enough to be a token.
+fn is_plain_url(value: &str) -> bool {
+    let is_plain = |part: &str| part.len() < 20 && part.chars().all(|c| c.is_ascii_alphanumeric() || "-_:".contains(c));
+    value
+        .strip_prefix("https://")
+        .or_else(|| value.strip_prefix("http://"))
+        .is_some_and(|rest| rest.split(['/', '.']).all(is_plain))
 }

@@ -56,6 +56,7 @@ pub(super) struct Program {
     /// Comments copied from the imported files, each with its file name and line number.
     remarks: Vec<(String, usize, String)>,
     todos: Vec<String>,
+    known_todos: BTreeSet<String>,
     items: Vec<SourceItem>,
     secret_variables: BTreeSet<String>,
     placeholder_addresses: u32,
@@ -107,7 +108,7 @@ impl Program {
     /// lack.
     pub(super) fn add_todo(&mut self, text: impl Into<String>) {
         let text = text.into();
-        if !self.todos.contains(&text) {
+        if self.known_todos.insert(text.clone()) {
             self.todos.push(text);
         }
     }
@@ -181,13 +182,12 @@ impl Program {
 
 /// Returns the errors that the command `check` would report for a cluster.
 pub(super) fn find_check_errors(cluster: ClusterBuilder) -> Problems {
-    match cluster.build() {
-        Err(error) => error_to_problems(error),
-        Ok(cluster) => match cluster.compile() {
-            Err(problems) => problems,
-            Ok(compiled) => lint::check(&cluster, &compiled).errors(),
-        },
-    }
+    check_cluster(cluster).map_or_else(|problems| problems, |findings| findings.errors())
+}
+
+pub(super) fn check_cluster(cluster: ClusterBuilder) -> Result<lint::Findings, Problems> {
+    let cluster = cluster.build().map_err(error_to_problems)?;
+    Ok(lint::check(&cluster, &cluster.compile()?))
 }
 
 /// Builds and compiles a cluster, and returns the first error. Does not run the lints.

@@ -3,7 +3,7 @@
 use super::code::{MethodChain, make_unique_name, to_identifier};
 use super::program::Program;
 use crate::model::registry;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 /// Words that are reserved in Rust or in templates.
@@ -76,7 +76,11 @@ pub(super) fn append_set_calls(code: MethodChain, values: Vec<[String; 2]>) -> M
 /// Fields of the struct `Site`, which declares the attributes in the generated program. Maps each attribute name from
 /// the imported files to the name and type of its Rust field.
 #[derive(Debug, Default)]
-pub(super) struct SiteFields(BTreeMap<String, (String, AttributeType)>);
+pub(super) struct SiteFields {
+    /// The field and the type of each attribute, by its imported name.
+    attributes: BTreeMap<String, (String, AttributeType)>,
+    fields: BTreeSet<String>,
+}
 
 impl SiteFields {
     pub(super) fn declare(&mut self, name: &str, of_type: AttributeType) {
@@ -84,16 +88,17 @@ impl SiteFields {
         if RESERVED_WORDS.split(' ').any(|word| word == field) {
             field.push_str("_value");
         }
-        let field = make_unique_name(&field, |field| self.0.values().any(|(taken, _)| taken == field));
-        self.0.insert(name.to_owned(), (field, of_type));
+        let field = make_unique_name(&field, |field| self.fields.contains(field));
+        self.fields.insert(field.clone());
+        self.attributes.insert(name.to_owned(), (field, of_type));
     }
 
     pub(super) fn type_of(&self, name: &str) -> Option<AttributeType> {
-        self.0.get(name).map(|(_, of_type)| *of_type)
+        self.attributes.get(name).map(|(_, of_type)| *of_type)
     }
 
     pub(super) fn field_name(&self, name: &str) -> &str {
-        self.0.get(name).map_or("", |(field, _)| field)
+        self.attributes.get(name).map_or("", |(field, _)| field)
     }
 
     pub(super) fn attribute_key_expression(&self, name: &str) -> String {
@@ -103,13 +108,20 @@ impl SiteFields {
     /// Inserts the declaration of `struct Site` at the start of the generated program, if the program uses attributes
     /// or templates.
     pub(super) fn add_to_program(&self, program: &mut Program) {
-        if self.0.is_empty() && !program.declarations.iter().any(|code| code.contains("template!(")) {
+        if self.attributes.is_empty() && !program.declarations.iter().any(|code| code.contains("template!(")) {
             return;
         }
         let mut lines = vec!["#[derive(Attributes)]\nstruct Site {".to_owned()];
-        for (name, (field, of_type)) in &self.0 {
-            let mut options =
-                Vec::from_iter((name != field && is_name_available(name)).then(|| format!("name = {name:?}")));
+        for (name, (field, of_type)) in &self.attributes {
+            // An attribute whose name is not available takes the name of its field, unless another attribute has that name.
+            let is_taken =
+                |other: &str| self.attributes.contains_key(other) || other != field && self.fields.contains(other);
+            let own = if name == field || is_name_available(name) {
+                name.clone()
+            } else {
+                make_unique_name(field, is_taken)
+            };
+            let mut options = Vec::from_iter((own != *field).then(|| format!("name = {own:?}")));
             options.extend((*of_type == AttributeType::Flag).then(|| "default = false".to_owned()));
             if !options.is_empty() {
                 lines.push(format!("    #[attr({})]", options.join(", ")));

@@ -7,9 +7,10 @@ use crate::model::{
     System, SystemError,
 };
 use crate::words::{CommandLine, SecretText};
+use mesos_iac_core::__private::resolve_host;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::time::{Duration, UNIX_EPOCH};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,7 +41,7 @@ impl DaemonAddress {
                 String::from_utf8_lossy(&output.stdout).trim().to_owned()
             }
         };
-        let addresses = (host.as_str(), port).to_socket_addrs().map(Iterator::collect);
+        let addresses = resolve_host(&host, port);
         addresses.map_err(|error| Error::message(format!("cannot resolve the address {host:?}: {error}")))
     }
 }
@@ -179,8 +180,7 @@ impl Client<'_> {
 
     /// Returns whether `host` and `port` name this daemon.
     pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
-        let addresses = (host, port).to_socket_addrs();
-        addresses.is_ok_and(|mut addresses| addresses.any(|address| address == self.address))
+        resolve_host(host, port).is_ok_and(|addresses| addresses.contains(&self.address))
     }
 
     pub(super) fn require_success(&self, path: &str, response: &HttpAnswer) -> Result<()> {

@@ -2,8 +2,10 @@
 
 use super::serve::Machinery;
 use crate::converge::{Event, UndoOptions, undo_log};
-use crate::model::System;
-use crate::state::{Armed, Hold, KeptReport, Reports, UndoLog, take_back};
+use crate::kinds::File;
+use crate::model::{AfterFailure, Kind as _, LedgerRecord, RefreshAction, RefreshCause, System, Timing, invoke};
+use crate::state::{Armed, Hold, KeptReport, Reports, UndoLog, UndoStep, take_back_and_record};
+use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;
@@ -76,6 +78,7 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
     if armed.is_some() && own.is_some_and(|own| armed.as_ref().is_some_and(|armed| armed.token != own.token)) {
         return Ok(());
     }
+    let mut needs_reboot = false;
     if let Some(Armed { who, began, .. }) = armed {
         let mut lines = Vec::new();
         for run in hold.runs() {
@@ -89,11 +92,78 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
             is_boot,
             tries: MAX_REVERT_ATTEMPTS,
         };
-        let messages = undo_log(&log, &*system, options, &mut |ledger| take_back(state, ledger));
+        let reruns = if is_boot {
+            pending_reruns(&log.steps().unwrap_or_default().0)
+        } else {
+            Vec::new()
+        };
+        let messages = undo_log(&log, &*system, options, &mut |ledger| {
+            take_back_and_record(state, ledger, &reruns)
+        });
+        // A log that is still armed would revert and reboot again at each boot.
+        needs_reboot =
+            is_boot && messages.iter().any(|line| restores_early_file(line)) && matches!(log.armed(), Ok(None));
+        if !reruns.is_empty() {
+            lines.push("the commands that the run reran are pending; the next `apply` runs them again".to_owned());
+        }
+        if needs_reboot {
+            lines.push("rebooted, because the system had already read a restored file".to_owned());
+        }
         lines.splice(0..0, messages);
         let events = lines.into_iter().map(Event::Noted).collect();
         // Ignore an error in storing the report, because the revert itself is already complete.
         Reports::of(state).keep(&KeptReport::new(who, began, events)).ok();
     }
-    system.end_guard().map_err(|error| error.to_string())
+    system.end_guard().map_err(|error| error.to_string())?;
+    if needs_reboot {
+        let reboot = invoke(["systemctl", "--no-block", "reboot"]).map_err(|error| error.to_string())?;
+        system.run_checked(&reboot).map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+/// Returns whether a line of the report names a file that the system reads before the revert starts.
+fn restores_early_file(line: &str) -> bool {
+    const EARLY_FILES: [&str; 9] = [
+        "crypttab",
+        "fstab",
+        "hostname",
+        "modprobe.d/",
+        "modules",
+        "selinux/config",
+        "sysctl.",
+        "systemd/system.conf",
+        "udev/",
+    ];
+    line.strip_prefix("restored /etc/")
+        .is_some_and(|name| EARLY_FILES.iter().any(|start| name.starts_with(start)))
+}
+
+/// Returns records that make the reruns of a reverted run pending. A boot replaces restarts and reloads, but no rerun.
+/// A command cannot run this early, because it may need the network or a service.
+fn pending_reruns(steps: &[UndoStep]) -> Vec<LedgerRecord> {
+    let (mut file, mut records) = (None, Vec::new());
+    for step in steps {
+        match step {
+            UndoStep::Path { path, .. } => file = ResourceId::new(File::KIND, path.as_str()).ok(),
+            UndoStep::Refresh {
+                target,
+                action: RefreshAction::Rerun,
+            } if !target.behavior().is_refreshed_by_boot(RefreshAction::Rerun) => {
+                records.extend(target.id().map(|target| LedgerRecord::Owed {
+                    cause: RefreshCause {
+                        id: file.clone().unwrap_or_else(|| target.clone()),
+                        before: None,
+                    },
+                    target,
+                    action: RefreshAction::Rerun,
+                    timing: Timing::Delayed,
+                    after_failure: AfterFailure::default(),
+                    boot: None,
+                }));
+            }
+            _ => {}
+        }
+    }
+    records
 }

@@ -13,13 +13,15 @@ use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
-use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest};
+use crate::agent::{
+    FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest,
+};
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
-    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
-    resolve_secrets, run_hosts_with_coordinator,
+    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, QueuedTask, SandboxRun, SecretError,
+    Stop, resolve_secrets, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
@@ -33,6 +35,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::channel;
 
 pub(super) type Secrets = BTreeMap<SecretSource, SecretText>;
+
+/// Number of bytes of encoded requests that wait for their hosts. Further requests are encoded when their host starts.
+const MAX_QUEUED_BYTES: usize = 256 << 20;
+
+/// Everything that is sent to the agent of a host.
+struct AgentRequests {
+    /// The encoded requests before `run`.
+    opening: Vec<u8>,
+    run: [Request; 1],
+}
+
+impl AgentRequests {
+    fn encode(&self) -> Result<Vec<u8>, FrameError> {
+        Ok([self.opening.as_slice(), &encode_requests(&self.run)?].concat())
+    }
+}
+
+fn encoding_error(host: &HostName, error: &FrameError) -> CliError {
+    CliError::usage(format!("{host}: cannot encode the catalog: {error}"))
+}
 
 /// Description of a run: the work to do on each host, and how to report the results.
 pub(super) struct RunRequest<'f> {
@@ -279,9 +301,9 @@ impl HostRun<'_> {
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };
-        let mut tasks = Vec::new();
+        let (mut tasks, mut queued_bytes) = (Vec::new(), 0);
         for host in participants {
-            tasks.push(self.build_ssh_task(host, &hosts.secrets)?);
+            tasks.push(self.build_ssh_task(host, &hosts.secrets, &mut queued_bytes)?);
         }
         raise_open_file_limit(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
@@ -295,30 +317,58 @@ impl HostRun<'_> {
         Ok(())
     }
 
-    fn build_ssh_task(&self, participant: &Participant<'_>, secrets: &Secrets) -> Result<HostTask, CliError> {
+    fn build_ssh_task(
+        &self,
+        participant: &Participant<'_>,
+        secrets: &Secrets,
+        queued_bytes: &mut usize,
+    ) -> Result<QueuedTask, CliError> {
         let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
-        let requests = self.encode_agent_requests(participant, secrets, self.request.mode)?;
-        let confirmation = match &self.request.options.confirm {
-            Some(confirm) => Some(Confirmation {
-                requests: self.encode_agent_requests(participant, secrets, Mode::Confirm)?,
-                within: confirm.within.0,
-            }),
+        let encode = |requests: &AgentRequests| {
+            requests
+                .encode()
+                .map_err(|error| encoding_error(participant.name(), &error))
+        };
+        let run = self.agent_requests(participant, secrets, self.request.mode)?;
+        let confirm = match &self.request.options.confirm {
+            Some(confirm) => Some((
+                self.agent_requests(participant, secrets, Mode::Confirm)?,
+                confirm.within.0,
+            )),
             None => None,
         };
-        Ok(HostTask {
-            requests,
-            confirmation,
+        // Encode every request now, so that one that is too large stops the run before it reaches a host.
+        let mut task = HostTask {
+            requests: encode(&run)?,
+            confirmation: match &confirm {
+                Some((requests, within)) => Some(Confirmation {
+                    requests: encode(requests)?,
+                    within: *within,
+                }),
+                None => None,
+            },
             ..host_task(host, &self.target.connection)
+        };
+        *queued_bytes += task.requests.len() * (1 + usize::from(confirm.is_some()));
+        if *queued_bytes <= MAX_QUEUED_BYTES {
+            return Ok(task.into());
+        }
+        (task.requests, task.confirmation) = (Vec::new(), None);
+        let complete = move |task: &mut HostTask| {
+            // Both have been encoded before, so they cannot fail.
+            task.requests = run.encode().unwrap_or_default();
+            task.confirmation = confirm.map(|(requests, within)| Confirmation {
+                requests: requests.encode().unwrap_or_default(),
+                within,
+            });
+        };
+        Ok(QueuedTask {
+            task,
+            complete: Some(Box::new(complete)),
         })
     }
 
-    /// Encodes everything that is sent to the agent of a host.
-    fn encode_agent_requests(
-        &self,
-        host: &Participant<'_>,
-        secrets: &Secrets,
-        mode: Mode,
-    ) -> Result<Vec<u8>, CliError> {
+    fn agent_requests(&self, host: &Participant<'_>, secrets: &Secrets, mode: Mode) -> Result<AgentRequests, CliError> {
         let catalog = &*host.catalog;
         let resources = host.catalog_with_update_resources();
         let kinds = plan_file::kind_versions(&resources);
@@ -346,9 +396,11 @@ impl HostRun<'_> {
             catalog: catalog.clone(),
             options: self.options_for_host(host),
         };
-        extras
-            .and_then(|extras| Ok([encode_requests(&opening)?, extras, encode_requests(&[run])?].concat()))
-            .map_err(|error| CliError::usage(format!("{}: cannot encode the catalog: {error}", catalog.host)))
+        let opening = extras.and_then(|extras| Ok([encode_requests(&opening)?, extras].concat()));
+        Ok(AgentRequests {
+            opening: opening.map_err(|error| encoding_error(&catalog.host, &error))?,
+            run: [run],
+        })
     }
 
     /// Returns the run options of one host, including the saved plan that limits its changes.

@@ -1,7 +1,7 @@
 use super::error::CliError;
 use crate::model::{HostInput, InputValue, Inputs, RawValue};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
@@ -9,18 +9,20 @@ use toml::{Table, Value};
 const FORMAT_HINT: &str =
     "write attributes as KEY = VALUE below `[set]`; keys below `[host.PATTERN]`: address, connect, user, port, set";
 
+const MAX_MIB: u64 = 16;
 const ENCODING_HINT: &str = "save the file as UTF-8 text";
 
 /// Reads the inputs from `--inputs` and `--set`. Later values override earlier ones, and `--set` overrides all files.
 pub(super) fn read_inputs(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliError> {
     let mut inputs = Inputs::default();
     for file in files {
-        let text = std::fs::read_to_string(file).map_err(|error| {
+        let text = read_within_limit(file).map_err(|error| {
             let message = CliError::usage(format!("cannot read the inputs {}: {error}", file.display()));
             match error.kind() {
                 ErrorKind::NotFound => {
                     message.with_hint("choose an existing TOML file; relative paths start at the current directory")
                 }
+                ErrorKind::FileTooLarge => message.with_hint("choose a TOML file, or split it and repeat `--inputs`"),
                 ErrorKind::InvalidData => message.with_hint(ENCODING_HINT),
                 _ => message.with_hint("choose a readable TOML file"),
             }
@@ -166,6 +168,12 @@ fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: T
             }
             ("port", _) => return Err(invalid("must be a number, such as 22")),
             ("set", _) => return Err(invalid("must be a table")),
+            (_, Value::Table(_)) => {
+                let error = source.error_at_key(&path, &format!("unknown key `{key}`"));
+                return Err(error.with_hint(format!(
+                    "put a host name with dots in quotes: `[host.\"web-1.example.com\"]`; {FORMAT_HINT}"
+                )));
+            }
             _ => return Err(source.error_at_key(&path, &format!("unknown key `{key}`"))),
         }
     }
@@ -228,6 +236,27 @@ fn has_nul(value: &Value) -> bool {
         Value::Array(items) => items.iter().any(has_nul),
         Value::Table(fields) => fields.iter().any(|(name, value)| name.contains('\0') || has_nul(value)),
         _ => false,
+    }
+}
+
+fn read_within_limit(file: &Path) -> std::io::Result<String> {
+    let mut bytes = Vec::new();
+    if std::fs::File::open(file)?
+        .take((MAX_MIB << 20) + 1)
+        .read_to_end(&mut bytes)? as u64
+        > MAX_MIB << 20
+    {
+        return Err(std::io::Error::new(
+            ErrorKind::FileTooLarge,
+            format!("file too large: expected at most {MAX_MIB} MiB"),
+        ));
+    }
+    match crate::import::decode_text(&bytes) {
+        (text, None) => Ok(text),
+        (_, Some(line)) => Err(std::io::Error::new(
+            ErrorKind::InvalidData,
+            format!("line {line} is not valid UTF-8"),
+        )),
     }
 }
 

@@ -155,6 +155,14 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                     self.add_edge(provider, index, Reason::Provider);
                 }
             }
+            Effect::Mount(directory) => {
+                let overlaps = |effect: &Effect| matches!(effect, Effect::Mount(path) if path.is_within(directory) || directory.is_within(path));
+                for (owner, node) in self.nodes.iter().enumerate() {
+                    if node.effects.writes.iter().any(overlaps) {
+                        self.add_edge(owner, index, Reason::Path);
+                    }
+                }
+            }
             Effect::Repositories => {
                 for repository in self.repositories.clone() {
                     self.add_edge(repository, index, Reason::Repository);

@@ -35,7 +35,13 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             continue;
         };
         let effect = Effect::Path(path.clone());
-        let is_owner = |owner: &&Node| owner.effects.writes.contains(&effect) && may_both_apply(node, owner);
+        // A resource that sets the permissions of a tree skips the paths that other resources own.
+        let is_owned = nodes.iter().any(|owner| owner.effects.writes.contains(&effect));
+        let covers = |written: &Effect| match written {
+            Effect::Permissions(top) => !is_owned && path.is_within(top),
+            written => *written == effect,
+        };
+        let is_owner = |owner: &&Node| owner.effects.writes.iter().any(covers) && may_both_apply(node, owner);
         for owner in nodes.iter().filter(is_owner) {
             if let Some((message, hint)) = rules.conflict_with(&*owner.draft.parts.resource) {
                 problems.push(conflict_error(node, owner, message, host).hint(hint));

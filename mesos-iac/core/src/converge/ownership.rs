@@ -4,7 +4,7 @@ use super::executor::{Change, Run, check};
 use crate::kinds::Package;
 use crate::model::hooks::Pruning;
 use crate::model::{
-    Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
+    Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, Shown, SystemError,
 };
 use crate::plan::call_kind_catching_panics;
 
@@ -120,13 +120,45 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns the journal record for a change that is about to be made.
-    pub(super) fn journal_record_for(change: &Change<'c>) -> LedgerRecord {
+    pub(super) fn journal_record_for(&self, change: &Change<'c>) -> LedgerRecord {
         LedgerRecord::Changing {
             id: change.entry.id.clone(),
             ownership: initial_ownership(change.entry, change.creates),
             place: change.index,
-            inverse: change.creates.then(|| Inverse::of(change.entry)).flatten(),
+            inverse: change.creates.then(|| self.inverse_of(change.entry)).flatten(),
         }
+    }
+
+    fn inverse_of(&self, entry: &Entry) -> Option<Inverse> {
+        let own = entry.resource.behavior().pruning().and_then(|rules| {
+            let stored = self
+                .store
+                .ledger()
+                .owned
+                .get(&entry.id)
+                .and_then(|owned| owned.inverse.as_ref()?.resource().ok());
+            call_kind_catching_panics("check", || Ok(rules.inverse_on(self.system, stored.as_deref()))).ok()?
+        });
+        own.map_or_else(|| Inverse::of(entry), |inverse| Inverse::from_resource(&*inverse))
+    }
+
+    /// Returns a record that marks a resource before it gets its first secret. Without the mark, the next plan after an
+    /// interrupted run could show that secret.
+    pub(super) fn first_secret_record(&self, change: &Change<'c>) -> Option<LedgerRecord> {
+        let owned = self
+            .store
+            .ledger()
+            .owned
+            .get(&change.entry.id)
+            .filter(|owned| !owned.had_secret())?;
+        let digest = owned.desired.as_ref()?.split(':').next()?;
+        let has_secret = change.diff.changes.iter().any(|change| change.to == Shown::Secret);
+        has_secret.then(|| LedgerRecord::Settled {
+            id: change.entry.id.clone(),
+            desired: format!("{digest}+:secret"),
+            ownership: owned.ownership,
+            place: owned.place,
+        })
     }
 }
 

@@ -129,15 +129,20 @@ impl<'c> Run<'c, '_> {
 
     /// Reports the changes that are kept even if the run is reverted.
     pub(super) fn report_irreversible(&mut self) {
-        let changes: Vec<String> = std::mem::take(&mut self.irreversible)
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        if !changes.is_empty() {
-            let changes = changes.join(", ");
-            self.emit(Event::Noted(format!(
-                "these changes stay even if the host reverts the run: {changes}"
-            )));
+        for (ids, text) in [
+            (
+                std::mem::take(&mut self.irreversible),
+                "these changes stay even if the host reverts the run",
+            ),
+            (
+                std::mem::take(&mut self.rerun),
+                "if the host reverts the run, it runs these commands again",
+            ),
+        ] {
+            let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
+            if !ids.is_empty() {
+                self.emit(Event::Noted(format!("{text}: {}", ids.join(", "))));
+            }
         }
     }
 }

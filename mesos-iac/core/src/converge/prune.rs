@@ -4,7 +4,7 @@ use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use crate::kinds::Edit;
 use crate::model::{
-    Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Result, System,
+    Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Resource, Result, System,
     SystemError,
 };
 use crate::plan::{Bounds, call_kind_catching_panics, share_edited_file};
@@ -137,11 +137,30 @@ impl RemainingPaths {
     }
 }
 
-fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
+pub(super) fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
     let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
     inverse
         .map(|inverse| inverse.behavior().effects().writes)
         .unwrap_or_default()
+}
+
+/// Returns a path that stays after a removal: one that the kind names, or an edited file that is now empty.
+fn find_leftover(inverse: &dyn Resource, system: &dyn System) -> Option<AbsPath> {
+    let rules = inverse.behavior().pruning();
+    if let Some(path) = rules.and_then(|rules| rules.leftover(system)) {
+        return system.entry(&path).ok()?.map(|_| path);
+    }
+    let edited = inverse
+        .behavior()
+        .effects()
+        .writes
+        .into_iter()
+        .find_map(|effect| match effect {
+            Effect::FilePart(path, _) => Some(path),
+            _ => None,
+        });
+    let file = edited.or_else(|| rules?.edited_file(system))?;
+    system.read(&file).ok()??.trim_ascii().is_empty().then_some(file)
 }
 
 impl Run<'_, '_> {
@@ -157,10 +176,17 @@ impl Run<'_, '_> {
         let Some(inverse) = inverse.filter(|_| may_be_removed) else {
             return prune(system, catalog, orphan, may_be_removed);
         };
+        // Removing a user also removes the group with the same name.
+        let related = inverse.behavior().effects().reads;
         let intact: Vec<&Entry> = catalog
             .resources()
             .filter(|entry| {
-                owns_object && entry.id.kind == orphan.id.kind || share_edited_file(&*inverse, &*entry.resource, system)
+                let is_own_group = |effect: &Effect| {
+                    matches!(effect, Effect::Group(_)) && entry.resource.behavior().effects().writes.contains(effect)
+                };
+                owns_object && entry.id.kind == orphan.id.kind
+                    || related.iter().any(is_own_group)
+                    || share_edited_file(&*inverse, &*entry.resource, system)
             })
             .filter_map(|entry| match entry.depends_on_observed_values() {
                 true => self.values.resolved.get(&entry.id).copied(),
@@ -171,6 +197,11 @@ impl Run<'_, '_> {
         let mut outcome = prune(system, catalog, orphan, may_be_removed);
         if matches!(outcome, OrphanOutcome::Released(_)) {
             return outcome;
+        }
+        if matches!(outcome, OrphanOutcome::Removed(_))
+            && let Some(path) = find_leftover(&*inverse, system)
+        {
+            self.emit(Event::Noted(format!("{}: {path} stays on the host", orphan.id)));
         }
         for entry in intact {
             let restored = self.check_again(entry).and_then(|check| match check {
@@ -198,6 +229,28 @@ impl Run<'_, '_> {
         check(entry, self.system, &self.context(entry), false).result
     }
 
+    /// Returns whether the first change of an orphan was interrupted, and left nothing on the host. An object that appears
+    /// there later does not come from a run.
+    fn was_never_created(&self, orphan: &Orphan) -> bool {
+        let ledger = self.store.ledger();
+        let is_unfinished = ledger
+            .owned
+            .get(&orphan.id)
+            .is_some_and(|owned| owned.desired.is_none());
+        let inverse = orphan
+            .inverse
+            .as_ref()
+            .filter(|_| is_unfinished && ledger.damage.is_none());
+        inverse
+            .and_then(|inverse| inverse.resource().ok())
+            .is_some_and(|inverse| {
+                matches!(
+                    call_kind_catching_panics("check", || inverse.behavior().check(self.system)),
+                    Ok(Check::NoChange)
+                )
+            })
+    }
+
     /// Removes the orphans if this was requested and nothing failed. Otherwise only reports them.
     pub(super) fn prune_or_report_orphans(&mut self, catalog: &Catalog) {
         let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
@@ -209,7 +262,9 @@ impl Run<'_, '_> {
             };
             let may_be_removed = is_allowed(|bounds| &bounds.removed);
             let is_planned = may_be_removed || is_allowed(|bounds| &bounds.released);
-            let outcome = if !self.options.prune {
+            let outcome = if self.was_never_created(&orphan) {
+                OrphanOutcome::Released("the run that should create it was interrupted".to_owned())
+            } else if !self.options.prune {
                 OrphanOutcome::Kept("it is no longer in the definition".to_owned())
             } else if !is_planned {
                 OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned())

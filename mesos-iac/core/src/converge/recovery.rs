@@ -4,7 +4,7 @@ use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished_event;
 use super::undo::{UndoOptions, undo_log};
-use crate::model::{Catalog, Effect};
+use crate::model::{Catalog, Effect, Ledger};
 use crate::plan::reevaluate_pending_refreshes;
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
@@ -99,10 +99,13 @@ impl Run<'_, '_> {
             .runs()
             .map(|(earlier, _)| earlier.to_vec())
             .unwrap_or_default();
-        let result = self.system.sweep(&managed_directories(catalog)).and_then(|()| {
-            let terminated = earlier.iter().map(|run| self.system.end_run(run));
-            terminated.collect::<Result<Vec<_>, _>>()
-        });
+        let result = self
+            .system
+            .sweep(&managed_directories(catalog, self.store.ledger()))
+            .and_then(|()| {
+                let terminated = earlier.iter().map(|run| self.system.end_run(run));
+                terminated.collect::<Result<Vec<_>, _>>()
+            });
         match result {
             Ok(terminated) => {
                 self.store.end_earlier_runs();
@@ -121,12 +124,14 @@ impl Run<'_, '_> {
     }
 }
 
-/// Returns the directories in which the catalog manages files.
-fn managed_directories(catalog: &Catalog) -> Vec<AbsPath> {
+/// Returns the directories in which the catalog or its orphans manage files.
+fn managed_directories(catalog: &Catalog, ledger: &Ledger) -> Vec<AbsPath> {
+    let orphans = ledger.orphans(catalog);
     let written = catalog
         .entries
         .iter()
-        .flat_map(|entry| entry.resource.behavior().effects().writes);
+        .flat_map(|entry| entry.resource.behavior().effects().writes)
+        .chain(orphans.iter().flat_map(super::prune::objects_owned_by));
     let directories: BTreeSet<AbsPath> = written
         .filter_map(|effect| match effect {
             Effect::Path(path) | Effect::FilePart(path, _) => path.parent(),

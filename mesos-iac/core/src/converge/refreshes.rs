@@ -143,9 +143,12 @@ impl<'c> Run<'c, '_> {
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
             // A revert (`--confirm`) cannot undo the rerun of a command, or a refresh that an earlier run left pending
             // (`is_recovered`). Remember such refreshes for the report.
-            let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
-            if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
-                self.irreversible.push(entry.id.clone());
+            if preparation.is_ok() && self.options.confirm.is_some() {
+                match pending.action {
+                    _ if is_recovered => self.irreversible.push(entry.id.clone()),
+                    RefreshAction::Rerun => self.rerun.push(entry.id.clone()),
+                    RefreshAction::Reload | RefreshAction::Restart => {}
+                }
             }
             self.set_phase(&format!("{} {}", pending.action, entry.id));
             let behavior = entry.resource.behavior();
@@ -248,6 +251,9 @@ impl<'c> Run<'c, '_> {
 
     /// Records that a refresh is no longer pending, and reports its outcome.
     pub(super) fn finish_refresh(&mut self, entry: &Entry, refresh: &OwedRefresh, outcome: RefreshOutcome) {
+        if refresh.action == RefreshAction::Rerun {
+            self.flush_output_of_commands();
+        }
         let target = entry.id.clone();
         self.record_in_journal(vec![LedgerRecord::Cleared { target }]);
         let is_recovered = self.recovered.remove(&entry.id);

@@ -28,10 +28,10 @@ pub(super) const IS_ROOT_MARKER: &[u8] = b"mesos-iac is root\n";
 /// [`AGENT_MISSING_MARKER`] and the host's architecture.
 ///
 /// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted
-/// `noexec`.
+/// `noexec`. The test `-s` skips a file whose content was lost in a power failure.
 pub(super) fn agent_start_script(digest: &str) -> String {
     format!(
-        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
+        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }
@@ -61,7 +61,7 @@ fn upload_script_for_directories(directories: &str, digest: &str, unique: &str) 
          trap \"kill $!; rm -f '$t'\" EXIT; \
          gzip -dc > \"$t\" || {{ echo \"unpacking in $d failed: no space left, or gzip is missing\"; exit 1; }}; \
          [ \"$(sha256sum < \"$t\" | cut -c 1-64)\" = {digest} ] || {{ echo \"damaged during the transfer\"; exit 1; }}; \
-         mv -f \"$t\" \"$d/{digest}\" || exit 1; \
+         sync \"$t\" 2>/dev/null || sync; mv -f \"$t\" \"$d/{digest}\" || exit 1; \
          ls -t \"$d\" | tail -n +6 | while read -r old; do rm -f \"$d/$old\"; done; \
          echo mesos-iac uploaded; exit 0; done; \
          echo \"no directory is writable and allows execution: {directories}\"; exit 1"

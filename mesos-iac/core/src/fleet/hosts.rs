@@ -69,6 +69,19 @@ pub struct HostTask {
     pub confirmation: Option<Confirmation>,
 }
 
+/// A task that may leave its requests empty until its host starts, so that only the running hosts take memory.
+pub(crate) struct QueuedTask {
+    pub(crate) task: HostTask,
+    /// Fills in the requests.
+    pub(crate) complete: Option<Box<dyn FnOnce(&mut HostTask) + Send>>,
+}
+
+impl From<HostTask> for QueuedTask {
+    fn from(task: HostTask) -> Self {
+        Self { task, complete: None }
+    }
+}
+
 /// The data needed to confirm a run that uses `--confirm`.
 #[derive(Clone)]
 pub struct Confirmation {
@@ -106,20 +119,21 @@ pub(crate) fn run_hosts_with_access(
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
     let coordinator = Coordinator::new(tasks.iter().map(|task| task.host.clone()), options.parallel);
+    let tasks = tasks.into_iter().map(QueuedTask::from).collect();
     run_hosts_with_coordinator(tasks, coordinator, options, access, events)
 }
 
 /// Does the same as [`run_hosts_with_access`], but for hosts that exchange messages. `tasks` must be in the same order
 /// as the coordinator's hosts.
 pub(crate) fn run_hosts_with_coordinator(
-    tasks: Vec<HostTask>,
+    tasks: Vec<QueuedTask>,
     mut coordinator: Coordinator,
     options: &FleetOptions,
     access: Access,
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
-    for (index, task) in tasks.iter().enumerate() {
-        coordinator.hold_until_mirrors_ready(index, access.mirrors.servers(&task.host));
+    for (index, queued) in tasks.iter().enumerate() {
+        coordinator.hold_until_mirrors_ready(index, access.mirrors.servers(&queued.task.host));
     }
     let (options, events) = (options.clone(), events.clone());
     run_on_ssh_thread(move || async move {
@@ -147,9 +161,13 @@ struct FleetContext {
 }
 
 /// Waits until the coordinator starts a host, executes the run on that host, and reports the result.
-async fn supervise_host(index: usize, task: HostTask, fleet: Rc<FleetContext>) {
+async fn supervise_host(index: usize, queued: QueuedTask, fleet: Rc<FleetContext>) {
     if !fleet.relay.await_start(index).await {
         return;
+    }
+    let QueuedTask { mut task, complete } = queued;
+    if let Some(complete) = complete {
+        complete(&mut task);
     }
     let (host, sent) = (task.host.clone(), Rc::new(SentBytes::default()));
     emit(&fleet.events, FleetEvent::HostStarted { host: host.clone() });
@@ -328,6 +346,11 @@ impl<'a> HostRun<'a> {
             let script = bootstrap::agent_start_script(program.digest());
             let channel = login.run_as_root(&script).await?;
             match self.run_agent(channel, &program, &requests).await? {
+                AgentOutcome::Damaged(error) if is_uploaded => return Err(error),
+                AgentOutcome::Damaged(error) => {
+                    self.upload_agent(&login, &program).await.map_err(|_| error)?;
+                    is_uploaded = true;
+                }
                 AgentOutcome::Finished(result) => {
                     if let Some(suspension) = self.suspension.take() {
                         let (new_login, resumption) = self.reboot(login, *suspension).await?;
@@ -438,7 +461,7 @@ impl<'a> HostRun<'a> {
                     stderr,
                     exit,
                 };
-                Err(diagnose_start_failure(error, rest, program).await)
+                diagnose_start_failure(error, rest, program).await
             }
             StartResponse::Missing(arch) => Ok(AgentOutcome::Missing(arch)),
             StartResponse::Agent => {
@@ -515,6 +538,7 @@ impl<'a> HostRun<'a> {
             .await?;
         match self.run_agent(channel, program, &confirmation.requests).await? {
             AgentOutcome::Finished(_) => Ok(()),
+            AgentOutcome::Damaged(error) => Err(error),
             AgentOutcome::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
         }
     }
@@ -544,6 +568,8 @@ impl<'a> HostRun<'a> {
 enum AgentOutcome {
     Finished(HostResult),
     Missing(Arch),
+    /// The stored agent crashed, or is no program. Another upload may repair it.
+    Damaged(HostError),
 }
 
 /// Writes `requests` to the agent's input, and then keeps the input open to send heartbeats, `files`, `messages`, and a
@@ -602,10 +628,14 @@ impl Drop for AbortOnDrop {
 }
 
 /// Determines why the agent did not start. The cause may be the connection, `sudo` or the dynamic linker.
-async fn diagnose_start_failure(error: HostError, channel: Channel, program: &AgentProgram) -> HostError {
+async fn diagnose_start_failure(
+    error: HostError,
+    channel: Channel,
+    program: &AgentProgram,
+) -> Result<AgentOutcome, HostError> {
     let (output, code, transport) = capture_start_failure(channel).await;
     if let Some(transport) = transport {
-        return HostError::Transport(transport);
+        return Err(HostError::Transport(transport));
     }
     let hint = if let Some(hint) = sudo_hint(&output) {
         Some(hint.to_owned())
@@ -626,9 +656,17 @@ async fn diagnose_start_failure(error: HostError, channel: Channel, program: &Ag
     } else {
         None
     };
-    match output.is_empty() {
+    // A program that a signal ended has no exit code, or 128 plus the signal if a shell reports it.
+    let has_crashed = matches!(code, Some(132 | 135 | 139)) || code.is_none() && matches!(error, HostError::Garbage(_));
+    let is_damaged = hint.is_none() && (has_crashed || output.contains("mesos-iac/agents/"));
+    let error = match output.is_empty() {
         true => error,
         false => HostError::Start { why: output, hint },
+    };
+    if is_damaged {
+        Ok(AgentOutcome::Damaged(error))
+    } else {
+        Err(error)
     }
 }
 

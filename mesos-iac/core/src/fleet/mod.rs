@@ -31,7 +31,7 @@ pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};
 pub use hosts::{Confirmation, FleetOptions, HostTask, run_hosts};
-pub(crate) use hosts::{run_hosts_with_access, run_hosts_with_coordinator};
+pub(crate) use hosts::{QueuedTask, run_hosts_with_access, run_hosts_with_coordinator};
 pub(crate) use mirrors::Mirrors;
 pub use program::{AgentProgram, AgentPrograms, ProgramError};
 pub(crate) use sandboxes::SandboxRun;

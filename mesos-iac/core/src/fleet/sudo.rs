@@ -34,7 +34,7 @@ const DOAS_HINT: &str =
 
 /// Returns a hint for the user if `output` is an error from `sudo` or `doas`, or shows that neither is installed.
 pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
-    let output = output.to_lowercase();
+    let output = output.to_lowercase().replace("sudo-rs:", "sudo:");
     if output.contains("doas:") {
         return Some(DOAS_HINT);
     }
@@ -90,5 +90,13 @@ mod tests {
             assert!(sudo_hint(output).is_some_and(|hint| hint.contains(part)), "{output}");
         }
         assert_eq!(sudo_hint("sh: /var/lib/mesos-iac/agents/0: cannot execute"), None);
+    }
+
+    #[test]
+    fn sudo_rs_gets_the_hint_about_passwords() {
+        assert_eq!(
+            sudo_hint("sudo-rs: interactive authentication is required"),
+            Some(PASSWORD_HINT)
+        );
     }
 }

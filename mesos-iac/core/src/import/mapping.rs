@@ -2,7 +2,7 @@
 
 use super::Variable;
 use super::convert::{ConvertedValue, convert_to_attribute_type};
-use super::source::{add_problem_within_limit, error_at};
+use super::source::{add_problem_within_limit, error_at, imported_host_name};
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
     Result, UnappliedImport, nearest, registry,
@@ -56,6 +56,8 @@ pub struct Mapping<'a> {
     ignored: Vec<glob::Pattern>,
     ignored_hosts: BTreeSet<String>,
     ignores_other_hosts: bool,
+    /// The separator of the table that the variables come from.
+    separator: Option<char>,
     problems: Problems,
 }
 
@@ -76,6 +78,7 @@ impl<'a> Mapping<'a> {
             ignored: Vec::new(),
             ignored_hosts: BTreeSet::new(),
             ignores_other_hosts: false,
+            separator: None,
             problems: Problems::new(),
         }
     }
@@ -259,7 +262,7 @@ impl<'a> ImportState<'a> {
     /// mark if the host was declared by a different file, because that file's variables may still need importing.
     fn mark_applied(&mut self, section: &TargetVariables<'_>) {
         if let Target::Host(name) = section.target
-            && let Some(&index) = self.hosts.get(name)
+            && let Some(&index) = self.hosts.get(&imported_host_name(name))
             && self.cluster.hosts[index].declared_at() == section.at
         {
             self.cluster.hosts[index].unapplied_import = None;
@@ -292,7 +295,7 @@ impl<'a> ImportState<'a> {
             Target::ApplianceOrHost(name) if !self.hosts.contains_key(name) => {
                 (name.to_lowercase(), "appliance or host")
             }
-            Target::ApplianceOrHost(name) | Target::Host(name) => (name.to_owned(), "host"),
+            Target::ApplianceOrHost(name) | Target::Host(name) => (imported_host_name(name), "host"),
         };
         match self.hosts.get(&name) {
             _ if self.mapping.ignored_hosts.contains(&name) => Ok(None),
@@ -348,6 +351,17 @@ impl<'a> ImportState<'a> {
             None if self.cluster.keys.contains_key(variable) && !self.mapping.is_ignored(variable) => {
                 vec![variable.to_owned()]
             }
+            // The columns of a table may have any letter case.
+            None if self.mapping.separator.is_some() && !self.mapping.is_ignored(variable) => {
+                let similar: Vec<String> = self
+                    .cluster
+                    .keys
+                    .keys()
+                    .filter(|key| key.eq_ignore_ascii_case(variable))
+                    .cloned()
+                    .collect();
+                if similar.len() == 1 { similar } else { Vec::new() }
+            }
             None => Vec::new(),
         }
     }
@@ -357,10 +371,24 @@ impl<'a> ImportState<'a> {
     /// of `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
-        let result = self
-            .converted
-            .entry((variable, key.clone()))
-            .or_insert_with(|| convert_to_attribute_type(variable, spec));
+        let result = self.converted.entry((variable, key.clone())).or_insert_with(|| {
+            convert_to_attribute_type(variable, spec).or_else(|problem| {
+                // A spreadsheet separates cells with semicolons if it writes numbers with a decimal comma.
+                let number = variable
+                    .value
+                    .text()
+                    .filter(|_| self.mapping.separator == Some(';'))
+                    .map(|text| text.replacen(',', ".", 1));
+                let number = number
+                    .filter(|text| text.parse::<f64>().is_ok())
+                    .ok_or_else(|| problem.clone())?;
+                convert_to_attribute_type(
+                    &Variable::new(&variable.name, super::Data::Text(number), &variable.at),
+                    spec,
+                )
+                .map_err(|_| problem)
+            })
+        });
         if is_effective && let Err(problem) = result {
             add_problem_within_limit(&mut self.problems, problem.clone());
         }
@@ -423,5 +451,12 @@ impl<'a> ImportState<'a> {
         };
         host.set_imported_address(address)
             .map_err(|message| error_at(at, message))
+    }
+}
+
+impl Mapping<'_> {
+    pub(super) const fn of_table(mut self, separator: char) -> Self {
+        self.separator = Some(separator);
+        self
     }
 }

@@ -7,10 +7,15 @@
 pub mod ansible;
 mod convert;
 mod data;
+mod encoding;
 pub(crate) mod json;
 mod mapping;
 mod source;
 pub mod stacki;
 
 pub use data::{Data, Item, Variable};
+#[doc(hidden)]
+pub use encoding::decode_text;
 pub use mapping::Mapping;
+#[doc(hidden)]
+pub use source::imported_host_name;

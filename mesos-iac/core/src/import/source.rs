@@ -20,6 +20,8 @@ const MAX_PROBLEMS: usize = 100;
 pub(super) struct Source {
     name: String,
     pub(super) text: String,
+    /// A warning if the encoding is a guess.
+    pub(super) warning: Option<Problem>,
 }
 
 impl Source {
@@ -36,6 +38,7 @@ impl Source {
             None => Ok(Self {
                 name: name.to_owned(),
                 text,
+                warning: None,
             }),
         }
     }
@@ -49,8 +52,18 @@ impl Source {
         if bytes.len() > MAX_BYTES {
             return Err(too_large_error(&name));
         }
-        let text = str::from_utf8(&bytes).map_err(|error| encoding_error(&name, &bytes[..error.valid_up_to()]))?;
-        Self::new(&name, text)
+        let (text, guessed) = super::decode_text(&bytes);
+        let warning = guessed.map(|line| {
+            error_at(
+                &location(&name, line),
+                "the file is not UTF-8, so it is read as Windows-1252",
+            )
+            .hint("save the file as UTF-8")
+        });
+        Ok(Self {
+            warning,
+            ..Self::new(&name, &text)?
+        })
     }
 
     /// Returns the location of a line in this file. Line numbers start at 1.
@@ -129,7 +142,7 @@ fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
 
 /// Creates a host named `name`, and records that it is declared at the location `at` in an imported file.
 pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
-    match HostName::new(name) {
+    match HostName::new(&imported_host_name(name)) {
         Ok(name) => Ok(Host::new(name, at.clone())),
         Err(error) => Err(error_at(at, error.to_string()).hint("use a name of letters, digits, `-`, `_` and `.`")),
     }
@@ -156,4 +169,12 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         }
     }
     Hosts { hosts, problems }
+}
+
+/// Returns the name that an imported host has in the cluster. The name of a host cannot contain `:`, so an IPv6 address
+/// such as `2001:db8::1` becomes `2001-db8-0-0-0-0-0-1`.
+#[must_use]
+pub fn imported_host_name(name: &str) -> String {
+    let join = |address: std::net::Ipv6Addr| address.segments().map(|segment| format!("{segment:x}")).join("-");
+    name.parse().map_or_else(|_| name.to_owned(), join)
 }

@@ -1,7 +1,7 @@
 //! The imports that most kinds need.
 
 pub(super) use super::support::*;
-pub(super) use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation};
+pub(super) use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation, Verification};
 pub(super) use crate::model::{
     ByFamily, COMMAND_TIME_OUT, Check, Content, ContentSource, Converge, Declare, DeferredError, Diff, Effect, Effects,
     Ended, Error, Family, FileWrite, HostView, IntoContent, Invocation, Kind, Output, OwnedPaths, Ownership,

@@ -1,12 +1,13 @@
 use crate::compile::{Compiled, CompiledHost};
 use crate::kinds::File;
 use crate::model::{
-    Catalog, Cluster, Declaration, Deployment, Endpoint, EndpointInstance, Finding, HostView, Kind, Provenance,
+    Catalog, Cluster, Content, Declaration, Deployment, Endpoint, EndpointInstance, Finding, HostView, Kind, Provenance,
 };
 use crate::words::{HostName, ResourceId};
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// The context that a rule receives: the compiled cluster with all its hosts.
 pub struct LintCx<'c> {
@@ -28,7 +29,12 @@ pub struct LintHost<'c> {
     endpoints: Vec<&'c EndpointInstance>,
     files: Vec<RenderedFile<'c>>,
     by_path: HashMap<&'c str, usize>,
+    /// The large files that an earlier host has too. The hosts share one copy of the text.
+    repeated: HashMap<&'c str, Arc<RenderedFile<'c>>>,
 }
+
+/// The size from which a file that several hosts share is listed on only one of them.
+const LARGE_FILE_BYTES: u64 = 128 * 1024;
 
 /// A file resource together with the text that a run will write to the file.
 #[derive(Debug)]
@@ -51,10 +57,16 @@ impl<'c> LintCx<'c> {
         for instance in &compiled.endpoints {
             endpoints.entry(instance.host).or_default().push(instance);
         }
+        let mut large_files = HashMap::new();
         let hosts = compiled.hosts.iter().filter_map(|host| {
             let index = *indices.get(host.name())?;
             let exposed = endpoints.remove(&index).unwrap_or_default();
-            Some(LintHost::new(HostView::new(cluster, index), host, exposed))
+            Some(LintHost::new(
+                HostView::new(cluster, index),
+                host,
+                exposed,
+                &mut large_files,
+            ))
         });
         let hosts: Vec<LintHost<'c>> = hosts.collect();
         Self {
@@ -127,10 +139,33 @@ impl<'c> LintCx<'c> {
 }
 
 impl<'c> LintHost<'c> {
-    fn new(view: HostView<'c>, compiled: &'c CompiledHost, endpoints: Vec<&'c EndpointInstance>) -> Self {
+    fn new(
+        view: HostView<'c>,
+        compiled: &'c CompiledHost,
+        endpoints: Vec<&'c EndpointInstance>,
+        large_files: &mut HashMap<(&'c str, *const String), Vec<Arc<RenderedFile<'c>>>>,
+    ) -> Self {
+        let mut repeated = HashMap::new();
         let files = compiled.catalog.resources().filter_map(|entry| {
             let resource: &dyn Any = &*entry.resource;
             let file = resource.downcast_ref::<File>()?;
+            let large = file
+                .content()
+                .filter(|content| content.plain_length() >= LARGE_FILE_BYTES);
+            if let Some(address) = large.and_then(Content::shared_address) {
+                let path = file.path().as_str();
+                let variants = large_files.entry((path, address)).or_default();
+                if let Some(same) = variants.iter().find(|variant| variant.file == file) {
+                    repeated.insert(path, Arc::clone(same));
+                    return None;
+                }
+                variants.push(Arc::new(RenderedFile {
+                    id: &entry.id,
+                    path,
+                    text: file.text()?,
+                    file,
+                }));
+            }
             Some(RenderedFile {
                 id: &entry.id,
                 path: file.path().as_str(),
@@ -149,6 +184,7 @@ impl<'c> LintHost<'c> {
                 .map(|(index, file)| (file.path, index))
                 .collect(),
             files,
+            repeated,
         }
     }
 
@@ -182,6 +218,9 @@ impl<'c> LintHost<'c> {
     }
 
     /// Returns the text files that have declared content, in catalog order.
+    ///
+    /// If several hosts have the same file of at least 128 KiB, only the first of them lists it. [`Self::file`] finds it
+    /// on each host.
     #[must_use]
     pub fn files(&self) -> &[RenderedFile<'c>] {
         &self.files
@@ -190,7 +229,8 @@ impl<'c> LintHost<'c> {
     /// Returns the file at `path`, if it is a text file with declared content.
     #[must_use]
     pub fn file(&self, path: &str) -> Option<&RenderedFile<'c>> {
-        self.by_path.get(path).map(|index| &self.files[*index])
+        let listed = self.by_path.get(path).map(|index| &self.files[*index]);
+        listed.or_else(|| self.repeated.get(path).map(Arc::as_ref))
     }
 
     /// Returns the name and the rendered file of each text file in `directory`. Does not search subdirectories.

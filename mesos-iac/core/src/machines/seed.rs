@@ -7,6 +7,9 @@ use serde_json::json;
 use ssh_key::PrivateKey;
 use std::fmt;
 
+/// Names that some cloud images use for a group without a user. `useradd` fails if it has to create such a group.
+const STOCK_GROUPS: [&str; 7] = ["adm", "admin", "operator", "staff", "sudo", "users", "wheel"];
+
 /// Shell commands that make a running SSH server read its host keys again.
 pub(super) const RELOAD_SSHD: &str = r#"if systemctl -q is-active ssh.service 2>/dev/null; then systemctl reload-or-restart ssh.service
 elif systemctl -q is-active sshd.service 2>/dev/null; then systemctl reload-or-restart sshd.service
@@ -19,6 +22,8 @@ pub struct Seed {
     private_key: String,
     public_key: String,
     pub(super) fingerprint: Fingerprint,
+    /// False for the seeds of earlier releases. Their text must stay, because a provider may replace the machine.
+    pub(super) handles_stock_groups: bool,
 }
 
 impl Seed {
@@ -29,7 +34,13 @@ impl Seed {
             public_key: key.public_key().to_openssh().ok()?,
             fingerprint: Fingerprint::of(&key.public_key().to_bytes().ok()?),
             private_key,
+            handles_stock_groups: false,
         })
+    }
+
+    /// Returns whether the image may have a group with the name of the login user.
+    fn may_have_group(&self, machine: &MachineSpec) -> bool {
+        self.handles_stock_groups && STOCK_GROUPS.contains(&machine.user.as_str())
     }
 
     /// Returns a cloud-init configuration that sets the host name, the SSH host key and the login user. The result
@@ -41,6 +52,10 @@ impl Seed {
         if !is_root {
             user["sudo"] = json!("ALL=(ALL) NOPASSWD:ALL");
             user["shell"] = json!("/bin/bash");
+        }
+        if self.may_have_group(machine) {
+            user["primary_group"] = json!(machine.user);
+            user["no_user_group"] = json!(true);
         }
         let config = json!({
             "hostname": machine.name,
@@ -63,7 +78,7 @@ impl Seed {
             r#"set -e
 umask 077
 user={user}
-id "$user" >/dev/null 2>&1 || useradd -m -s /bin/bash "$user"
+id "$user" >/dev/null 2>&1 || useradd -m -s /bin/bash {group}"$user"
 home=$(getent passwd "$user" | cut -d: -f6)
 mkdir -p "$home/.ssh"
 printf '%s\n' {login_keys} >>"$home/.ssh/authorized_keys"
@@ -80,6 +95,10 @@ chmod 644 $key.pub
 if command -v restorecon >/dev/null; then restorecon -R /etc/ssh "$home/.ssh"; fi
 "#,
             user = quote(&machine.user),
+            group = match self.may_have_group(machine) {
+                true => r#"$(getent group "$user" >/dev/null && echo -g "$user") "#,
+                false => "",
+            },
             login_keys = quote(&machine.login_keys.join("\n")),
             private_key = quote(&self.private_key),
         )

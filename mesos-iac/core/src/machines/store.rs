@@ -170,10 +170,18 @@ impl Store {
     pub(super) fn read_or_create_seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
-        let stored = || read_if_exists(&path).map(|text| text.and_then(Seed::parse));
+        let marker = directory.join("handles-stock-groups");
+        let stored = || -> Result<Option<Seed>> {
+            let mut seed = read_if_exists(&path)?.and_then(Seed::parse);
+            if let Some(seed) = &mut seed {
+                seed.handles_stock_groups = marker.exists();
+            }
+            Ok(seed)
+        };
         if !self.records.contains_key(host) && stored()?.is_none() {
             remove_directory(&directory)?;
             create_private_directory(&directory)?;
+            create_private_file(&marker)?;
             let keygen = Tool {
                 program: "ssh-keygen",
                 fallback: None,

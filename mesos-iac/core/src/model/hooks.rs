@@ -4,7 +4,7 @@
 //! It asks every other kind through these traits. Implement a trait, and return `Some(self)` from the function of
 //! [`Converge`](super::Converge) that has its name. Every function has a default.
 
-use super::{Ownership, ReadSystem, Resource, Sha256Digest};
+use super::{Diff, Ownership, ReadSystem, Resource, Result, RunContext, Sha256Digest};
 use crate::words::{AbsPath, Mode, ResourceId};
 
 /// A function that changes another resource of the same host, and returns whether it may have.
@@ -30,6 +30,12 @@ pub trait Compilation {
 
     /// Returns the mode that the resource gives to its path.
     fn mode(&self) -> Option<Mode> {
+        None
+    }
+
+    /// Returns the mode that the resource gives to a file or directory in the tree whose
+    /// [permissions](super::Effect::Permissions) it sets.
+    fn mode_in_tree(&self, _path: &AbsPath, _is_directory: bool) -> Option<Mode> {
         None
     }
 
@@ -74,6 +80,22 @@ pub trait Pruning {
         None
     }
 
+    /// Returns an inverse that depends on the state of the host before a change. It overrides
+    /// [`Converge::inverse`](super::Converge::inverse). `previous` is the inverse that an earlier change stored.
+    fn inverse_on(&self, _system: &dyn ReadSystem, _previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        None
+    }
+
+    /// Returns whether the resource needs the object that `inverse` would remove. The orphan then stays.
+    fn needs(&self, _inverse: &dyn Resource, _system: &dyn ReadSystem) -> bool {
+        false
+    }
+
+    /// Returns a path that this inverse leaves on the host, such as a home directory. The report names it.
+    fn leftover(&self, _system: &dyn ReadSystem) -> Option<AbsPath> {
+        None
+    }
+
     /// Returns whether the resource leaves existing content alone, so that it may have been edited. Pruning then
     /// discards the inverse that an earlier declaration stored.
     fn writes_only_if_missing(&self) -> bool {
@@ -110,6 +132,27 @@ pub trait Pruning {
     /// Returns the reason that reports give for an orphan that stays because of this resource, whose ID is `own`.
     fn reason_to_keep(&self, _own: &ResourceId, _orphan: &ResourceId) -> Option<String> {
         None
+    }
+}
+
+/// Questions to the program that uses a resource. They find problems that a comparison with the declaration misses.
+pub trait Verification {
+    /// Tests a change before it is planned or made.
+    ///
+    /// # Errors
+    /// The change would fail, or would break something else. A plan ignores a
+    /// [`SystemError::Path`](super::SystemError::Path) for a path that an earlier change writes.
+    fn test_change(&self, _system: &dyn ReadSystem, _diff: &Diff, _run: &RunContext<'_>) -> Result<()> {
+        Ok(())
+    }
+
+    /// Returns the reasons why the resource is not in force, although it matches its declaration. Plans and runs print
+    /// them as notes, after all changes.
+    ///
+    /// # Errors
+    /// The host cannot be read. The error is ignored.
+    fn warnings(&self, _system: &dyn ReadSystem) -> Result<Vec<String>> {
+        Ok(Vec::new())
     }
 }
 

@@ -1,5 +1,5 @@
 use super::types::{Plan, Planned};
-use crate::model::{Catalog, Diff, Effect, RefreshAction, Step};
+use crate::model::{Catalog, Diff, Effect, Entry, RefreshAction, Step};
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
@@ -37,6 +37,16 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
 /// Describes the changes that cannot be reverted. Returns `None` if all changes can be reverted.
 #[must_use]
 pub fn lasting_text(catalog: &Catalog, plan: &Plan) -> Option<String> {
-    let ids: Vec<String> = lasting(catalog, plan).iter().map(ToString::to_string).collect();
+    let describe = |id: &&ResourceId| {
+        let mut reruns = plan
+            .refreshes
+            .iter()
+            .filter(|refresh| refresh.action == RefreshAction::Rerun);
+        match reruns.any(|refresh| refresh.target == **id && !catalog.entry(id).is_some_and(Entry::is_reboot)) {
+            true => format!("{id} (a revert runs it again)"),
+            false => id.to_string(),
+        }
+    };
+    let ids: Vec<String> = lasting(catalog, plan).iter().map(describe).collect();
     (!ids.is_empty()).then(|| format!("`--confirm` cannot revert these changes: {}", ids.join(", ")))
 }

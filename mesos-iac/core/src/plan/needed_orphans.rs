@@ -11,6 +11,7 @@ use crate::words::AbsPath;
 ///
 /// A resource needs the orphan if it:
 /// - provides the orphan's object (for example, a set of SSH keys contains a key that used to be a separate resource);
+/// - requires the orphan's object, as one Python package requires another;
 /// - keeps the objects that it uses, as a container keeps its image and its networks;
 /// - writes or edits the orphan's path, or a path in the orphan's tree;
 /// - is a directory tree that contains the orphan's path;
@@ -24,26 +25,28 @@ pub(crate) fn find_resource_needing_orphan<'c>(
     let is_tree = inverse.behavior().pruning().is_some_and(Pruning::is_tree);
     let removed = inverse.behavior().effects().writes;
     let is_successor = |entry: &&Entry| {
-        removed.iter().any(|effect| match effect {
-            Effect::Object(..) => {
-                let effects = entry.resource.behavior().effects();
-                let is_used = entry
-                    .resource
-                    .behavior()
-                    .pruning()
-                    .is_some_and(Pruning::keeps_objects_in_use)
-                    && !effects.removes
-                    && effects.reads.contains(effect);
-                is_used || effects.provides.contains(effect) || declares_removed_part(entry, &*inverse, system)
-            }
-            Effect::Path(path) => {
-                takes_over_path(entry, path, system)
-                    || is_tree && writes_within(entry, path, system)
-                    || managed_tree_contains(entry, path, system)
-            }
-            Effect::FilePart(path, _) => manages_content(entry, path, system),
-            _ => false,
-        })
+        let rules = entry.resource.behavior().pruning();
+        rules.is_some_and(|rules| rules.needs(&*inverse, system))
+            || removed.iter().any(|effect| match effect {
+                Effect::Object(..) => {
+                    let effects = entry.resource.behavior().effects();
+                    let is_used = entry
+                        .resource
+                        .behavior()
+                        .pruning()
+                        .is_some_and(Pruning::keeps_objects_in_use)
+                        && !effects.removes
+                        && effects.reads.contains(effect);
+                    is_used || effects.provides.contains(effect) || declares_removed_part(entry, &*inverse, system)
+                }
+                Effect::Path(path) => {
+                    takes_over_path(entry, path, system)
+                        || is_tree && writes_within(entry, path, system)
+                        || managed_tree_contains(entry, path, system)
+                }
+                Effect::FilePart(path, _) => manages_content(entry, path, system),
+                _ => false,
+            })
     };
     catalog.resources().find(is_successor)
 }

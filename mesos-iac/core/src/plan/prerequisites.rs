@@ -1,7 +1,7 @@
 //! Checks that the directories, users and groups that a change needs either exist or are created by an earlier change.
 
 use super::provided::is_missing;
-use crate::model::{Diff, Effect, Effects, Entry, ReadSystem, SystemError, Work};
+use crate::model::{Diff, Effect, Effects, Entry, PathKind, ReadSystem, SystemError, Work};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{HashMap, HashSet};
 
@@ -73,7 +73,22 @@ impl<'c> PlannedDirectories<'c> {
                 why: "no such file, and nothing in the definition creates it".to_owned(),
             })
         };
-        no_directory().or_else(no_file)
+        let other_type = || {
+            let path = behavior.makes(diff)?;
+            let directory = path.parent().filter(|directory| !self.is_written(directory))?;
+            let kind = system.entry(&system.resolve(&directory).ok()?).ok()??.kind;
+            (kind != PathKind::Directory).then(|| SystemError::Path {
+                action: "create".to_owned(),
+                path: path.clone(),
+                why: format!("{directory} is {kind}; expected a directory"),
+            })
+        };
+        no_directory().or_else(other_type).or_else(no_file)
+    }
+
+    /// Returns whether an earlier entry may write the path.
+    pub(super) fn is_written(&self, path: &AbsPath) -> bool {
+        self.created.contains(path)
     }
 
     /// Returns whether a path is missing and no earlier entry creates it. Returns `false` if the lookup fails, leaving
@@ -86,7 +101,7 @@ impl<'c> PlannedDirectories<'c> {
 
 /// Returns whether a resource changes only users, groups, units or debconf settings, and therefore creates no files or
 /// directories.
-pub(super) fn creates_no_paths(effects: &Effects) -> bool {
+pub(crate) fn creates_no_paths(effects: &Effects) -> bool {
     let is_elsewhere = |effect: &Effect| {
         matches!(
             effect,

@@ -151,6 +151,8 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
 }
 
 fn quote_for_dot(text: &str) -> String {
+    // Graphviz reads `&name;` in a label as an HTML entity.
+    let text = text.replace('&', if text.contains(';') { "&amp;" } else { "&" });
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
@@ -158,7 +160,9 @@ fn quote_for_dot(text: &str) -> String {
 fn quote_for_mermaid(text: &str) -> String {
     format!(
         "\"{}\"",
-        text.replace('&', "&amp;")
+        text.replace('#', "#35;")
+            .replace('`', "#96;")
+            .replace('&', "&amp;")
             .replace('"', "&quot;")
             .replace('<', "&lt;")
             .replace('>', "&gt;")

@@ -80,9 +80,28 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
 
 /// Wraps text in an HTML `<code>` element, and escapes `&`, `<` and `>` in the text.
 pub(super) fn format_as_code(text: &str) -> String {
-    let text = crate::words::visible(text);
-    let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    format!("<code>{escaped}</code>")
+    let text: Vec<char> = crate::words::visible(text).chars().collect();
+    let mut code = String::from("<code>");
+    for (index, &c) in text.iter().enumerate() {
+        let (before, after) = (&text[..index], text.get(index + 1).copied().unwrap_or(' '));
+        // Markdown stays active between HTML tags, so replace its punctuation where that could start emphasis or a link.
+        let is_markup = match c {
+            '*' | '`' | '\\' | '~' | '$' | '|' | '@' => true,
+            '_' => !(before.last().is_some_and(char::is_ascii_alphanumeric) && after.is_ascii_alphanumeric()),
+            ']' => matches!(after, '(' | '[' | ':'),
+            ':' => after == '/',
+            '.' => before.ends_with(&['w'; 3]),
+            _ => false,
+        };
+        match c {
+            '&' => code.push_str("&amp;"),
+            '<' => code.push_str("&lt;"),
+            '>' => code.push_str("&gt;"),
+            _ if is_markup => code.extend(["&#", &u32::from(c).to_string(), ";"]),
+            _ => code.push(c),
+        }
+    }
+    code + "</code>"
 }
 
 /// Returns a Markdown code fence that is longer than any sequence of backticks in `text`.

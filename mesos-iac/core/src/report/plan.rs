@@ -197,7 +197,10 @@ fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedC
             }
             shown('?', lines)
         }
-        Planned::Failed(error) => shown('!', vec![format!("cannot be planned: {}", visible(error))]),
+        Planned::Failed(error) => shown(
+            '!',
+            format!("cannot be planned: {error}").lines().map(visible).collect(),
+        ),
         Planned::Skipped { because } => shown('!', vec![format!("would be skipped: {because} cannot be planned")]),
     }
 }

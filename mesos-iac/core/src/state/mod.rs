@@ -22,6 +22,7 @@ pub(crate) use key::HostDigestKey;
 pub use lock::{Hold, Holder};
 pub use owner::{HostIdentity, Takeover};
 pub use reports::{KeptReport, Reports};
+pub(crate) use store::take_back_and_record;
 pub use store::{STATE_DIRECTORY, Store, take_back};
 pub(crate) use turns::UnfinishedRoles;
 pub use undo::{Armed, PathBefore, UndoLog, UndoStep, Waiting};

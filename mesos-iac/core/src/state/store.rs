@@ -305,6 +305,15 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
 /// # Errors
 /// The state can't be read or written.
 pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
+    take_back_and_record(directory, before, &[])
+}
+
+/// Like [`take_back`], but also adds `records` to the ledger.
+pub(crate) fn take_back_and_record(
+    directory: &Path,
+    before: Ledger,
+    records: &[LedgerRecord],
+) -> Result<(), StateError> {
     let LoadedState {
         written,
         mut ledger,
@@ -313,6 +322,7 @@ pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
     back_up_damaged_files(directory, &written, &ledger)?;
     ledger.owned = before.owned;
     ledger.catalog = before.catalog;
+    records.iter().for_each(|record| ledger.apply_record(record));
     ledger.generation = written.generation + 1;
     write_ledger(directory, &ledger)?;
     journal.start_empty(ledger.generation)

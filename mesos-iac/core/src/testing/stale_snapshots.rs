@@ -1,6 +1,7 @@
 //! Finds the snapshots of hosts that are no longer in the definition.
 
 use crate::compile::Compiled;
+use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +17,47 @@ pub struct AssertionPlace {
 }
 
 impl AssertionPlace {
+    /// Returns the text before and after the host in the names of a cluster's snapshot files.
+    fn file_name_parts(&self, name: &str, settings: &insta::Settings) -> (String, String) {
+        let module = settings
+            .prepend_module_to_snapshot()
+            .then(|| format!("{}__", self.module.replace("::", "__")));
+        let prefix = format!("{}{}__", module.unwrap_or_default(), name.replace(['/', '\\'], "__"));
+        (
+            prefix,
+            settings
+                .snapshot_suffix()
+                .map(|suffix| format!("@{suffix}"))
+                .unwrap_or_default()
+                + ".snap",
+        )
+    }
+
+    /// Returns whether the snapshot of a host is `text`, and `insta` has nothing else to do. `insta` lists the whole
+    /// directory for each assertion, so its time grows with the square of the number of hosts.
+    pub(super) fn has_snapshot(&self, name: &str, host: &str, text: &str) -> bool {
+        let settings = insta::Settings::clone_current();
+        let (prefix, suffix) = self.file_name_parts(name, &settings);
+        // With these variables, `insta` also handles matching snapshots. For example, it deletes those that no test names.
+        let is_managed = [
+            "INSTA_SNAPSHOT_REFERENCES_FILE",
+            "INSTA_REQUIRE_FULL_MATCH",
+            "INSTA_FORCE_UPDATE",
+        ]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some())
+            || std::env::var("INSTA_UPDATE").is_ok_and(|mode| mode == "force");
+        self.snapshot_directory(&settings)
+            .filter(|_| !is_managed)
+            .is_some_and(|directory| {
+                let stored = fs::read_to_string(directory.join(format!("{prefix}{host}{suffix}"))).unwrap_or_default();
+                stored
+                    .split_once("\n---\n")
+                    .is_some_and(|(_, body)| body.trim_end() == text.trim_end())
+                    && !directory.join(format!("{prefix}{host}{suffix}.new")).exists()
+            })
+    }
+
     fn snapshot_directory(&self, settings: &insta::Settings) -> Option<PathBuf> {
         let configured = std::env::var_os("INSTA_WORKSPACE_ROOT").map(PathBuf::from);
         let ancestors = Path::new(self.manifest_directory).ancestors().map(Path::to_owned);
@@ -32,15 +74,8 @@ impl AssertionPlace {
 /// Returns the files that hold the snapshot `name` of a host that `cluster` no longer has.
 fn find_stale_snapshots(name: &str, cluster: &str, compiled: &Compiled, place: &AssertionPlace) -> Vec<PathBuf> {
     let settings = insta::Settings::clone_current();
-    let module = settings
-        .prepend_module_to_snapshot()
-        .then(|| format!("{}__", place.module.replace("::", "__")));
-    let prefix = format!("{}{}__", module.unwrap_or_default(), name.replace(['/', '\\'], "__"));
-    let suffix = settings
-        .snapshot_suffix()
-        .map(|suffix| format!("@{suffix}"))
-        .unwrap_or_default()
-        + ".snap";
+    let (prefix, suffix) = place.file_name_parts(name, &settings);
+    let hosts: HashSet<&str> = compiled.hosts.iter().map(|host| host.name().as_str()).collect();
     let is_stale = |path: &PathBuf| {
         let file_name = path.file_name().and_then(|name| name.to_str());
         let host = file_name.and_then(|name| name.strip_prefix(&prefix)?.strip_suffix(&suffix));
@@ -49,7 +84,7 @@ fn find_stale_snapshots(name: &str, cluster: &str, compiled: &Compiled, place: &
             let first_line = format!("\n---\nhost {host} of {cluster}\n");
             fs::read_to_string(path).is_ok_and(|text| text.replace("\r\n", "\n").contains(&first_line))
         };
-        host.is_some_and(|host| compiled.host(host).is_none() && is_of_host(host))
+        host.is_some_and(|host| !hosts.contains(host) && is_of_host(host))
     };
     let entries = place
         .snapshot_directory(&settings)

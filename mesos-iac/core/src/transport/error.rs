@@ -277,7 +277,10 @@ impl TransportError {
             Self::Connect { endpoint, .. } => {
                 format!("check that the host is running and that an SSH server listens on {endpoint}")
             }
-            Self::Handshake { .. } => "check that the port belongs to an SSH server, or try `--transport openssh`, \
+            Self::Handshake { why, .. } if why == BLOCKED_MESSAGE => {
+"wait and try again; failed or too many logins cause this, see PerSourcePenalties and MaxStartups of the server".to_owned()
+}
+Self::Handshake { .. } => "check that the port belongs to an SSH server, or try `--transport openssh`, \
                  which supports more algorithms"
                 .to_owned(),
             Self::HostKey(error) => error.hint(),
@@ -429,6 +432,9 @@ pub(super) fn printable(text: &str) -> String {
     }
     line
 }
+
+/// The reason for a connection that OpenSSH closes before its greeting, with a short text.
+pub(super) const BLOCKED_MESSAGE: &str = "the SSH server blocks this address for a while";
 
 #[cfg(test)]
 mod tests {

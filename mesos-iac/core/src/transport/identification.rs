@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::error::printable;
+use super::error::{BLOCKED_MESSAGE, printable};
 
 /// Maximum number of bytes to search for the version line. Servers may send other lines first (RFC 4253, section 4.2),
 /// but no known server sends this much.
@@ -68,7 +68,9 @@ fn check_greeting(greeting: &[u8]) -> GreetingStatus {
 }
 
 fn describe_early_close(greeting: &[u8]) -> String {
-    if greeting.is_empty() {
+    if greeting.starts_with(b"Not allowed at this time") || greeting.starts_with(b"Exceeded MaxStartups") {
+        BLOCKED_MESSAGE.to_owned()
+    } else if greeting.is_empty() {
         "the server closed the connection immediately".to_owned()
     } else {
         format!(

@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncWriteExt as _, BufReader, copy_buf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::Semaphore;
 
 use super::channel::{CHUNK_BYTES, Channel};
-use super::error::{NOT_FORWARDED_PREFIX, Stage, TransportError};
+use super::error::{Attempt, NOT_FORWARDED_PREFIX, Stage, TransportError};
 use super::libssh2::Libssh2Session;
 use super::libssh2_channel::ChannelPurpose;
 use super::route::Route;
@@ -38,6 +38,8 @@ struct JumpHostLogins {
     /// Time and stage of the last login that timed out. A timeout is not recorded if another login succeeded in the
     /// meantime, because that success shows that the jump host is up.
     timed_out: Cell<Option<(Instant, Stage)>>,
+    /// The last login that the jump host rejected.
+    rejected: RefCell<Option<Rejection>>,
 }
 
 thread_local! {
@@ -51,9 +53,10 @@ pub(super) async fn log_in_to_last_jump_host(route: &Route) -> Result<Option<Lib
         let entry = all.entry((jump.hops().len(), jump.target.endpoint()));
         Rc::clone(entry.or_insert_with(|| {
             Rc::new(JumpHostLogins {
-                permits: Semaphore::new(MAX_CONCURRENT_LOGINS),
+                permits: Semaphore::new(1),
                 succeeded: Cell::new(None),
                 timed_out: Cell::new(None),
+                rejected: RefCell::default(),
             })
         }))
     });
@@ -71,10 +74,36 @@ pub(super) async fn log_in_to_last_jump_host(route: &Route) -> Result<Option<Lib
             after: jump.options.connect_timeout,
         });
     }
+    // Do not repeat a rejected login for each host behind the jump host, or its sshd blocks this address.
+    let login = format!("{:?}", (&jump.target.user, &jump.options));
+    if let Some(rejection) = &*logins.rejected.borrow()
+        && rejection.login == login
+        && rejection.time + REJECTION_MEMORY > queued
+    {
+        let target = jump.target();
+        return Err(TransportError::Authentication {
+            endpoint: target.endpoint(),
+            user: target.login().to_owned(),
+            host: target.host,
+            tried: rejection.tried.clone(),
+        });
+    }
     let started = Instant::now();
     let session = Box::pin(Libssh2Session::connect_via_route(jump)).await;
     match &session {
-        Ok(_) => logins.succeeded.set(Some(Instant::now())),
+        // Only one login runs until the first success.
+        Ok(_) => {
+            if logins.succeeded.replace(Some(Instant::now())).is_none() {
+                logins.permits.add_permits(MAX_CONCURRENT_LOGINS - 1);
+            }
+        }
+        Err(TransportError::Authentication { endpoint, tried, .. }) if *endpoint == jump.target.endpoint() => {
+            logins.rejected.replace(Some(Rejection {
+                time: Instant::now(),
+                login,
+                tried: tried.clone(),
+            }));
+        }
         Err(TransportError::TimedOut { stage, endpoint, .. })
             if *endpoint == jump.target.endpoint() && logins.succeeded.get() < Some(started) =>
         {
@@ -136,4 +165,14 @@ async fn relay(mut channel: Channel, mut socket: UnixStream) {
         () = receive => {}
         () = send => {}
     }
+}
+
+/// Time for which a rejected login is not tried again.
+const REJECTION_MEMORY: Duration = Duration::from_secs(2);
+
+struct Rejection {
+    time: Instant,
+    /// The user and the keys.
+    login: String,
+    tried: Vec<Attempt>,
 }

@@ -57,7 +57,8 @@ impl TryFrom<u32> for Mode {
     /// Converts a number to a mode. Rejects values above `0o777`, to catch mistakes such as writing `644` for `0o644`.
     /// For set-ID and sticky bits, use a string: `"1777"`.
     fn try_from(bits: u32) -> Result<Self, ModeError> {
-        if bits > 0o777 {
+        // Read as numbers, these usual modes would let the group write: 0o620, 0o670 and 0o674.
+        if bits > 0o777 || matches!(bits, 400 | 440 | 444) {
             // Show both octal and decimal, because the user may have written either.
             Err(ModeError(format!("0o{bits:o} ({bits} in decimal)")))
         } else {

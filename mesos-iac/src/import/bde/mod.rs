@@ -226,6 +226,12 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
                 program,
             )
             .unwrap_or_default();
+        if field_by_either_name(node, ["instanceNum", "instance_num"]).is_none() {
+            program.add_todo(format!(
+                "add the hosts of the node group {}, which has no `instanceNum`",
+                group.name
+            ));
+        }
         for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
             group.copy_field_as_comment(label, program);
         }

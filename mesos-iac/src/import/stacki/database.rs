@@ -4,7 +4,7 @@ use super::cond::{Cond, CondValue, Release};
 use super::python::parse_bool;
 use super::resource::{Declaration, ResourceSpec, uses_only_boolean_operators};
 use super::xml::entity_names;
-use super::{AttributeTable, HostTable};
+use super::{AttributeRow, AttributeTable, HostTable};
 use crate::import::code::{Built, MethodChain, built, call, make_unique_name, to_identifier};
 use crate::import::passwords::{PASSWORD_PLACEHOLDER, is_secret, is_secret_name};
 use crate::import::program::Program;
@@ -51,6 +51,7 @@ pub(super) struct StackiHost {
     name: String,
     address: String,
     appliance: String,
+    environment: Option<String>,
 }
 
 /// Ways in which the node files use an attribute.
@@ -92,6 +93,7 @@ impl Database {
             name: name.to_owned(),
             address,
             appliance,
+            environment: None,
         });
     }
 
@@ -125,20 +127,15 @@ impl Database {
     /// Adds the values of an attribute table. The `target` column names the host or appliance that a row applies to. If
     /// no host table was imported, an unknown target is added as a new host.
     pub(super) fn add_attributes(&mut self, table: &AttributeTable, has_host_table: bool, program: &mut Program) {
-        for row in table.rows() {
+        let (shared, others): (Vec<_>, Vec<_>) = table
+            .rows()
+            .iter()
+            .partition(|row| row.target == "global" && table.environment().is_some());
+        for row in others {
             let host = row.target.to_lowercase();
-            let target = match (row.target.as_str(), table.environment()) {
-                ("global", None) => Ok(AttributeTarget::Global),
-                ("global", Some(name)) => {
-                    let reason = "the tables do not list the hosts of an environment".to_owned();
-                    program.record_item_at(
-                        &row.at,
-                        format!("environment = {name}"),
-                        Outcome::LeftOver(reason.clone()),
-                    );
-                    Err(reason)
-                }
-                (name, _) if PREDEFINED_APPLIANCES.contains(&name) || self.appliances.contains(name) => {
+            let target = match row.target.as_str() {
+                "global" => Ok(AttributeTarget::Global),
+                name if PREDEFINED_APPLIANCES.contains(&name) || self.appliances.contains(name) => {
                     self.appliances.insert(name.to_owned());
                     Ok(AttributeTarget::Appliance(name.to_owned()))
                 }
@@ -150,11 +147,20 @@ impl Database {
                     self.add_host(&host, None, None, program);
                     Ok(AttributeTarget::Host(host))
                 }
-                (name, _) => Err(format!("unknown host or appliance `{name}`")),
+                name => Err(format!("unknown host or appliance `{name}`")),
             };
-            row.variables
-                .iter()
-                .for_each(|cell| self.set_attribute_from_cell(cell, target.clone(), program));
+            for cell in &row.variables {
+                if cell.name == "environment"
+                    && let Ok(AttributeTarget::Host(name)) = &target
+                    && let Some(host) = self.hosts.iter_mut().find(|host| host.name == *name)
+                {
+                    host.environment = cell.value.text().map(str::to_owned);
+                }
+                self.set_attribute_from_cell(cell, target.clone(), program);
+            }
+        }
+        for row in shared {
+            self.add_environment(table.environment().unwrap_or_default(), row, program);
         }
         program.record_warnings(table.warnings());
     }
@@ -386,7 +392,10 @@ impl Database {
             program.add_cluster_call(
                 "hosts",
                 append_set_calls(
-                    call!(self.build_host_declaration(host), appliance(host.appliance.as_str())).code,
+                    host.environment.iter().fold(
+                        call!(self.build_host_declaration(host), appliance(host.appliance.as_str())).code,
+                        |code, name| code.append_call("environment", &[format!("{name:?}")]),
+                    ),
                     settings,
                 ),
             );
@@ -402,4 +411,37 @@ fn record_cell_outcome(cell: &Variable, outcome: Outcome, program: &mut Program)
         .filter(|text| !is_secret(&cell.name, text))
         .unwrap_or(PASSWORD_PLACEHOLDER);
     program.record_item_at(&cell.at, format!("{} = {text}", cell.name), outcome);
+}
+
+impl Database {
+    /// Gives the values of an environment to its hosts, unless a host has its own.
+    fn add_environment(&mut self, name: &str, row: &AttributeRow, program: &mut Program) {
+        let members = self
+            .hosts
+            .iter()
+            .filter(|host| host.environment.as_deref() == Some(name));
+        let members: Vec<_> = members.map(|host| AttributeTarget::Host(host.name.clone())).collect();
+        let outcome = match members.is_empty() {
+            true => Outcome::LeftOver("the tables do not list the hosts of an environment".into()),
+            false => Outcome::Carried,
+        };
+        program.record_item_at(&row.at, format!("environment = {name}"), outcome.clone());
+        for cell in &row.variables {
+            let is_usable = host_template_variable(&cell.name).is_none() && is_name_available(&cell.name);
+            let text = cell.value.text().unwrap_or_default();
+            let secret = is_secret(&cell.name, text)
+                .then(|| format!("the value of {} at {}:{}", cell.name, cell.at.file, cell.at.line));
+            for target in members.iter().filter(|_| is_usable) {
+                if !self
+                    .values
+                    .get(&cell.name)
+                    .is_some_and(|values| values.contains_key(target))
+                {
+                    self.set_attribute(&cell.name, target.clone(), text, secret.clone());
+                }
+            }
+            let reserved = Outcome::LeftOver("the name of the attribute is reserved".into());
+            record_cell_outcome(cell, if is_usable { outcome.clone() } else { reserved }, program);
+        }
+    }
 }

@@ -15,9 +15,10 @@ pub use mesos_iac_core::import::stacki::*;
 
 use super::code::{indent, make_unique_name, to_identifier};
 use super::passwords::{self, is_secret_name};
-use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
+use super::program::{DEFAULT_CLUSTER_NAME, Program, check_cluster, find_build_error};
 use super::site::AttributeType;
 use super::{Conversion, ConvertError, SourceFile};
+use crate::lint::{Findings, MISSING_DIRECTORY};
 use crate::model::{Cluster, Os, Problems, host};
 use database::{Database, StackiHost};
 use node::NodeFile;
@@ -71,7 +72,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     }
     resolve_duplicates(&mut declarations);
     database.infer_types_and_fill_gaps(&declarations, &mut program);
-    let problems = exclude_rejected_resources(&mut declarations, &database);
+    let problems = exclude_rejected_resources(&mut declarations, &database, &mut program);
 
     add_roles_to_program(&nodes, &database, &mut program);
     database.add_to_program(&mut program);
@@ -188,7 +189,11 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
 
 /// Excludes a resource from the conversion if the command `check` would reject it. Returns the errors that do not
 /// belong to a specific resource.
-fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
+fn exclude_rejected_resources(
+    declarations: &mut [&mut Declaration],
+    database: &Database,
+    program: &mut Program,
+) -> Problems {
     loop {
         let mut cluster = Cluster::new(DEFAULT_CLUSTER_NAME);
         let mut rejected = BTreeMap::new();
@@ -205,7 +210,8 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
             }
             cluster = cluster.hosts(database.build_host_declaration(host).value.role(ValidationRole(specs)));
         }
-        let problems = find_check_errors(cluster);
+        let findings = check_cluster(cluster);
+        let problems = findings.as_ref().map_or_else(Clone::clone, Findings::errors);
         for problem in problems.iter() {
             let reason = format!("`check` rejects the resource: {}", problem.message);
             rejected.extend(
@@ -224,7 +230,12 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
             is_changed |= declaration.problem.is_some();
         }
         if !is_changed {
-            return problems.clone();
+            // Stacki creates the directory of a file.
+            let found = findings.iter().flat_map(|findings| &findings.found);
+            for finding in found.filter(|finding| finding.lint.name == MISSING_DIRECTORY.name) {
+                program.add_todo(format!("{}; declare it with `directory(…)`", finding.problem.message));
+            }
+            return problems;
         }
     }
 }

@@ -11,6 +11,12 @@ use crate::model::{Host, Problem};
 /// to highest precedence.
 pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&Variable]) -> Result<Host, Problem> {
     let mut host = declare_host(&entry.name, &entry.at)?;
+    let has_address = variables
+        .iter()
+        .any(|variable| ["ansible_host", "ansible_ssh_host"].contains(&variable.name.as_str()));
+    if entry.name.contains(':') && !has_address {
+        host = host.with_connect_address_at(entry.name.clone(), &entry.at);
+    }
     let find = |name: &str| {
         variables
             .iter()
@@ -91,5 +97,14 @@ pub(super) fn classify_unmapped_variable(variable: &Variable) -> UnmappedPolicy 
             UnmappedPolicy::Replaced("move the options to ~/.ssh/config")
         }
         _ => UnmappedPolicy::Attribute,
+    }
+}
+
+impl Variable {
+    /// Returns whether this is a setting of Ansible that needs no attribute, such as `ansible_python_interpreter`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_built_in_setting(&self) -> bool {
+        matches!(classify_unmapped_variable(self), UnmappedPolicy::Builtin)
     }
 }

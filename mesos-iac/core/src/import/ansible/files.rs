@@ -36,6 +36,7 @@ pub(super) fn add_inventory_files(builder: &mut InventoryBuilder, path: &Path) -
 /// Parses an inventory file into `builder`. Detects the format from the file extension, or else from the first line
 /// that is not a comment.
 pub(super) fn add_inventory_source(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
+    source.warning.iter().for_each(|warning| builder.warn(warning.clone()));
     let at = source.at(1);
     let unsupported = |message: &str| Err(error_at(&at, message).hint(EXPORT_HINT));
     let first = source
@@ -139,6 +140,10 @@ impl VariableReader<'_> {
         let mut variables = Vec::new();
         for file in files {
             let source = Source::read(&file)?;
+            source
+                .warning
+                .iter()
+                .for_each(|warning| add_problem_within_limit(self.warnings, warning.clone()));
             if source.text.starts_with(VAULT_HEADER) {
                 self.encrypted_files.push(source.at(1));
             } else {

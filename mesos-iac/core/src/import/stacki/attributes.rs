@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone)]
 pub struct AttributeTable {
     rows: Vec<AttributeRow>,
+    separator: char,
     environment: Option<String>,
     warnings: Problems,
 }
@@ -66,7 +67,7 @@ impl AttributeTable {
             "environment" => UnmappedPolicy::Replaced("assign the environment to the host with `.environment(…)`"),
             _ => UnmappedPolicy::Attribute,
         };
-        Mapping::new(sections.collect(), usage, &self.warnings, &[])
+        Mapping::new(sections.collect(), usage, &self.warnings, &[]).of_table(self.separator)
     }
 
     pub(super) fn parse(source: &Source) -> Result<Self, Problem> {
@@ -74,7 +75,8 @@ impl AttributeTable {
         let mut targets = BTreeMap::<String, (Location, BTreeMap<String, Variable>)>::new();
         let mut defaults = BTreeMap::<String, Variable>::new();
         let (mut copies, mut copied_bytes) = (0, 0);
-        for mut row in csv::parse_rows(source, "target", str::to_owned, &mut warnings)? {
+        let (table, separator) = csv::parse_rows(source, "target", str::to_owned, &mut warnings)?;
+        for mut row in table {
             let mut target = row.take_required_cell("target")?;
             if matches!(target.to_lowercase().as_str(), "global" | "default") {
                 target.make_ascii_lowercase();
@@ -134,6 +136,7 @@ impl AttributeTable {
         rows.sort_by_key(|row| row.at.line);
         Ok(Self {
             rows,
+            separator,
             environment,
             warnings,
         })

@@ -39,20 +39,51 @@ pub(super) fn parse_rows(
     key: &str,
     rename: fn(&str) -> String,
     warnings: &mut Problems,
-) -> Result<Vec<Row>, Problem> {
+) -> Result<(Vec<Row>, char), Problem> {
+    source
+        .warning
+        .iter()
+        .for_each(|warning| add_problem_within_limit(warnings, warning.clone()));
     let mut reader = find_header(source, key, warnings)?;
     let header_at = source.at(reader.line);
-    let header: Vec<String> = reader.read_record()?.iter().map(|name| rename(name)).collect();
+    let header: Vec<String> = reader.read_cells(&header_at)?.iter().map(|name| rename(name)).collect();
     let mut seen = BTreeSet::new();
     if let Some(name) = header.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
         return Err(error_at(&header_at, format!("duplicate column `{name}`")).hint("merge the two columns"));
     }
+    let key_index = header
+        .iter()
+        .position(|name| name.eq_ignore_ascii_case(key))
+        .unwrap_or_default();
     let mut rows = Vec::new();
     while !reader.rest.is_empty() {
         let at = source.at(reader.line);
+        let is_quoted = reader.rest.trim_start_matches(' ').starts_with('"');
         let record = reader.read_record()?;
+        for cell in record
+            .iter()
+            .map(|cell| cell.trim_matches('"'))
+            .filter(|cell| is_spreadsheet_error(cell))
+            .take(1)
+        {
+            let problem = error_at(&at, format!("cell contains the spreadsheet error `{cell}`"));
+            add_problem_within_limit(warnings, problem.hint("correct the formula, or clear the cell"));
+        }
+        // A `#` before the key disables a row. In another column, it may be the start of a value.
+        let has_hash = record.first().is_some_and(|cell| cell.starts_with('#'));
+        let may_be_data = key_index > 0 && record.len() == header.len() && !record[key_index].is_empty();
+        if has_hash && may_be_data && !is_quoted {
+            let problem = error_at(
+                &at,
+                format!("row of `{}` is skipped, because it starts with `#`", record[key_index]),
+            );
+            add_problem_within_limit(
+                warnings,
+                problem.hint("put the first cell in quotes, or remove the row"),
+            );
+        }
         let is_repeated_header = record.iter().map(|cell| rename(cell)).eq(header.iter().cloned());
-        if is_repeated_header || record.first().is_some_and(|cell| cell.starts_with('#')) {
+        if is_repeated_header || has_hash && !(may_be_data && is_quoted) {
             continue;
         }
         let mut cells = Vec::new();
@@ -63,7 +94,10 @@ pub(super) fn parse_rows(
                     reader.separator
                 ))
             })?;
-            cells.push(Variable::new(name, Data::Text(text), &at));
+            // The column `#` only numbers the rows.
+            if name != "#" {
+                cells.push(Variable::new(name, Data::Text(text), &at));
+            }
         }
         if !cells.is_empty() {
             rows.push(Row { at, cells });
@@ -71,7 +105,7 @@ pub(super) fn parse_rows(
     }
     match rows.is_empty() {
         true => Err(error_at(&header_at, "empty table: expected rows below the header")),
-        false => Ok(rows),
+        false => Ok((rows, reader.separator)),
     }
 }
 
@@ -79,7 +113,8 @@ fn find_header<'a>(source: &'a Source, key: &str, warnings: &mut Problems) -> Re
     let mut rest = source.text.as_str();
     let is_key = |cell: &str| cell.trim().trim_matches('"').trim().eq_ignore_ascii_case(key);
     for (line, text) in (1..).zip(source.text.split_inclusive('\n')) {
-        if !text.starts_with('#') && !text.starts_with("sep=") && text.contains(char::is_alphanumeric) {
+        let is_comment = text.starts_with('#') && !text[1..].starts_with([',', ';', '\t']);
+        if !is_comment && !text.starts_with("sep=") && text.contains(char::is_alphanumeric) {
             if let Some(separator) = [',', ';', '\t']
                 .into_iter()
                 .find(|separator| text.split(*separator).any(is_key))
@@ -97,10 +132,12 @@ fn find_header<'a>(source: &'a Source, key: &str, warnings: &mut Problems) -> Re
                     buffer: vec![0; rest.len() + 1],
                 });
             }
-            add_problem_within_limit(
-                warnings,
-                error_at(&source.at(line), "row above the header has no effect").hint("start the row with `#`"),
-            );
+            if !text.starts_with('#') {
+                add_problem_within_limit(
+                    warnings,
+                    error_at(&source.at(line), "row above the header has no effect").hint("start the row with `#`"),
+                );
+            }
         }
         rest = &rest[text.len()..];
     }
@@ -124,18 +161,22 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Read a comment as a single cell, because it may contain unbalanced quotes. The splitter would skip an empty
+        // Split a comment without regard to quotes, because it may contain unbalanced quotes. The splitter would skip an empty
         // line without counting it.
         let (line, rest) = self.rest.split_once('\n').unwrap_or((self.rest, ""));
         if line.starts_with('#') || line.trim_matches(' ').is_empty() {
             (self.rest, self.line) = (rest, self.line + 1);
-            return Ok(vec![line.trim().to_owned()]);
+            return Ok(line.split(self.separator).map(|cell| cell.trim().to_owned()).collect());
         }
+        self.read_cells(&at)
+    }
+
+    fn read_cells(&mut self, at: &Location) -> Result<Vec<String>, Problem> {
         let mut cells = Vec::new();
         loop {
             self.cells += 1;
-            check_limit(self.cells, MAX_VALUES, "cells", &at)?;
-            let (cell, is_last) = self.read_cell(&at)?;
+            check_limit(self.cells, MAX_VALUES, "cells", at)?;
+            let (cell, is_last) = self.read_cell(at)?;
             cells.push(cell);
             if is_last {
                 return Ok(cells);
@@ -170,4 +211,10 @@ impl Reader<'_> {
             Err(error_at(at, "missing closing quote"))
         }
     }
+}
+
+/// Returns whether a cell holds the error of a formula, in English or German.
+fn is_spreadsheet_error(cell: &str) -> bool {
+    let errors = "#N/A #REF! #VALUE! #DIV/0! #NAME? #NUM! #NULL! #SPILL! #CALC! #ERROR! #NV #WERT! #BEZUG! #ZAHL!";
+    cell.starts_with('#') && errors.split(' ').any(|error| error == cell)
 }

@@ -3,7 +3,9 @@
 use super::csv::{self, Row};
 use crate::import::convert::parse_boolean_word;
 use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
-use crate::import::source::{MAX_HOSTS, Source, check_limit, collect_hosts, declare_host, error_at};
+use crate::import::source::{
+    MAX_HOSTS, Source, add_problem_within_limit, check_limit, collect_hosts, declare_host, error_at,
+};
 use crate::import::{Data, Variable};
 use crate::model::{Code, Host, Hosts, Problem, Problems, nearest};
 use crate::words::Location;
@@ -27,6 +29,7 @@ const INTERFACE_COLUMNS: [&str; 9] = [
 #[derive(Debug, Clone)]
 pub struct HostTable {
     hosts: Vec<TableHost>,
+    separator: char,
     warnings: Problems,
 }
 
@@ -165,7 +168,7 @@ impl HostTable {
             "appliance" | "ip" | "groups" | "comment" => UnmappedPolicy::Builtin,
             _ => UnmappedPolicy::Attribute,
         };
-        Mapping::new(sections.collect(), usage, &self.warnings, &[])
+        Mapping::new(sections.collect(), usage, &self.warnings, &[]).of_table(self.separator)
     }
 
     /// Returns the hosts in the order in which they first appear in the table.
@@ -184,7 +187,8 @@ impl HostTable {
         let mut warnings = Problems::new();
         let mut rows = BTreeMap::<String, Vec<Row>>::new();
         let mut addresses = BTreeMap::new();
-        for mut row in csv::parse_rows(source, "name", normalize_column_name, &mut warnings)? {
+        let (table, separator) = csv::parse_rows(source, "name", normalize_column_name, &mut warnings)?;
+        for mut row in table {
             for cell in &mut row.cells {
                 if let ("name" | "interface" | "mac" | "ip", Data::Text(text)) = (cell.name.as_str(), &mut cell.value) {
                     text.make_ascii_lowercase();
@@ -212,7 +216,22 @@ impl HostTable {
             return Err(error_at(&host.at, format!("missing appliance of host `{}`", host.name))
                 .hint("fill in the column `APPLIANCE`, or remove the row"));
         }
-        Ok(Self { hosts, warnings })
+        let mut spellings = BTreeMap::new();
+        for (host, name) in hosts.iter().filter_map(|host| Some((host, host.appliance()?))) {
+            let first = *spellings.entry(name.to_lowercase()).or_insert(name);
+            if first != name {
+                let problem = error_at(
+                    &host.at,
+                    format!("the appliances `{first}` and `{name}` differ only in letter case"),
+                );
+                add_problem_within_limit(&mut warnings, problem.hint("use one spelling"));
+            }
+        }
+        Ok(Self {
+            hosts,
+            separator,
+            warnings,
+        })
     }
 }
 

@@ -1,4 +1,5 @@
 use super::ssh_key::{self, fingerprint, is_entry};
+use super::sshd::Settings;
 use crate::kinds::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -310,6 +311,10 @@ impl Converge for AuthorizedKeys {
         (self.scope == KeyRequirement::Present).then(|| Box::new(absent) as _)
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let mut effects = Effects::none()
             .read(Effect::User(self.user.clone()))
@@ -348,6 +353,99 @@ impl Pruning for AuthorizedKeys {
 
     fn reason_to_keep(&self, own: &ResourceId, orphan: &ResourceId) -> Option<String> {
         (orphan.kind != own.kind).then(|| format!("check it for other SSH keys, which stay valid; {own} needs it now"))
+    }
+}
+
+impl Verification for AuthorizedKeys {
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        if !is_real_host(system)?
+            || self
+                .find_login_problems(&Settings::read(system, None)?, system)?
+                .is_empty()
+        {
+            return Ok(Vec::new());
+        }
+        // A `Match` block may give this user other settings.
+        self.find_login_problems(&Settings::read(system, Some(&self.user))?, system)
+    }
+}
+
+impl AuthorizedKeys {
+    /// Returns the reasons why sshd accepts other keys than the declared ones.
+    fn find_login_problems(&self, settings: &Settings, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let (Some(own), Some(account)) = (self.key_file_path(system)?, system.user(&self.user)?) else {
+            return Ok(Vec::new());
+        };
+        let expand = |pattern: &str| {
+            let path = pattern
+                .replace("%h", &account.home)
+                .replace("%u", &self.user)
+                .replace("%U", &account.uid.to_string());
+            real_path(
+                system,
+                &if path.starts_with('/') {
+                    path
+                } else {
+                    format!("{}/{path}", account.home)
+                },
+            )
+        };
+        let files: Vec<String> = settings.values("authorizedkeysfile").map(expand).collect();
+        let (is_read, is_absent) = (
+            files.iter().any(|file| file == own.as_str()),
+            self.scope == KeyRequirement::Absent,
+        );
+        // Another server may read a file with a path of its own.
+        if !is_read && self.path.is_some() {
+            return Ok(Vec::new());
+        }
+        let (declared, mut problems) = (self.desired_keys(), Vec::new());
+        for file in files
+            .iter()
+            .filter(|file| *file != own.as_str() && self.scope != KeyRequirement::Present)
+        {
+            let text = read_text(system, file)?.unwrap_or_default();
+            let keys = group_by_fingerprint(text.lines().filter(|line| ssh_key::has_public_key(line)));
+            let unwanted = keys.keys().filter(|key| declared.contains_key(*key) == is_absent);
+            problems.extend(unwanted.map(|key| {
+format!("the key {key} still logs in, because sshd also reads {file}; manage that file with `.path(…)`, or remove it")
+}));
+        }
+        if is_absent || declared.is_empty() {
+            return Ok(problems);
+        }
+        if !is_read {
+            problems.push(format!(
+                "sshd does not read {own}; set `.path(…)` to a file of `AuthorizedKeysFile`"
+            ));
+        } else if settings.values("strictmodes").any(|value| value == "yes") {
+            let home = real_path(system, &account.home);
+            for path in std::iter::once(own.clone()).chain(own.ancestors()) {
+                if system.entry(&path)?.is_some_and(|entry| self.can_others_write(&entry)) {
+                    problems.push(format!(
+                        "sshd rejects the keys, because other users can write to {path}; correct its mode and owner"
+                    ));
+                }
+                if path.as_str() == home {
+                    break;
+                }
+            }
+        }
+        Ok(problems)
+    }
+
+    /// Returns whether `StrictModes` rejects a path. Debian's sshd lets the user's own group write.
+    fn can_others_write(&self, entry: &PathEntry) -> bool {
+        let mask = if entry.group.as_ref() == Some(&self.user) {
+            0o002
+        } else {
+            WRITABLE_BY_OTHERS
+        };
+        entry.mode.is_some_and(|mode| mode.bits() & mask != 0)
+            || entry
+                .owner
+                .as_ref()
+                .is_some_and(|owner| owner != "root" && *owner != self.user)
     }
 }
 

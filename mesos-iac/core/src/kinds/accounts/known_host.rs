@@ -25,6 +25,9 @@ pub struct KnownHost {
     /// The declared public keys. If the list is empty, all keys of the server are removed.
     keys: Vec<Content>,
     is_hashed: bool,
+    /// The types of the keys to remove if there are no `keys`. All types if it is empty.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    removed_types: BTreeSet<String>,
 }
 
 /// Ensures that SSH clients know the public keys of a server. Keeps the entries of other servers.
@@ -98,6 +101,7 @@ impl KnownHostBuilder {
             name,
             keys: Vec::new(),
             is_hashed: self.is_hashed,
+            removed_types: BTreeSet::new(),
         })
     }
 }
@@ -190,7 +194,8 @@ impl KnownHost {
                 continue;
             };
             let (own, others): (Vec<_>, Vec<_>) = names.split(',').partition(|name| self.matches_server(name));
-            if own.is_empty() || names.starts_with('#') || !line.starts_with(names.as_bytes()) {
+            let is_other_type = !self.removed_types.is_empty() && !self.removed_types.contains(key_type);
+            if is_other_type || own.is_empty() || names.starts_with('#') || !line.starts_with(names.as_bytes()) {
                 continue;
             }
             let key = format!("{key_type} {encoded}");
@@ -257,7 +262,8 @@ impl Converge for KnownHost {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        Ok(self.compute_edit(system)?.1.is_empty())
+        let (_, current, desired) = self.compute_edit(system)?;
+        Ok(!desired.is_empty() && !desired.keys().any(|key_type| current.contains_key(key_type)))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -268,6 +274,10 @@ impl Converge for KnownHost {
         (!self.keys.is_empty()).then(|| Box::new(absent) as _)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none()
             .read(Effect::Path(self.path.clone()))
@@ -276,6 +286,28 @@ impl Converge for KnownHost {
 
     fn compilation(&self) -> Option<&dyn Compilation> {
         Some(self)
+    }
+}
+
+impl Pruning for KnownHost {
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let (_, current, desired) = self.compute_edit(system).ok().filter(|_| !self.keys.is_empty())?;
+        let mut removed_types = previous
+            .and_then(as_kind::<Self>)
+            .map(|previous| previous.removed_types.clone())
+            .unwrap_or_default();
+        // The inverse of an earlier release names no types. It stands for the declared ones.
+        let is_first = removed_types.is_empty();
+        removed_types.extend(
+            desired
+                .into_keys()
+                .filter(|key_type| is_first || !current.contains_key(key_type)),
+        );
+        Some(Box::new(Self {
+            keys: Vec::new(),
+            removed_types,
+            ..self.clone()
+        }))
     }
 }
 

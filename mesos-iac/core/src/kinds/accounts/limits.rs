@@ -3,7 +3,8 @@ use crate::kinds::prelude::*;
 use std::fmt::Write as _;
 
 /// System resources that `pam_limits` can limit.
-const LIMIT_NAMES: [&str; 19] = [
+const LIMIT_NAMES: [&str; 20] = [
+    "as",
     "chroot",
     "core",
     "cpu",

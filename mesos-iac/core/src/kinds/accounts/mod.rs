@@ -9,7 +9,9 @@ mod known_host;
 mod limits;
 mod password;
 mod ssh_key;
+pub(super) mod sshd;
 mod sudo_rule;
+pub(super) mod sudoers;
 mod user;
 
 pub use authorized_key::{AuthorizedKeyBuilder, authorized_key};

@@ -105,8 +105,32 @@ fn escape_command(command: &str) -> Result<String> {
             "invalid sudo command {command:?}: expected an absolute path, `sudoedit PATH` or `ALL`"
         )));
     }
-    let escape = |c| "\\,:=#".contains(c).then_some('\\').into_iter().chain([c]);
-    Ok(command.chars().flat_map(escape).collect())
+    let (mut escaped, mut characters) = (String::new(), command.chars().peekable());
+    let (mut is_program, is_regex) = (true, command.contains(" ^") && command.ends_with('$'));
+    while let Some(c) = characters.next() {
+        match c {
+            '\\' if is_program && characters.next_if_eq(&' ').is_some() => escaped.push_str(r"\ "),
+            '\\' if is_program => {
+                return Err(invalid_error(
+                    "sudo command",
+                    &command,
+                    "a program with backslashes only before spaces; use `.line(…)` for other syntax",
+                ));
+            }
+            '\\' if is_regex => escaped.push_str(r"\\"),
+            // sudo removes one level of backslashes when it reads the file, and another when it matches the pattern.
+            '\\' => match characters.next_if(|next| "*?[] ".contains(*next) || *next == '\\') {
+                Some(next) if next != '\\' => escaped.extend(['\\', '\\', next]),
+                _ => escaped.push_str(r"\\\\"),
+            },
+            ',' | ':' | '=' | '#' => escaped.extend(['\\', c]),
+            c => {
+                is_program &= c != ' ';
+                escaped.push(c);
+            }
+        }
+    }
+    Ok(escaped)
 }
 
 impl Declare for SudoRuleBuilder {

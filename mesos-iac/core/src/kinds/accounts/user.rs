@@ -48,6 +48,14 @@ pub struct User {
     #[param(skip)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     password: Option<Password>,
+    /// True if the removal keeps the group with the user's name, because that group is older than the user.
+    #[param(skip)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    keeps_group: bool,
+    /// The home directory that a run created. The removal leaves it on the host.
+    #[param(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    created_home: Option<AbsPath>,
 }
 
 #[reference]
@@ -177,7 +185,7 @@ impl User {
 impl Converge for User {
     merge_method!({
         name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,
-        group: either, groups: either, comment: either, home: either, shell: either, password: either,
+        group: either, groups: either, comment: either, home: either, shell: either, password: either, keeps_group: equal, created_home: equal,
     }, |user, _host| {
         require_one_id(user.uid, user.observed_uid.as_deref())?;
         user.check_options().map(|()| user)
@@ -213,7 +221,13 @@ impl Converge for User {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.present {
-            return Ok(system.remove_user(&self.name)?);
+            let kept = group_id(system, &self.name)?.filter(|_| self.keeps_group);
+            system.remove_user(&self.name)?;
+            // `userdel` has no option that keeps the group.
+            if kept.is_some() && system.group(&self.name)?.is_none() {
+                system.create_group(&self.name, kept, false)?;
+            }
+            return Ok(());
         }
         if diff.has("exists") {
             system.create_user(&self.name, &self.account_change())?;
@@ -258,6 +272,10 @@ impl Converge for User {
         })
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let mut effects = Effects::none()
             .write(Effect::User(self.name.clone()))
@@ -294,6 +312,32 @@ impl Converge for User {
 
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
+    }
+}
+
+impl Pruning for User {
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        if !self.present || system.is_simulated() {
+            return None;
+        }
+        let keeps_group = match previous.and_then(as_kind::<Self>) {
+            Some(previous) => previous.keeps_group,
+            None => system.group(&self.name).ok()?.is_some(),
+        };
+        let home = self
+            .home
+            .clone()
+            .or_else(|| AbsPath::new(format!("/home/{}", self.name)).ok());
+        Some(Box::new(Self {
+            present: false,
+            keeps_group,
+            created_home: home.filter(|_| self.create_home),
+            ..user(&*self.name).resource
+        }))
+    }
+
+    fn leftover(&self, _: &dyn ReadSystem) -> Option<AbsPath> {
+        self.created_home.clone()
     }
 }
 

@@ -258,7 +258,16 @@ impl ComposeProject {
         }
         self.prepare_compose_call(system, &["up", "--detach", "--remove-orphans"])?
             .run(system)?;
-        let containers = self.list_service_containers(system)?;
+        // `--remove-orphans` spares the services of a profile that is no longer enabled.
+        let enabled = self
+            .prepare_compose_call(system, &["config", "--services"])?
+            .query(system)?;
+        let is_enabled = |container: &Value| enabled.lines().any(|service| service == service_name(container));
+        let (containers, disabled): (Vec<_>, Vec<_>) =
+            self.list_service_containers(system)?.into_iter().partition(is_enabled);
+        for container in disabled {
+            self.engine.remove_container(system, json_text(&container["Id"]))?;
+        }
         let entry = |container: &Value| {
             (
                 json_text(&container["Id"]).to_owned(),

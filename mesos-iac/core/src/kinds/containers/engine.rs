@@ -129,7 +129,8 @@ impl Engine {
         // The status alone does not prove success. A failed image download returns status 200 and reports its error in
         // the last line of the body.
         let last = body.trim_end().lines().last().unwrap_or_default();
-        let has_failed = serde_json::from_str::<Value>(last).is_ok_and(|line| line["error"].is_string());
+        let has_failed = serde_json::from_str::<Value>(last)
+            .is_ok_and(|line| line["error"].is_string() || line["errorDetail"]["message"].is_string());
         match status {
             200..300 | 304 if !has_failed => Ok(()),
             _ => Err(self.request_error(system, request, &parse_error_message(last))),
@@ -253,7 +254,10 @@ fn parse_response(reply: &[u8]) -> Option<(u16, String)> {
 /// Returns the message of an error response.
 fn parse_error_message(body: &str) -> String {
     let error: Value = serde_json::from_str(body).unwrap_or_default();
-    let message = error["message"].as_str().or(error["error"].as_str());
+    let message = error["message"]
+        .as_str()
+        .or(error["error"].as_str())
+        .or(error["errorDetail"]["message"].as_str());
     message.unwrap_or(body).trim().to_owned()
 }
 
@@ -349,5 +353,13 @@ mod tests {
     fn port_of_a_registry_is_not_a_tag() {
         assert_eq!(with_default_tag("lab:5000/shop".into()), "lab:5000/shop:latest");
         assert_eq!(with_default_tag("shop@sha256:00".into()), "shop@sha256:00");
+    }
+
+    #[test]
+    fn error_detail_gives_the_reason() {
+        assert_eq!(
+            parse_error_message(r#"{"errorDetail":{"message":"no space"}}"#),
+            "no space"
+        );
     }
 }

@@ -99,14 +99,19 @@ impl ContainerImage {
     /// Returns whether an archive contains the image with this ID. Depending on how the engine stores images, the ID is
     /// the digest of either the image's configuration or its manifest. The configuration's digest is in
     /// `manifest.json`. The manifest's digest is in `index.json`, which only newer archives have.
-    fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
+    fn is_in_archive(&self, system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
+        let manifests = Self::read_manifests(system, archive)?;
+        Ok(manifests.contains(id) || has_record(self, &format!("{id} {manifests}"), system)? == Some(true))
+    }
+
+    fn read_manifests(system: &dyn ReadSystem, archive: &AbsPath) -> Result<String> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
         let call = Self::tool_with_long_timeout().prepare_call(system, "tar", &words)?;
         let output = call.probe(system)?;
         if output.stdout.is_empty() {
             call.stdout_or_error(&output, system)?;
         }
-        Ok(String::from_utf8_lossy(&output.stdout).contains(id))
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     fn load_archive(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
@@ -121,6 +126,18 @@ impl ContainerImage {
         Self::tool_with_long_timeout()
             .prepare_call(system, &format!("{program} load"), &words)?
             .run(system)?;
+        // The image store of containerd makes up an ID for an archive without `index.json`, so record that ID.
+        let manifests = Self::read_manifests(system, archive)?;
+        let has_name = ['"', '/']
+            .iter()
+            .any(|start| manifests.contains(&format!("{start}{}\"", self.name)));
+        if let Some(id) = self
+            .engine
+            .image_id(system, &self.name)?
+            .filter(|id| has_name && !manifests.contains(id))
+        {
+            write_record(self, &format!("{id} {manifests}"), system)?;
+        }
         match self.check(system)? {
             Check::NoChange => Ok(()),
             Check::Change(_) => Err(Error::message(format!(
@@ -142,7 +159,7 @@ impl Converge for ContainerImage {
         if !self.present {
             diff.push("exists", true, Shown::Absent);
         } else if let Some(archive) = &self.archive {
-            if !Self::is_in_archive(system, archive, id)? {
+            if !self.is_in_archive(system, archive, id)? {
                 diff.push("image", short_id(id), format!("the image in {archive}"));
             }
         } else if self.follows_tag {

@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+const OPTIONS_LABEL: &str = "mesos-iac.options";
+
 /// Ensures that a Docker or Podman network exists.
 ///
 /// ```
@@ -120,7 +122,10 @@ impl ContainerNetwork {
         compare("gateway", "Gateway", &settings.gateways, |a, b| {
             a.parse::<IpAddr>() == b.parse()
         });
-        for (name, value) in &settings.options {
+        // Podman renames or hides some options, so a label records them.
+        let is_recorded =
+            self.engine.is_podman && network["Labels"][OPTIONS_LABEL] == *json!(settings.options).to_string();
+        for (name, value) in settings.options.iter().filter(|_| !is_recorded) {
             diff.compare(
                 &format!("option {name}"),
                 network["Options"][name].as_str(),
@@ -192,7 +197,7 @@ impl Converge for ContainerNetwork {
                 .find(|gateway| subnet_contains(subnet, gateway));
             json!({ "Subnet": subnet, "Gateway": gateway })
         };
-        let body = json!({
+        let mut body = json!({
             "Name": self.name,
             "CheckDuplicate": true,
             "Driver": settings.driver.as_deref().unwrap_or("bridge"),
@@ -201,6 +206,9 @@ impl Converge for ContainerNetwork {
             "IPAM": { "Driver": "default", "Config": settings.subnets.iter().map(range).collect::<Value>() },
             "Options": settings.options,
         });
+        if self.engine.is_podman && !settings.options.is_empty() {
+            body["Labels"] = json!({ OPTIONS_LABEL: json!(settings.options).to_string() });
+        }
         self.engine.post(system, "/networks/create", Some(&body))
     }
 

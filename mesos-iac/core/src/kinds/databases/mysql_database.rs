@@ -92,10 +92,12 @@ impl Converge for MysqlDatabase {
             // Treat `utf8mb3` as `utf8`, because servers report this character set under either name.
             let plain = |name: &str| name.to_lowercase().replace("utf8mb3", "utf8");
             diff.compare("encoding", Some(plain(encoding)), self.encoding.as_deref().map(plain));
+            // MariaDB puts the character set before a collation such as `uca1400_ai_ci`.
+            let is_same = |name: &String| plain(collation) == format!("{}_{name}", plain(encoding));
             diff.compare(
                 "collation",
                 Some(plain(collation)),
-                self.collation.as_deref().map(plain),
+                self.collation.as_deref().map(plain).filter(|name| !is_same(name)),
             );
         }
         Ok(diff.into())

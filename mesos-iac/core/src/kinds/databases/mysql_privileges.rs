@@ -3,6 +3,7 @@ use super::sql::{
 };
 use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
 use crate::kinds::prelude::*;
+use std::collections::BTreeSet;
 
 /// The privileges that can be granted on a database. The first [`TABLE_PRIVILEGE_COUNT`] items can also be granted on a
 /// table.
@@ -130,6 +131,91 @@ impl MysqlPrivileges {
     }
 }
 
+impl MysqlPrivileges {
+    /// Checks the account's other grants that match the database. The server uses only the best match, so a new grant
+    /// hides them, and a revoked one uncovers them. Returns the grant for the unescaped name if it must be revoked too.
+    fn check_other_matching_grants(
+        &self,
+        held: &HeldPrivileges,
+        system: &dyn ReadSystem,
+    ) -> Result<Option<(HeldPrivileges, String)>> {
+        let rows = self.server.account_rows(system)?;
+        if self.table.is_some()
+            || self.database == "*"
+            || self.privileges.is_pruning
+            || rows.has(&["partial_revokes", "ON"])
+        {
+            return Ok(None);
+        }
+        let (granted, revoked) = self.privileges.resolve_grants_and_revokes(held)?;
+        let before: BTreeSet<&str> = held.counts.keys().map(String::as_str).collect();
+        let after = &(&before | &granted) - &revoked;
+        let (grantee, escaped) = (
+            format!("'{}'@'{}'", self.user, self.host),
+            self.database.replace('_', "\\_").replace('%', "\\%"),
+        );
+        let grants =
+            |pattern: &str| rows.find_all::<2>(&["grant", &grantee, &Mysql::escape_like_client_output(pattern), ""]);
+        for [pattern, table, name] in rows.find_all(&["grant", &grantee]) {
+            let pattern = pattern.replace("\\\\", "\\");
+            if !table.is_empty()
+                || pattern == escaped
+                || pattern == self.database
+                || !matches_pattern(&pattern, &self.database)
+            {
+                continue;
+            }
+            let problem = match revoked.contains(name) {
+                true if after.is_empty() => "would keep",
+                false
+                    if before.is_empty() && !after.is_empty() && !after.contains(name) && held.known.contains(name) =>
+                {
+                    "would lose"
+                }
+                _ => continue,
+            };
+            return Err(Error::message(format!(
+                "cannot change the privileges of {}: the account {problem} {name}, which it has through the pattern `{pattern}`, \
+ because the server uses only the best matching grant; declare all privileges that the account needs here, with \
+ `.revoke_others()`",
+                self.key
+            )));
+        }
+        let has_both =
+            escaped != self.database && grants(&escaped).next().is_some() && grants(&self.database).next().is_some();
+        Ok((has_both && after.is_empty()).then(|| {
+            let mut hidden = HeldPrivileges {
+                known: held.known.clone(),
+                ..HeldPrivileges::default()
+            };
+            hidden.add(grants(&self.database).map(|[name, option]| (name, option == "YES")), 1);
+            (hidden, format!("{}.*", Mysql::quote_identifier(&self.database)))
+        }))
+    }
+}
+
+/// Returns whether the pattern of a grant, with the wildcards `%` and `_`, matches the name of a database.
+fn matches_pattern(pattern: &str, name: &str) -> bool {
+    let (mut expression, mut characters) = (String::from("^"), pattern.chars());
+    while let Some(c) = characters.next() {
+        expression.push_str(&match c {
+            '%' => ".*".to_owned(),
+            '_' => ".".to_owned(),
+            '\\' => regex::escape(&characters.next().unwrap_or(c).to_string()),
+            c => regex::escape(&c.to_string()),
+        });
+    }
+    regex::Regex::new(&(expression + "$")).is_ok_and(|expression| expression.is_match(name))
+}
+
+impl Pruning for MysqlPrivileges {
+    fn inverse_on(&self, _: &dyn ReadSystem, _: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let mut inverse = as_kind::<Self>(&*self.inverse()?)?.clone();
+        inverse.privileges.is_pruning = true;
+        Some(Box::new(inverse))
+    }
+}
+
 impl Converge for MysqlPrivileges {
     fn validate(&self) -> Result<()> {
         self.server.validate()?;
@@ -153,7 +239,14 @@ impl Converge for MysqlPrivileges {
         let Some((held, _)) = self.read_held_privileges(system)? else {
             return Ok(Check::NoChange);
         };
-        let diff = self.privileges.compare(&held)?;
+        let mut diff = self.privileges.compare(&held)?;
+        if let Some((hidden, _)) = self.check_other_matching_grants(&held, system)? {
+            let more = self.privileges.compare(&hidden)?.changes;
+            diff.changes.extend(
+                more.into_iter()
+                    .filter(|change| !held.counts.contains_key(&change.property)),
+            );
+        }
         if self.database == "*" && diff.changes.iter().any(|change| change.to == Shown::Absent) {
             let login = format!("{}@{}", self.user, self.host);
             if self.server.account_rows(system)?.has(&["login", &login]) {
@@ -171,9 +264,34 @@ impl Converge for MysqlPrivileges {
             return Ok(());
         };
         let account = Mysql::quote_account(&self.user, &self.host);
-        let statements = self
+        let mut statements = match self.check_other_matching_grants(&held, system)? {
+            Some((hidden, level)) => {
+                self.privileges
+                    .grant_and_revoke_statements(&hidden, &level, &account, GRANT_OPTION)?
+            }
+            None => Vec::new(),
+        };
+        statements.extend(
+            self.privileges
+                .grant_and_revoke_statements(&held, &level, &account, GRANT_OPTION)?,
+        );
+        if self
             .privileges
-            .grant_and_revoke_statements(&held, &level, &account, GRANT_OPTION)?;
+            .compare(&held)?
+            .change(GRANT_OPTION)
+            .is_some_and(|change| change.to == Shown::Absent)
+        {
+            // Each dynamic privilege of MySQL, such as `BACKUP_ADMIN`, has its own grant option. Only a new grant clears it.
+            let (_, revoked) = self.privileges.resolve_grants_and_revokes(&held)?;
+            for (name, (_, grantable)) in &held.counts {
+                if *grantable > 0 && name.contains('_') && !revoked.contains(name.as_str()) {
+                    statements.extend([
+                        format!("REVOKE {name} ON {level} FROM {account}"),
+                        format!("GRANT {name} ON {level} TO {account}"),
+                    ]);
+                }
+            }
+        }
         self.server.client(system)?.execute(system, &statements)?;
         require_converged(self, system, "inspect the account with `SHOW GRANTS`")
     }
@@ -192,6 +310,10 @@ impl Converge for MysqlPrivileges {
             privileges,
             ..self.clone()
         }))
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -75,6 +75,8 @@ impl MysqlUser {
             {
                 _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
                 _ if self.unix_socket => "auth_socket",
+                // MySQL 8.4 turns this plugin off, and MySQL 9 lacks it.
+                Some(NATIVE_PLUGIN) if !rows.has(&["plugin", NATIVE_PLUGIN]) => SHA2_PLUGIN,
                 Some(NATIVE_PLUGIN) => NATIVE_PLUGIN,
                 Some(SHA2_PLUGIN) => SHA2_PLUGIN,
                 None | Some("" | "unix_socket" | "auth_socket") => {
@@ -93,6 +95,20 @@ impl MysqlUser {
                 }
             },
         )
+    }
+}
+
+impl MysqlUser {
+    /// Returns whether the declared socket login is the second login method of the account that mesos-iac logs in with,
+    /// as for `root` on MariaDB. The table of users shows only the first method.
+    fn has_additional_socket_login(&self, rows: &Rows, system: &dyn ReadSystem) -> Result<bool> {
+        if !self.unix_socket || !is_mariadb(rows) || !rows.has(&["login", &self.key]) {
+            return Ok(false);
+        }
+        let shown = self.server.client(system)?.query(system, "SHOW CREATE USER;")?;
+        Ok(shown
+            .find_all(&[])
+            .any(|[statement]| statement.contains(" OR unix_socket")))
     }
 }
 
@@ -122,11 +138,17 @@ impl Converge for MysqlUser {
         let mut diff = existence_diff(rows.has(&["user", &self.name, &self.host]), self.present);
         let user = rows.find_first(&["user", &self.name, &self.host]);
         if self.present {
-            diff.compare(
-                "plugin",
-                user.map(|[plugin, _, _]| plugin),
-                Some(self.desired_plugin(&rows)?),
-            );
+            let plugin = self.desired_plugin(&rows)?;
+            if self.unix_socket && !rows.has(&["plugin", plugin]) {
+                return Err(Error::message(format!(
+                    "cannot use the socket login for `{}`: the server has not loaded its plugin; run `INSTALL PLUGIN {plugin} SONAME \
+ 'auth_socket.so'`",
+                    self.key
+                )));
+            }
+            if !self.has_additional_socket_login(&rows, system)? {
+                diff.compare("plugin", user.map(|[plugin, _, _]| plugin), Some(plugin));
+            }
             if let Some(secret) = &self.password {
                 let password = Password::reveal(system, secret)?;
                 match user.map(|[_, stored, _]| stored) {

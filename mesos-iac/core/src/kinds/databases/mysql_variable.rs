@@ -1,4 +1,4 @@
-use super::sql::{Mysql, option_file_method, require_converged};
+use super::sql::{Mysql, option_file_method};
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 
@@ -98,10 +98,44 @@ fn normalize_value(value: &str) -> BTreeSet<String> {
         "ON" | "TRUE" => "1".to_owned(),
         "OFF" | "FALSE" => "0".to_owned(),
         _ if is_number(item) && item.contains('.') => item.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        keyword if is_word(keyword, "_") => keyword.to_owned(),
+        keyword if is_word(keyword, "_-") => keyword.replace("UTF8MB3", "UTF8"),
         _ => item.to_owned(),
     };
     value.split(',').map(item).collect()
+}
+
+fn quote_value(value: &str) -> String {
+    match is_number(value) || matches!(value.to_ascii_lowercase().as_str(), "true" | "false") {
+        true => value.to_owned(),
+        false => Mysql::quote_string(value),
+    }
+}
+
+impl MysqlVariable {
+    /// Returns whether the server would store the declared value as `current`.
+    fn is_same_value(&self, current: &str, system: &dyn ReadSystem) -> bool {
+        // Letter case matters in the names of databases, tables, files and hosts.
+        let has_names = self.name.ends_with("_db")
+            || self.name.starts_with("replicate_") && self.name.ends_with("_table")
+            || ["_file", "_filename", "dir", "_host", "_user", "_users"]
+                .iter()
+                .any(|end| self.name.ends_with(end));
+        if has_names && !is_number(current) && !["ON", "OFF"].contains(&current) {
+            return current.split(',').collect::<BTreeSet<_>>() == self.value.split(',').collect();
+        }
+        if normalize_value(current) == normalize_value(&self.value) {
+            return true;
+        }
+        // Setting the variable for one session shows its spelling, such as the modes that `TRADITIONAL` stands for. That
+        // fails for a variable that is only global. A number must match, because the server cuts it to a range.
+        let sql = format!(
+            "SET SESSION {0} = {1}; SELECT 'value', @@SESSION.{0};",
+            self.name,
+            quote_value(&self.value)
+        );
+        let spelling = || self.server.client(system)?.query(system, &sql);
+        !is_number(&self.value) && spelling().is_ok_and(|rows| rows.find_first(&["value"]) == Some([current]))
+    }
 }
 
 impl Converge for MysqlVariable {
@@ -126,22 +160,29 @@ impl Converge for MysqlVariable {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let current = self.current_value(system)?;
         let mut diff = Diff::new();
-        if normalize_value(&current) != normalize_value(&self.value) {
+        if !self.is_same_value(&current, system) {
             diff.push("value", current.as_str(), self.value.as_str());
         }
         Ok(diff.into())
     }
 
-    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        let is_literal = is_number(&self.value) || matches!(self.value.to_ascii_lowercase().as_str(), "true" | "false");
-        let value = if is_literal {
-            self.value.clone()
-        } else {
-            Mysql::quote_string(&self.value)
+    fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        let set = |value: &str| {
+            let statement = format!("SET GLOBAL {} = {}", self.name, quote_value(value));
+            self.server.client(system)?.execute(system, &[statement])
         };
-        let statement = format!("SET GLOBAL {} = {value}", self.name);
-        self.server.client(system)?.execute(system, &[statement])?;
-        require_converged(self, system, "declare the value that `plan` shows as the current one")
+        set(&self.value)?;
+        let stored = self.current_value(system)?;
+        if self.is_same_value(&stored, system) {
+            return Ok(());
+        }
+        diff.changes
+            .iter()
+            .try_for_each(|change| set(&change.from.to_string()))?;
+        Err(Error::message(format!(
+            "cannot set {} to {:?}: the server stores {stored:?} instead, so the old value was restored; declare the stored value",
+            self.name, self.value
+        )))
     }
 
     fn effects(&self) -> Effects {

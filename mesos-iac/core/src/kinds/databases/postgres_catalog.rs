@@ -28,8 +28,8 @@ const DATABASE_OBJECTS_QUERY: &str = "\
     FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f') \
     UNION ALL SELECT 's', nspname, relname, coalesce(relacl, acldefault('s', relowner)) \
     FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind = 'S' \
-    UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
-    FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
+    UNION ALL SELECT 'future ' || lower(defaclobjtype::text), coalesce(nspname, ''), \
+    pg_get_userbyid(defaclrole), defaclacl FROM pg_default_acl LEFT JOIN pg_namespace n ON n.oid = defaclnamespace";
 
 /// Returns a query that selects `tag` and `columns` from `source`. The query replaces tabs and line breaks in values
 /// with `\x01`, which no declared name contains. Otherwise, a crafted table name could forge columns and rows in the
@@ -67,7 +67,14 @@ impl Postgres {
         system.ask_once(&format!("PostgreSQL {:?}", self.port), || {
             let attributes = ROLE_ATTRIBUTES.map(|(_, column)| column);
             let user = [&["rolname", "rolconnlimit", "rolpassword"], &attributes[..]].concat();
-            let membership = ["pg_get_userbyid(member)", "pg_get_userbyid(roleid)"];
+            // Read newer columns through JSON, so that they are empty on older servers.
+            let membership = [
+                "pg_get_userbyid(member)",
+                "pg_get_userbyid(roleid)",
+                "to_jsonb(m) ->> 'inherit_option'",
+                "to_jsonb(m) ->> 'set_option'",
+                "pg_get_userbyid(grantor)",
+            ];
             let database = [
                 "datname",
                 "pg_encoding_to_char(encoding)",
@@ -78,7 +85,12 @@ impl Postgres {
             ];
             let queries = [
                 select("user", &user, "pg_authid"),
-                select("member", &membership, "pg_auth_members"),
+                select("member", &membership, "pg_auth_members m"),
+                select(
+                    "provider",
+                    &["datname", "to_jsonb(d) ->> 'datlocprovider'"],
+                    "pg_database d",
+                ),
                 select("database", &database, "pg_database"),
                 select_privileges(DATABASES_QUERY, &['d']),
             ];

@@ -89,10 +89,13 @@ impl PostgresDatabase {
         resolved.ok_or_else(|| invalid_error("encoding", name, "one that PostgreSQL knows, such as `UTF8`"))
     }
 
-    fn create_database_statement(&self) -> String {
+    fn create_database_statement(&self, system: &dyn ReadSystem) -> Result<String> {
         let has_own_locale = self.encoding.is_some() || self.lc_collate.is_some() || self.lc_ctype.is_some();
         let template = self.template.as_deref().or(has_own_locale.then_some("template0"));
+        // With another provider than the C library, the server would ignore `LC_COLLATE`.
+        let needs_libc = self.lc_collate.is_some() && !self.uses_libc(system, template.unwrap_or_default())?;
         let options = [
+            ("LOCALE_PROVIDER", needs_libc.then(|| "libc".to_owned())),
             ("OWNER", self.owner.as_deref().map(Postgres::quote_identifier)),
             ("TEMPLATE", template.map(Postgres::quote_identifier)),
             ("ENCODING", self.encoding.as_deref().map(Postgres::quote_string)),
@@ -103,11 +106,19 @@ impl PostgresDatabase {
         let options = options
             .into_iter()
             .filter_map(|(option, value)| Some(format!(" {option} {}", value?)));
-        format!(
+        Ok(format!(
             "CREATE DATABASE {}{}",
             Postgres::quote_identifier(&self.name),
             options.collect::<String>()
-        )
+        ))
+    }
+
+    /// Returns whether a database sorts with the C library. Servers before version 15 have no other provider.
+    fn uses_libc(&self, system: &dyn ReadSystem, database: &str) -> Result<bool> {
+        Ok(matches!(
+            self.server.server_rows(system)?.find_first(&["provider", database]),
+            None | Some(["" | "c"])
+        ))
     }
 
     /// Fails if `current` differs from `desired`. Used for properties that cannot change after `CREATE DATABASE`.
@@ -190,6 +201,9 @@ impl Converge for PostgresDatabase {
         if let Some([encoding, collate, ctype, limit, owner]) = database {
             self.require_same("encoding", encoding, desired_encoding.as_deref())?;
             self.require_same("lc_collate", collate, self.lc_collate.as_deref())?;
+            if self.lc_collate.is_some() && !self.uses_libc(system, &self.name)? {
+                self.require_same("locale provider", "ICU or builtin", Some("libc"))?;
+            }
             self.require_same("lc_ctype", ctype, self.lc_ctype.as_deref())?;
             diff.compare("owner", Some(owner), self.owner.as_deref());
             let desired = self.connection_limit.map(|limit| limit.to_string());
@@ -204,7 +218,7 @@ impl Converge for PostgresDatabase {
         if !self.present {
             statements.push(format!("DROP DATABASE {name}"));
         } else if diff.has(EXISTS_PROPERTY) {
-            statements.push(self.create_database_statement());
+            statements.push(self.create_database_statement(system)?);
         }
         if let Some(owner) = self.owner.as_ref().filter(|_| diff.has("owner")) {
             statements.push(format!(

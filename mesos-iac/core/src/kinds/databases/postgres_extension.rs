@@ -155,7 +155,13 @@ impl Converge for PostgresExtension {
             .read(server.object_effect("database", &self.database))
             .removing(!self.present);
         match self.present {
-            true => effects.provide(server.object_effect("extensions in", &self.database)),
+            true => effects
+                .read_if(
+                    self.schema
+                        .as_ref()
+                        .map(|schema| server.object_effect("schema", &format!("{schema} in {}", self.database))),
+                )
+                .provide(server.object_effect("extensions in", &self.database)),
             false => effects,
         }
     }

@@ -213,7 +213,38 @@ impl PostgresPrivileges {
             let grants = rows.find_all(&["grant", list, grantee]);
             held.add(grants.map(|[name, option]| (name, option == "true")), objects);
         }
+        if let Target::Future(relation, _, creator) = &self.target
+            && *creator != self.user
+            && !self.privileges.is_pruning
+        {
+            // The defaults of a schema can only add to those of the whole database.
+            let everywhere = list(&format!("future {code}"), "", creator).unwrap_or_default();
+            let (_, revoked) = self.privileges.resolve_grants_and_revokes(&held)?;
+            if let Some([name]) = rows
+                .find_all(&["grant", everywhere, grantee])
+                .find(|[name]| revoked.contains(name))
+            {
+                return Err(Error::message(format!(
+                    "cannot revoke {name} on future {}s: a default privilege of {creator} for the whole database grants it; revoke that \
+ with `ALTER DEFAULT PRIVILEGES` without `IN SCHEMA`",
+                    relation.noun()
+                )));
+            }
+        }
         Ok(Some(held))
+    }
+}
+
+impl Pruning for PostgresPrivileges {
+    fn inverse_on(&self, _: &dyn ReadSystem, _: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let privileges = Privileges {
+            is_pruning: true,
+            ..self.privileges.inverse()?
+        };
+        Some(Box::new(Self {
+            privileges,
+            ..self.clone()
+        }))
     }
 }
 
@@ -303,6 +334,10 @@ impl Converge for PostgresPrivileges {
             privileges,
             ..self.clone()
         }))
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -1,5 +1,7 @@
 use super::postgres_catalog::ROLE_ATTRIBUTES;
-use super::sql::{EXISTS_PROPERTY, Postgres, existence_diff, port_method, require_converged, unknown_object_error};
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, Rows, existence_diff, port_method, require_converged, unknown_object_error,
+};
 use super::sql_password::{Password, redact_hash};
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
@@ -128,6 +130,24 @@ impl PostgresUser {
     }
 }
 
+impl PostgresUser {
+    /// Returns the role and the grantor of each membership that contradicts `.inherit(…)`. Since PostgreSQL 16, that
+    /// attribute is only the default for new memberships.
+    fn memberships_with_other_inheritance<'r>(&'r self, rows: &'r Rows) -> impl Iterator<Item = [&'r str; 2]> {
+        let differs = |[role, inherit, set, _]: &[&str; 4]| {
+            self.memberships.get(*role) != Some(&false)
+                && match self.attributes.get("inherit") {
+                    Some(true) => *inherit == "false" && *set == "true",
+                    Some(false) => *inherit == "true",
+                    None => false,
+                }
+        };
+        rows.find_all(&["member", &self.name])
+            .filter(differs)
+            .map(|[role, _, _, grantor]| [role, grantor])
+    }
+}
+
 impl Converge for PostgresUser {
     merge_method!({
         key: equal, server: equal, name: equal, present: equal, password: either, connection_limit: either,
@@ -186,8 +206,19 @@ impl Converge for PostgresUser {
             if desired && !rows.has(&["user", role]) {
                 return Err(unknown_object_error("role", role));
             }
-            let is_member = rows.has(&["member", &self.name, role]);
+            // The creator of a role gets a row that only lets it administer the role.
+            let is_member = rows
+                .find_all(&["member", &self.name, role])
+                .any(|options| !desired || options != ["false"; 2]);
             diff.compare(&format!("member of {role}"), Some(is_member), Some(desired));
+        }
+        for [role, _] in self.memberships_with_other_inheritance(&rows) {
+            let desired = self.attributes.get("inherit").copied();
+            diff.compare(
+                &format!("inherits from {role}"),
+                desired.map(|desired| !desired),
+                desired,
+            );
         }
         Ok(diff.into())
     }
@@ -213,10 +244,25 @@ impl Converge for PostgresUser {
                 .map(|verifier| format!("PASSWORD {}", Postgres::quote_string(verifier))),
         );
         let mut statements = vec!["BEGIN".to_owned(), words.join(" ")];
+        let rows = self.server.server_rows(system)?;
+        let inherits = self.attributes.get("inherit").copied().unwrap_or_else(|| {
+            rows.find_first::<8>(&["user", &self.name])
+                .is_none_or(|[.., inherits]| inherits == "true")
+        });
+        for [role, grantor] in self
+            .memberships_with_other_inheritance(&rows)
+            .map(|names| names.map(Postgres::quote_identifier))
+        {
+            statements.push(format!(
+                "GRANT {role} TO {name} WITH INHERIT {inherits} GRANTED BY {grantor}"
+            ));
+        }
         for (role, is_member) in &self.memberships {
             if diff.has(&format!("member of {role}")) {
+                let has_row = rows.has(&["member", &self.name, role]);
                 let role = Postgres::quote_identifier(role);
                 statements.push(match is_member {
+                    true if has_row => format!("GRANT {role} TO {name} WITH INHERIT {inherits}, SET true"),
                     true => format!("GRANT {role} TO {name}"),
                     false => format!("REVOKE {role} FROM {name}"),
                 });

@@ -105,7 +105,12 @@ impl Client {
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_error = |line: &&str| line.starts_with("ERROR") || line.starts_with("psql:");
         let line = stderr.lines().find(is_error).or_else(|| stderr.lines().last());
-        let reason = line.map_or_else(|| output.ended.to_string(), str::to_owned);
+        let mut reason = line.map_or_else(|| output.ended.to_string(), str::to_owned);
+        // PostgreSQL names the objects in the way in its `DETAIL`, one on each line.
+        let details = stderr.split_once("\nDETAIL:").unwrap_or_default().1.lines();
+        for detail in details.take_while(|line| !line.contains(":  ")).take(10) {
+            reason.extend(["; ", detail.trim()]);
+        }
         Err(Error::message(format!("{}: {reason}", self.server)))
     }
 }
@@ -151,7 +156,7 @@ impl Postgres {
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
         let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
         words.extend(options);
-        let fixed = [program, "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse"];
+        let fixed = [program, "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=default"];
         Ok(Client {
             server: "PostgreSQL",
             invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
@@ -289,7 +294,8 @@ impl Mysql {
             let sql = format!(
                 "SELECT 'version', VERSION(); SELECT 'login', CURRENT_USER(); \
                  SELECT 'user', User, LOWER(Host), plugin, HEX(authentication_string), max_user_connections \
-                 FROM mysql.user; {} SHOW VARIABLES LIKE 'partial_revokes'; SHOW PRIVILEGES;",
+                 FROM mysql.user; {} SELECT 'plugin', PLUGIN_NAME FROM information_schema.PLUGINS \
+                 WHERE PLUGIN_STATUS = 'ACTIVE'; SHOW VARIABLES LIKE 'partial_revokes'; SHOW PRIVILEGES;",
                 grants.concat()
             );
             self.client(system)?.query(system, &sql)

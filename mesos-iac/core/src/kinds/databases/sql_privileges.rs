@@ -25,6 +25,9 @@ pub(super) struct Privileges {
     pub(super) grant_option: bool,
     /// `true` if the grant option must be revoked. Only pruning sets this.
     pub(super) revoke_option: bool,
+    /// True if pruning takes back what a run granted. Privileges from other grants may then stay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_pruning: bool,
 }
 
 /// The privileges that a user has on some objects.
@@ -126,7 +129,7 @@ impl Privileges {
 
     /// Returns the privileges to grant and the privileges to revoke. `ALL` excludes the privileges that the opposite
     /// list names: granting `ALL` and revoking `DELETE` grants everything except `DELETE`.
-    fn resolve_grants_and_revokes<'h>(
+    pub(super) fn resolve_grants_and_revokes<'h>(
         &self,
         held: &'h HeldPrivileges,
     ) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {

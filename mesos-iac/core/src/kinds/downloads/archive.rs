@@ -195,6 +195,10 @@ impl Converge for Archive {
         true
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none()
             .write(Effect::Path(self.path.clone()))
@@ -213,5 +217,23 @@ impl Converge for Archive {
 impl Simulation for Archive {
     fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
         Some((&self.from, &self.sha256))
+    }
+}
+
+impl Verification for Archive {
+    fn test_change(&self, system: &dyn ReadSystem, diff: &Diff, _: &RunContext<'_>) -> Result<()> {
+        if diff.has("archive")
+            && !system.is_simulated()
+            && let Some(actual) = system.digest(&self.from)?.filter(|actual| *actual != self.sha256)
+        {
+            let why = format!("its SHA-256 digest is {actual}; expected {}", self.sha256);
+            return Err(SystemError::Path {
+                action: "unpack".to_owned(),
+                path: self.from.clone(),
+                why,
+            }
+            .into());
+        }
+        Ok(())
     }
 }

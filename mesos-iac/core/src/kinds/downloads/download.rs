@@ -75,12 +75,12 @@ attribute_methods!(DownloadBuilder);
 pub(super) fn validate_download_url(url: &str) -> Result<String> {
     let shown = without_login(url);
     validate_single_line("download URL", &shown)?;
-    // Reject brackets and braces, because curl would expand them as patterns.
+
     if Url::parse_http(url).is_none_or(|url| url.server.is_empty() || url.login.is_some())
-        || url.contains(|c: char| c.is_whitespace() || c.is_control() || "[]{}\\".contains(c))
+        || url.contains(|c: char| c.is_whitespace() || c.is_control() || "{}\\".contains(c))
     {
         return Err(Error::message(format!(
-            "invalid download URL {shown:?}: expected `http://…` or `https://…`, without spaces, brackets or a password"
+            "invalid download URL {shown:?}: expected `http://…` or `https://…`, without spaces, braces or a password"
         )));
     }
     Ok(url.to_owned())

@@ -259,7 +259,9 @@ impl GitCheckout {
     }
 
     fn read_git_output(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<String> {
-        self.git_command(system, arguments)?.query(system)
+        self.git_command(system, arguments)?
+            .query(system)
+            .map_err(add_owner_hint)
     }
 
     fn run_git(&self, system: &dyn System, arguments: &[&str]) -> Result<()> {
@@ -273,7 +275,7 @@ impl GitCheckout {
         let output = call.probe(system)?;
         match output.ended {
             Ended::Exit(1) => Ok(None),
-            _ => call.stdout_or_error(&output, system).map(Some),
+            _ => call.stdout_or_error(&output, system).map(Some).map_err(add_owner_hint),
         }
     }
 
@@ -328,7 +330,11 @@ impl GitCheckout {
         // `ls-remote` lists the commit of an annotated tag as `TAG^{}`. A literal `{}` in the arguments would be
         // replaced with the path of the SSH key, so ask for the equivalent glob pattern `TAG^[{]}`.
         let peeled = format!("{reference}^[{{]}}");
-        let listed = self.read_git_output(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
+        let mut words = vec!["ls-remote"];
+        // Git knows `--symref` since 2.8.
+        words.extend((self.revision == Revision::DefaultBranch).then_some("--symref"));
+        words.extend([&self.url, &reference, &peeled].map(String::as_str));
+        let listed = self.read_git_output(system, &words)?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()
@@ -438,6 +444,7 @@ impl GitCheckout {
                 return self.run_git(system, &["update-ref", FETCHED_REFERENCE, &target.commit]);
             }
         };
+        self.remove_conflicting_references(system, &copy)?;
         let references = [format!("+{source}:{copy}"), format!("+{source}:{FETCHED_REFERENCE}")];
         fetch(depth.as_deref(), &references.each_ref().map(String::as_str))
     }
@@ -452,6 +459,7 @@ impl GitCheckout {
         };
         match &target.branch {
             Some(name) => {
+                self.remove_conflicting_references(system, &format!("refs/heads/{name}"))?;
                 let start = format!("refs/remotes/origin/{name}");
                 self.run_git(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
             }
@@ -472,6 +480,40 @@ impl GitCheckout {
         self.run_git(system, &words)?;
         let record = format!("git update-ref {APPLIED_REFERENCE} HEAD");
         self.run_git(system, &["submodule", "--quiet", "foreach", "--recursive", &record])
+    }
+}
+
+impl GitCheckout {
+    /// Removes the references that keep Git from creating `reference`, such as `release` for `release/2`. Their commits
+    /// stay reachable below `refs/mesos-iac/replaced`.
+    fn remove_conflicting_references(&self, system: &dyn System, reference: &str) -> Result<()> {
+        let is_below = |one: &str, other: &str| one.strip_prefix(other).is_some_and(|rest| rest.starts_with('/'));
+        let listed = self.read_git_output(system, &["for-each-ref", "--format=%(objectname) %(refname)"])?;
+        for (commit, name) in listed.lines().filter_map(|line| line.split_once(' ')) {
+            if is_below(name, reference) || is_below(reference, name) {
+                self.run_git(
+                    system,
+                    &["update-ref", &format!("refs/mesos-iac/replaced/{commit}"), commit],
+                )?;
+                if self
+                    .head(system)?
+                    .is_some_and(|head| head.reference.as_deref() == Some(name))
+                {
+                    self.run_git(system, &["update-ref", "--no-deref", "HEAD", commit])?;
+                }
+                self.run_git(system, &["update-ref", "--no-deref", "-d", name])?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn add_owner_hint(error: Error) -> Error {
+    match error.to_string() {
+        text if text.contains("safe.directory") => Error::message(format!(
+            "{text}\nto run Git as the owner of the checkout, add `.user(…)`"
+        )),
+        _ => error,
     }
 }
 

@@ -144,6 +144,8 @@ impl Converge for UnverifiedDownload {
             let mut diff = Diff::new();
             if !exists {
                 diff.push("source", Shown::Absent, self.url.as_str());
+            } else if has_record(self, &self.url, system)? == Some(false) {
+                diff.push("source", "another URL", self.url.as_str());
             } else if self.follows_server {
                 let remote = self.fetch_remote_modification_time(system)?;
                 diff.compare("modified", Some(self.local_modification_time(system)?), Some(remote));
@@ -154,7 +156,8 @@ impl Converge for UnverifiedDownload {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if diff.has("source") || diff.has("modified") {
-            return Ok(system.fetch_unverified(&self.path, &self.url, &self.attributes)?);
+            system.fetch_unverified(&self.path, &self.url, &self.attributes)?;
+            return write_record(self, &self.url, system);
         }
         Ok(system.set_attributes(&system.resolve(&self.path)?, &self.attributes)?)
     }

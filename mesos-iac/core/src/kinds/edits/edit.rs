@@ -6,8 +6,10 @@ use super::ini_setting::Setting;
 use super::line::Line;
 use super::replacement;
 use super::text::{Lines, Pattern};
+use crate::kinds::files::backups::with_backup;
 use crate::kinds::files::existing_entry::require_lasting_target;
 use crate::kinds::files::file::{File, path_digest};
+use crate::kinds::files::shared_config::SharedConfig;
 use crate::kinds::files::symlink::Symlink;
 use crate::kinds::prelude::*;
 use crate::model::{Catalog, Entry};
@@ -35,6 +37,9 @@ pub struct Edit {
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     verify: Option<CommandLine>,
+    /// The number of backups to keep, if the resource of the file asks for backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::kinds) backups: Option<u16>,
 }
 
 /// The path of a file and the name of the edited part.
@@ -119,6 +124,7 @@ impl EditOptions {
             absent: self.absent,
             create: self.create,
             verify: self.verify,
+            backups: None,
         };
         // Try the edit with sample values, to report invalid content before any host is contacted.
         let sample = edit.sample_content();
@@ -404,6 +410,24 @@ impl Edit {
 /// The error message for an edit that would change the file again in every run.
 pub(super) const NEVER_CONVERGES_MESSAGE: &str = "the pattern matches the result, so every run would change the file again; expected a pattern that excludes the result";
 
+impl Verification for Edit {
+    fn test_change(&self, system: &dyn ReadSystem, _: &Diff, run: &RunContext<'_>) -> Result<()> {
+        // A plan also asks about a file that an earlier change creates.
+        let Some(current) = system.read(self.path())?.or_else(|| self.create.then(Vec::new)) else {
+            return Ok(());
+        };
+        match SharedConfig::of(self.path()).zip(self.apply_to_content(Some(&current), system).ok().flatten()) {
+            Some((config, edited)) => config.test_content(self.path(), &edited.content, system, run),
+            None => Ok(()),
+        }
+    }
+
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let declared = self.content.as_ref().and_then(Content::redacted).unwrap_or_default();
+        SharedConfig::of(self.path()).map_or(Ok(Vec::new()), |config| config.warnings(self.path(), &declared, system))
+    }
+}
+
 impl Converge for Edit {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         self.compare(system.read(self.path())?.as_deref(), system)
@@ -427,7 +451,17 @@ impl Converge for Edit {
             },
             verify: self.verify.as_ref(),
         };
-        Ok(system.write_file(self.path(), &write)?)
+        let change = || Ok(system.write_file(self.path(), &write)?);
+        match self.backups {
+            Some(limit) => with_backup(self.path(), limit, system, change),
+            None => change(),
+        }
+    }
+
+    fn verification(&self) -> Option<&dyn Verification> {
+        SharedConfig::of(self.path())
+            .filter(|_| !self.absent)
+            .map(|_| self as _)
     }
 
     fn work(&self, _: &Diff) -> Work {

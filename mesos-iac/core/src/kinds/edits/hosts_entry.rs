@@ -101,6 +101,20 @@ impl Declare for HostsEntryBuilder {
 pub(super) struct HostNames(Vec<String>);
 
 impl HostNames {
+    /// Moves or inserts the name before the first alias in `fields`. Resolvers take the first name as the canonical one.
+    fn with_name_before_aliases(&self, fields: &[u8]) -> Vec<u8> {
+        let name = self.0.first().map_or(&[][..], String::as_bytes);
+        let is_name = |word: &[u8]| word.trim_ascii_end().eq_ignore_ascii_case(name);
+        let mut words: Vec<&[u8]> = fields.split_inclusive(u8::is_ascii_whitespace).collect();
+        if let Some(first) = words.iter().position(|word| self.contains(word.trim_ascii_end()))
+            && !is_name(words[first])
+        {
+            words.retain(|word| !is_name(word));
+            words.splice(first..first, [name, b" "]);
+        }
+        words.concat().trim_ascii_end().to_vec()
+    }
+
     fn contains(&self, word: &[u8]) -> bool {
         self.0.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(word))
     }
@@ -135,7 +149,7 @@ impl HostNames {
         }
         let line = own.map_or(text, |index| lines.get(index));
         let (fields, comment) = line.split_at(strip_comment(line).trim_ascii_end().len());
-        let mut new = fields.to_vec();
+        let mut new = self.with_name_before_aliases(fields);
         for name in self.0.iter().map(String::as_bytes) {
             if !split_fields(&new).any(|word| word.eq_ignore_ascii_case(name)) {
                 new.push(b' ');

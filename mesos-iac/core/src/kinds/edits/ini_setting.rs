@@ -132,7 +132,10 @@ impl Setting {
     /// Returns whether a line sets the key in the form `key: value`, which Python accepts.
     fn is_set_with_colon(&self, line: &[u8]) -> bool {
         let rest = line.strip_prefix(self.key.as_bytes()).map(<[u8]>::trim_ascii);
-        matches!(rest, Some([b':'] | [b':', b' ' | b'\t', ..]))
+        // In `key:other = value`, the colon is part of another key.
+        rest.is_some_and(|rest| {
+            matches!(rest, [b':', b' ' | b'\t', ..]) || rest.starts_with(b":") && !rest.contains(&b'=')
+        })
     }
 
     /// Returns the indices of the lines that set the key. If the section exists, also returns the index at which to

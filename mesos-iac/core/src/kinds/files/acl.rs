@@ -32,6 +32,9 @@ pub struct Acl {
     name: Option<String>,
     /// The permission bits, or `None` if the entry must not exist.
     permissions: Option<u16>,
+    /// The bits that runs added to the mask for this entry. Its removal clears them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    added_to_mask: Option<u16>,
 }
 
 /// The type of an ACL entry, as in `user:`, `group:` and `other:`.
@@ -120,6 +123,7 @@ impl AclBuilder {
             class,
             name: (!name.is_empty()).then(|| validate_owner_or_group(name)).transpose()?,
             permissions: self.present.then(|| granted.map(|(_, bit)| bit).sum()),
+            added_to_mask: None,
         })
     }
 }
@@ -249,6 +253,30 @@ impl Acl {
     }
 }
 
+impl Acl {
+    fn update(&self, list: &mut AclEntries, qualifier: EntryKey) {
+        if let Some(added) = self.added_to_mask.filter(|_| list.contains_key(&qualifier)) {
+            list.entry(MASK).and_modify(|mask| *mask &= !added);
+        }
+        update_entry(list, qualifier, self.permissions);
+    }
+}
+
+impl Pruning for Acl {
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let (list, _) = self.read_entries(system).ok().filter(|_| self.name.is_some())?;
+        let earlier = previous
+            .and_then(as_kind::<Self>)
+            .and_then(|previous| previous.added_to_mask);
+        let added = self.permissions? & !list.get(&MASK).or(list.get(&OWNING_GROUP))? | earlier.unwrap_or(0);
+        Some(Box::new(Self {
+            permissions: None,
+            added_to_mask: Some(added),
+            ..self.clone()
+        }))
+    }
+}
+
 impl Converge for Acl {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
@@ -269,7 +297,7 @@ impl Converge for Acl {
             );
         }
         let mut desired = current.clone();
-        update_entry(&mut desired, qualifier, self.permissions);
+        self.update(&mut desired, qualifier);
         let mask = |list: &AclEntries| format_permissions(list.get(&MASK).copied());
         diff.compare("mask", mask(&current), mask(&desired));
         if !diff.is_empty() {
@@ -288,7 +316,7 @@ impl Converge for Acl {
             what: if self.class == EntryType::User { "user" } else { "group" }.to_owned(),
             name: self.name.clone().unwrap_or_default(),
         })?;
-        update_entry(&mut list, qualifier, self.permissions);
+        self.update(&mut list, qualifier);
         // Delete the default ACL if it only repeats the directory's mode. If it stayed, new files in the directory
         // would still ignore the umask.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.entries_from_mode(system)?;
@@ -310,6 +338,10 @@ impl Converge for Acl {
             ..self.clone()
         };
         (self.permissions.is_some() && self.name.is_some()).then(|| Box::new(absent) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {
@@ -335,7 +367,10 @@ impl Compilation for Acl {
     }
 
     fn conflict_with(&self, owner: &dyn Resource) -> Option<(String, String)> {
-        let required = self.required_mode(owner.behavior().compilation()?.mode()?)?;
+        let rules = owner.behavior().compilation()?;
+        // The definition does not name the type of the path. An entry for a directory needs `x` to be of use.
+        let is_directory = self.permissions.is_some_and(|permissions| permissions & 1 != 0);
+        let required = self.required_mode(rules.mode().or_else(|| rules.mode_in_tree(&self.path, is_directory))?)?;
         Some((
             format!("needs permissions that the mode of {} removes", owner.id().ok()?),
             format!("set the mode {required}, because its group bits limit all ACL entries"),

@@ -9,7 +9,7 @@ const BACKUP_DIRECTORY: &str = "/var/backups/mesos-iac";
 
 /// Backs up the file at `path`, runs `change`, and then removes all but the newest `limit` backups. If `path` is not an
 /// existing file, only runs `change`.
-pub(super) fn with_backup(
+pub(in crate::kinds) fn with_backup(
     path: &AbsPath,
     limit: u16,
     system: &dyn System,

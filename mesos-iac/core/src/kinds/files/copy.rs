@@ -121,6 +121,13 @@ impl CopiedPath {
 
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let items = match system.entry(&self.path)?.map(|entry| entry.kind) {
+            Some(PathKind::Directory) if !exists(system, &self.from)? => {
+                return Err(Error::message(format!(
+                    "cannot remove the copy {}: its source {} is gone, and only the source shows which files were copied; restore it, \
+ or run `forget` to keep the copy",
+                    self.path, self.from
+                )));
+            }
             Some(PathKind::Directory) => self.read_source_tree(system)?.items,
             _ => Vec::new(),
         };

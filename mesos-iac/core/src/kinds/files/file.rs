@@ -3,7 +3,11 @@ use super::existing_entry::{
     describe_entry, is_link_a_setting, path_conflict_with_replace_hint, require_lasting_target, require_replaceable,
 };
 use super::file_attributes::IMMUTABLE;
+use super::shared_config::SharedConfig;
+use crate::kinds::Edit;
+use crate::kinds::packages::dpkg_divert::diverted_entry;
 use crate::kinds::prelude::*;
+use crate::model::hooks::Adjuster;
 use crate::model::{FileDraft, check_content_length};
 use sha2::{Digest as _, Sha256};
 
@@ -294,7 +298,13 @@ impl File {
                 self.format_for_diff(&desired.unwrap_or_default()),
             ),
         }
-        compare_attributes(diff, current, &self.attributes, system)?;
+        let original = if current.is_none() {
+            diverted_entry(system, &self.path)?
+        } else {
+            None
+        };
+        let inherited = original.map(|original| self.attributes_or(original.mode, original.owner, original.group));
+        compare_attributes(diff, current, inherited.as_ref().unwrap_or(&self.attributes), system)?;
         if self.manages_immutable_flag(system) && (current.is_none() || system.flags(&self.path)? & IMMUTABLE == 0) {
             diff.push("immutable", current.map(|_| false), true);
         }
@@ -341,8 +351,14 @@ impl File {
         if !diff.has("content") {
             return Ok(system.set_attributes(&system.resolve(&self.path)?, &self.attributes)?);
         }
-        let content = self.reveal_content(system)?;
-        Ok(system.write_file(&self.path, &self.write_request(&content))?)
+        let (content, attributes) = (self.reveal_content(system)?, self.attributes_in(diff));
+        Ok(system.write_file(
+            &self.path,
+            &FileWrite {
+                attributes: &attributes,
+                ..self.write_request(&content)
+            },
+        )?)
     }
 
     /// Checks the file that the symbolic link at this path points to. If that file exists, it must be a regular file.
@@ -376,6 +392,28 @@ fn required_change(diff: &Diff) -> PathChange {
     match diff.has("content") || diff.has("type") {
         true => PathChange::Write,
         false => PathChange::Attributes,
+    }
+}
+
+impl File {
+    /// Returns the declared attributes, with the given values for those that are not declared.
+    fn attributes_or(&self, mode: Option<Mode>, owner: Option<String>, group: Option<String>) -> PathAttributes {
+        let own = self.attributes.clone();
+        PathAttributes {
+            mode: own.mode.or(mode),
+            owner: own.owner.or(owner),
+            group: own.group.or(group),
+        }
+    }
+
+    /// Returns the attributes that a change sets. A file that takes the place of a diverted file inherits from it.
+    fn attributes_in(&self, diff: &Diff) -> PathAttributes {
+        let value = |property| diff.change(property).map(|change| change.to.to_string());
+        self.attributes_or(
+            value("mode").and_then(|mode| mode.parse().ok()),
+            value("owner"),
+            value("group"),
+        )
     }
 }
 
@@ -472,8 +510,14 @@ impl Converge for File {
         if !self.present || !diff.has("content") || diff.has("type") || self.backups.is_some() || self.immutable {
             return Ok(None);
         }
-        let content = self.reveal_content(system)?;
-        Ok(system.draft_file(&self.path, &self.write_request(&content))?)
+        let (content, attributes) = (self.reveal_content(system)?, self.attributes_in(diff));
+        Ok(system.draft_file(
+            &self.path,
+            &FileWrite {
+                attributes: &attributes,
+                ..self.write_request(&content)
+            },
+        )?)
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
@@ -517,6 +561,10 @@ impl Converge for File {
         }
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        SharedConfig::of(&self.path).filter(|_| self.present).map(|_| self as _)
+    }
+
     fn pruning(&self) -> Option<&dyn Pruning> {
         Some(self)
     }
@@ -526,7 +574,31 @@ impl Converge for File {
     }
 }
 
+impl Verification for File {
+    fn test_change(&self, system: &dyn ReadSystem, diff: &Diff, run: &RunContext<'_>) -> Result<()> {
+        match SharedConfig::of(&self.path).filter(|_| diff.has("content")) {
+            Some(config) => config.test_content(&self.path, &self.reveal_content(system)?, system, run),
+            None => Ok(()),
+        }
+    }
+
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let declared = self.text().unwrap_or_default();
+        SharedConfig::of(&self.path).map_or(Ok(Vec::new()), |config| config.warnings(&self.path, &declared, system))
+    }
+}
+
 impl Compilation for File {
+    fn adjuster(&self) -> Option<Adjuster> {
+        let (limit, path) = (self.backups.filter(|_| self.keeps_content())?, self.path.clone());
+        Some(Box::new(move |resource| {
+            let edit = (resource as &mut dyn std::any::Any).downcast_mut::<Edit>();
+            edit.filter(|edit| *edit.path() == path)
+                .map(|edit| edit.backups = Some(limit))
+                .is_some()
+        }))
+    }
+
     fn mode(&self) -> Option<Mode> {
         self.attributes.mode
     }

@@ -2,7 +2,7 @@
 
 mod acl;
 mod assembled_file;
-mod backups;
+pub(super) mod backups;
 pub(super) mod copy;
 mod directory;
 pub(super) mod exclusive;
@@ -14,6 +14,7 @@ pub(super) mod generated;
 pub(super) mod multi_file;
 mod recursive_permissions;
 pub(super) mod rendered;
+pub(super) mod shared_config;
 pub(super) mod symlink;
 mod synchronized_directory;
 pub(super) mod tree;

@@ -125,10 +125,27 @@ impl Converge for RecursivePermissions {
         Some(Box::new(completed))
     }
 
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let effects = self.options.effects().write(Effect::Permissions(self.path.clone()));
         effects
             .read(Effect::Path(self.path.clone()))
             .read(Effect::Tree(self.path.clone()))
+    }
+}
+
+impl Compilation for RecursivePermissions {
+    fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
+        let name = super::tree::relative_name(path, &self.path)?;
+        let mut ends = name.match_indices('/').map(|(end, _)| end).chain([name.len()]);
+        match name {
+            "" => self.options.directory_mode.filter(|_| !self.content_only),
+            _ if ends.any(|end| self.options.excludes(&name[..end])) => None,
+            _ if is_directory => self.options.directory_mode,
+            _ => self.options.file_mode,
+        }
     }
 }

@@ -15,6 +15,11 @@ pub(in crate::kinds) trait RenderedFile: Sized {
     /// Returns `false` if the file must not exist.
     fn is_present(&self) -> bool;
 
+    /// Returns the declaration in the form that the programs of `host` need.
+    fn adapted_to(self, _host: &HostView<'_>) -> Self {
+        self
+    }
+
     /// Renders the content of the file.
     ///
     /// # Errors
@@ -47,7 +52,7 @@ pub(in crate::kinds) fn build_file(rendered: impl RenderedFile, host: &HostView<
     let path = rendered.path()?;
     if rendered.is_present() {
         root_owned_file(path.as_str())
-            .content(rendered.render_content()?)
+            .content(rendered.adapted_to(host).render_content()?)
             .build(host)
     } else {
         file(path.as_str()).absent().build(host)

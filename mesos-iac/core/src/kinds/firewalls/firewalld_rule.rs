@@ -414,6 +414,17 @@ impl Converge for FirewalldRule {
         if is_running && self.item.is_in_runtime_config(system, &zone)? != self.present {
             change(&["firewall-cmd"])?;
         }
+        if !self.present
+            && matches!(self.item, ZoneItem::Port(..))
+            && !system.is_simulated()
+            && self.check(system)? != Check::NoChange
+        {
+            return Err(Error::message(format!(
+                "cannot close {}: firewalld before 0.9 cannot split the open range that contains it; remove that range, and declare \
+ its other ports",
+                self.name
+            )));
+        }
         Ok(())
     }
 

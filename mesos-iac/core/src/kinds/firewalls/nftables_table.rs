@@ -339,6 +339,10 @@ impl Converge for NftablesTable {
         (!self.files.is_empty()).then(|| Box::new(absent) as _)
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let mut effects = Effects::none()
             .read(Effect::Package("nftables".to_owned()))
@@ -357,6 +361,26 @@ impl Revert for NftablesTable {
         Ok(Some(Box::new(FirewallReload {
             file: Some(self.deletion_commands() + &self.read_kernel_table(system)?.unwrap_or_default()),
             ..FirewallReload::new(&format!("table {}", self.table), &["nft", "-f", "{}"])
+        })))
+    }
+}
+
+impl Verification for NftablesTable {
+    fn warnings(&self, _: &dyn ReadSystem) -> Result<Vec<String>> {
+        let rules = self.files.first().and_then(File::text).unwrap_or_default();
+        let code = rules.lines().map(|line| line.split('#').next().unwrap_or_default());
+        let words: Vec<&str> = code
+            .flat_map(str::split_whitespace)
+            .filter(|word| !["!=", "=="].contains(word))
+            .collect();
+        let by_index = words
+            .windows(2)
+            .find(|pair| ["iif", "oif"].contains(&pair[0]) && pair[1].trim_matches('"') != "lo");
+        Ok(Vec::from_iter(by_index.map(|pair| {
+            format!(
+                "the table fails to load at boot if an interface of `{0}` does not exist yet; write `{0}name`",
+                pair[0]
+            )
         })))
     }
 }

@@ -166,7 +166,9 @@ impl Converge for SelinuxContext {
     }
 
     fn effects(&self) -> Effects {
-        policy_effects(format!("SELinux context of {}", self.pattern)).removing(self.setype.is_none())
+        policy_effects(format!("SELinux context of {}", self.pattern))
+            .read_if(AbsPath::new(literal_prefix(&self.pattern)).ok().map(Effect::Mount))
+            .removing(self.setype.is_none())
     }
 }
 

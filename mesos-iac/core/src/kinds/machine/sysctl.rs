@@ -2,6 +2,7 @@ use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
 use crate::kinds::prelude::*;
+use std::collections::BTreeMap;
 
 /// Directory in which the kernel exposes its parameters.
 const PROC_SYS: &str = "/proc/sys";
@@ -216,6 +217,10 @@ impl Converge for Sysctl {
         Some(Box::new(File::absent_at(self.file.path().clone())))
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none()
             .write(Effect::Path(self.file.path().clone()))
@@ -230,6 +235,43 @@ impl Converge for Sysctl {
 impl Simulation for Sysctl {
     fn kernel_parameter(&self) -> Option<&str> {
         Some(&self.name)
+    }
+}
+
+/// Returns the value of each parameter after a boot, with the file that sets it last.
+fn read_values_at_boot(system: &dyn ReadSystem) -> Result<BTreeMap<String, (String, String)>> {
+    let mut files = BTreeMap::new();
+    // A file hides those with the same name in the directories before it.
+    for directory in ["/lib", "/usr/lib", "/usr/local/lib", "/run", "/etc"].map(|top| format!("{top}/sysctl.d")) {
+        let names = system
+            .list(&system.resolve(&AbsPath::new(&directory)?)?)?
+            .unwrap_or_default();
+        let names = names.into_iter().filter(|name| name.strip_suffix(".conf").is_some());
+        files.extend(names.map(|name| (name.clone(), format!("{directory}/{name}"))));
+    }
+    let mut values = BTreeMap::new();
+    for file in files.into_values() {
+        // A link to `/dev/null` cannot be read as a file.
+        let text = read_text(system, &file).ok().flatten().unwrap_or_default();
+        for (name, value) in text.lines().filter_map(|line| line.split_once('=')) {
+            values.insert(
+                name.trim().trim_start_matches('-').replace('/', "."),
+                (normalize_whitespace(value), file.clone()),
+            );
+        }
+    }
+    Ok(values)
+}
+
+impl Verification for Sysctl {
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let values = system.read_once("sysctl.d", || read_values_at_boot(system))?;
+        let later = values
+            .get(&self.name.replace('/', "."))
+            .filter(|(value, _)| !is_same_value(value, &self.value));
+        Ok(Vec::from_iter(later.map(|(value, file)| {
+            format!("each boot sets it to {value}, because {file} is read later; change or override that file")
+        })))
     }
 }
 

@@ -10,7 +10,7 @@ const DATABASE_DIRECTORIES: [&str; 4] = [
     "/var/lib/dpkg/alternatives",
     "/var/lib/alternatives",
     "/var/lib/rpm/alternatives",
-    "/etc/alternatives.admindir",
+    "/etc/alternatives-admindir",
 ];
 
 const DEFAULT_PRIORITY: i32 = 50;
@@ -34,6 +34,9 @@ pub struct Alternative {
     /// Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
     state: DesiredState,
+    /// The paths that earlier declarations registered. Pruning removes them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier_paths: Vec<AbsPath>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +82,7 @@ pub fn alternative<D>(name: impl Into<String>, path: impl Text<D>) -> Alternativ
             priority: None,
             followers: BTreeMap::new(),
             state: DesiredState::Selected,
+            earlier_paths: Vec::new(),
         },
         deferred_error,
     }
@@ -171,6 +175,8 @@ struct AlternativeGroup {
 #[derive(Debug, Default, PartialEq)]
 struct RegisteredAlternative {
     priority: i32,
+    /// The options `--family` and `--initscript` of Red Hat's program, with their values.
+    options: Vec<String>,
     /// Additional links that are set while this alternative is selected (`--slave`), such as the link to a manual page.
     /// Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (String, String)>,
@@ -190,14 +196,30 @@ impl AlternativeGroup {
         let mut choices = BTreeMap::new();
         while let Some(path) = lines.next().filter(|line| !line.is_empty()) {
             // The next line holds the priority. On Red Hat systems, it may also hold a family and an init script, as in
-            // `@FAMILY@PRIORITY INIT-SCRIPT`. Ignore those two parts.
-            let priority = lines.next()?.rsplit('@').next()?.split(' ').next()?.parse().ok()?;
+            // `@FAMILY@PRIORITY INIT-SCRIPT`.
+            let line = lines.next()?;
+            let (family, rest) = line
+                .strip_prefix('@')
+                .and_then(|rest| rest.split_once('@'))
+                .unwrap_or(("", line));
+            let (priority, script) = rest.split_once(' ').unwrap_or((rest, ""));
+            let options = [["--family", family], ["--initscript", script.trim()]]
+                .into_iter()
+                .filter(|[_, value]| !value.is_empty());
+            let (priority, options) = (priority.parse().ok()?, options.flatten().map(str::to_owned).collect());
             let mut followers = BTreeMap::new();
             for (name, link) in &names {
                 let target = Some(lines.next()?).filter(|target| !target.is_empty());
                 followers.extend(target.map(|target| ((*name).to_owned(), ((*link).to_owned(), target.to_owned()))));
             }
-            choices.insert(path.to_owned(), RegisteredAlternative { priority, followers });
+            choices.insert(
+                path.to_owned(),
+                RegisteredAlternative {
+                    priority,
+                    options,
+                    followers,
+                },
+            );
         }
         Some(Self {
             is_manual,
@@ -258,10 +280,13 @@ impl Alternative {
     /// Registers the path as an alternative. If the path is already registered, keeps its priority and followers unless
     /// the definition overrides them.
     fn register(&self, system: &dyn System, link: &AbsPath) -> Result<()> {
-        let old = self.read_group(system)?.choices.remove(self.path.as_str());
+        let mut group = self.read_group(system)?;
+        let old = group.choices.remove(self.path.as_str());
         let priority = self.priority.or(old.as_ref().map(|old| old.priority));
         let priority = priority.unwrap_or(DEFAULT_PRIORITY).to_string();
-        let mut followers = old.unwrap_or_default().followers;
+        let RegisteredAlternative {
+            mut followers, options, ..
+        } = old.unwrap_or_default();
         for (name, (link, path)) in &self.followers {
             followers.insert(name.clone(), (link.to_string(), path.to_string()));
         }
@@ -269,7 +294,35 @@ impl Alternative {
         for (name, (link, path)) in &followers {
             words.extend(["--slave", link, name, path]);
         }
-        run_update_alternatives(system, &words)
+        words.extend(options.iter().map(String::as_str));
+        match run_update_alternatives(system, &words) {
+            // Red Hat's program cannot move the link of a group. If the group has no other path, create it again.
+            Err(_) if !group.link.is_empty() && group.link != link.as_str() && group.choices.is_empty() => {
+                run_update_alternatives(system, &["--remove", &self.name, self.path.as_str()])?;
+                run_update_alternatives(system, &words)
+            }
+            result => result,
+        }
+    }
+
+    /// Returns the links that point past the link directory, each with its current and its proper target.
+    fn find_redirected_links(
+        &self,
+        group: &AlternativeGroup,
+        system: &dyn ReadSystem,
+    ) -> Result<Vec<(AbsPath, String, String)>> {
+        let own = AbsPath::new(self.link.as_ref().map_or(&*group.link, AbsPath::as_str)).ok();
+        let followers = self.followers.iter().map(|(name, (link, _))| (name, link));
+        let mut found = Vec::new();
+        for (name, link) in own.iter().map(|link| (&self.name, link)).chain(followers) {
+            let proper = format!("{LINK_DIRECTORY}/{name}");
+            if let Some(PathKind::Symlink(target)) = system.entry(link)?.map(|entry| entry.kind)
+                && !target.ends_with(&proper)
+            {
+                found.push((link.clone(), target, proper));
+            }
+        }
+        Ok(found)
     }
 }
 
@@ -306,8 +359,18 @@ impl Converge for Alternative {
                 )));
             }
         }
+        for path in self
+            .earlier_paths
+            .iter()
+            .filter(|path| group.choices.contains_key(path.as_str()))
+        {
+            diff.push(REGISTERED_PROPERTY, path.as_str(), Shown::Absent);
+        }
         if matches!(self.state, DesiredState::Absent | DesiredState::Unselected) {
             return Ok(diff.into());
+        }
+        for (link, target, proper) in self.find_redirected_links(&group, system)? {
+            diff.push(link.as_str(), target, proper);
         }
         let is_selected = self.state == DesiredState::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
@@ -342,7 +405,18 @@ impl Converge for Alternative {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if self.state == DesiredState::Absent {
-            return run_update_alternatives(system, &["--remove", &self.name, self.path.as_str()]);
+            let mut paths = diff.changes.iter().map(|change| change.from.to_string());
+            return paths.try_for_each(|path| run_update_alternatives(system, &["--remove", &self.name, &path]));
+        }
+        let group = self.read_group(system)?;
+        // Red Hat's program fails if the link of a registered group is missing.
+        if !group.choices.is_empty() && self.read_selected_path(system)?.is_none() {
+            system.write_symlink(&AbsPath::new(LINK_DIRECTORY)?.join(&self.name)?, self.path.as_str())?;
+        }
+        if self.state != DesiredState::Unselected {
+            for (link, _, proper) in self.find_redirected_links(&group, system)? {
+                system.write_symlink(&link, &proper)?;
+            }
         }
         let is_registration = |property: &str| property != MODE_PROPERTY && property != SELECTED_PROPERTY;
         if let Some(link) = &self.link
@@ -387,6 +461,10 @@ impl Converge for Alternative {
         Some(Box::new(Self { state, ..self.clone() }))
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().removing(self.state == DesiredState::Absent);
         effects
@@ -403,6 +481,28 @@ impl Converge for Alternative {
                 .read(Effect::Path(path.clone()));
         }
         effects
+    }
+}
+
+impl Pruning for Alternative {
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let previous = previous
+            .and_then(as_kind::<Self>)
+            .filter(|previous| previous.state == DesiredState::Absent)?;
+        // A path that is already registered may belong to a package.
+        if self.link.is_none() || self.read_group(system).ok()?.choices.contains_key(self.path.as_str()) {
+            return Some(Box::new(previous.clone()));
+        }
+        let earlier = previous
+            .earlier_paths
+            .iter()
+            .chain([&previous.path])
+            .filter(|path| **path != self.path);
+        Some(Box::new(Self {
+            state: DesiredState::Absent,
+            earlier_paths: earlier.cloned().collect(),
+            ..self.clone()
+        }))
     }
 }
 

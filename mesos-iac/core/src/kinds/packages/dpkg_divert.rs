@@ -1,5 +1,6 @@
 use crate::kinds::prelude::*;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 const DIVERSIONS_PATH: &str = "/var/lib/dpkg/diversions";
 
@@ -16,6 +17,8 @@ pub struct DpkgDivert {
     package: Option<String>,
     renames: bool,
     present: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    deletes_own_file: bool,
 }
 
 /// Ensures that dpkg installs a package's file under another name, so that upgrades do not overwrite `path`.
@@ -49,6 +52,10 @@ pub struct DpkgDivertBuilder {
     /// Ensures that the path is not diverted.
     #[param(absent)]
     present: bool,
+    /// With `.absent()`, deletes the file that took the place of the diverted one. This happens once, when the diversion
+    /// is removed.
+    #[param(method = delete_own_file)]
+    deletes_own_file: bool,
     deferred_error: DeferredError,
 }
 
@@ -81,12 +88,18 @@ impl Declare for DpkgDivertBuilder {
                 "invalid diversion of {path}: the target is the same path; expected another one"
             )));
         }
+        if self.deletes_own_file && (self.present || !self.renames) {
+            return Err(Error::message(format!(
+                "invalid diversion of {path}: `.delete_own_file()` requires `.absent()`, without `.no_rename()`"
+            )));
+        }
         Ok(DpkgDivert {
             path,
             to,
             package: self.package,
             renames: self.renames,
             present: self.present,
+            deletes_own_file: self.deletes_own_file,
         })
     }
 }
@@ -94,7 +107,27 @@ impl Declare for DpkgDivertBuilder {
 /// A map from each diverted path to its new path and the package that owns the diversion.
 struct Diversions(HashMap<String, (String, String)>);
 
+/// Returns the file that a diversion has moved away from `path`.
+pub(in crate::kinds) fn diverted_entry(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<PathEntry>> {
+    if system.is_simulated() {
+        return Ok(None);
+    }
+    let Some(to) = Diversions::read(system)?
+        .find(path.as_str())
+        .map(|(to, _)| AbsPath::new(to))
+    else {
+        return Ok(None);
+    };
+    Ok(system.entry(&to?)?.filter(|entry| entry.kind == PathKind::File))
+}
+
 impl Diversions {
+    fn read(system: &dyn ReadSystem) -> Result<Arc<Self>> {
+        system.read_once(DIVERSIONS_PATH, || {
+            Ok(Self::parse(&read_text(system, DIVERSIONS_PATH)?.unwrap_or_default()))
+        })
+    }
+
     /// Parses dpkg's database of diversions. Each diversion has three lines: original path, new path and package.
     fn parse(database: &str) -> Self {
         let (mut lines, mut diversions) = (database.split('\n').map(str::to_owned), HashMap::new());
@@ -114,8 +147,13 @@ impl DpkgDivert {
     fn reject_overwrite(&self, system: &dyn ReadSystem, to: &AbsPath) -> Result<()> {
         if self.renames && system.entry(&self.path)?.is_some() && system.entry(to)?.is_some() {
             return Err(Error::message(format!(
-                "cannot change the diversion of {}: both this path and {to} exist; remove one, or add `.no_rename()`",
-                self.path
+                "cannot change the diversion of {}: both this path and {to} exist; remove one, or add {}",
+                self.path,
+                if self.present {
+                    "`.no_rename()`"
+                } else {
+                    "`.delete_own_file()` or `.no_rename()`"
+                }
             )));
         }
         Ok(())
@@ -124,10 +162,7 @@ impl DpkgDivert {
 
 impl Converge for DpkgDivert {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let diversions = system.read_once(DIVERSIONS_PATH, || {
-            let database = system.read(&AbsPath::new(DIVERSIONS_PATH)?)?.unwrap_or_default();
-            Ok(Diversions::parse(&String::from_utf8_lossy(&database)))
-        })?;
+        let diversions = Diversions::read(system)?;
         let mut diff = Diff::new();
         match diversions.find(self.path.as_str()) {
             None if self.present => {
@@ -162,6 +197,9 @@ impl Converge for DpkgDivert {
             None => words.push("--local"),
         }
         if let Some(Shown::Value(to)) = diff.changes.first().map(|change| &change.from) {
+            if self.deletes_own_file && exists(system, to)? {
+                system.remove(&self.path)?;
+            }
             self.reject_overwrite(system, &AbsPath::new(to)?)?;
             words.extend(["--remove", self.path.as_str()]);
         } else {
@@ -184,6 +222,14 @@ impl Converge for DpkgDivert {
         })
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none()
             .write(Effect::Path(self.to.clone()))
@@ -197,6 +243,37 @@ impl Converge for DpkgDivert {
 
     fn prediction(&self) -> Option<&dyn Prediction> {
         Some(self)
+    }
+}
+
+impl Verification for DpkgDivert {
+    /// Rejects a path that dpkg knows under its other name, with or without `/usr`. Upgrades would ignore the diversion.
+    fn test_change(&self, system: &dyn ReadSystem, _: &Diff, _: &RunContext<'_>) -> Result<()> {
+        let path = self.path.as_str();
+        let alias = path
+            .strip_prefix("/usr")
+            .map_or_else(|| format!("/usr{path}"), str::to_owned);
+        let is_shipped =
+            |path| Ok::<_, Error>(run_read_only(system, &["dpkg-query", "--search", path])?.ended == Ended::Exit(0));
+        let is_alias = self.present && is_real_host(system)? && real_path(system, &alias) == real_path(system, path);
+        if is_alias && is_shipped(&alias)? && !is_shipped(path)? {
+            return Err(Error::message(format!(
+                "cannot divert {path}: dpkg knows this file as {alias}; divert that path"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl Compilation for DpkgDivert {
+    fn shared_path(&self) -> Option<&AbsPath> {
+        (!self.present && self.renames).then_some(&self.path)
+    }
+
+    fn conflict_with(&self, owner: &dyn Resource) -> Option<(String, String)> {
+        let message = format!("restores {}, but {} deletes it", self.path, owner.id().ok()?);
+        let hint = "remove that resource, and add `.delete_own_file()` to the diversion";
+        owner.behavior().effects().removes.then(|| (message, hint.to_owned()))
     }
 }
 

@@ -5,7 +5,7 @@ mod apt_pin;
 mod apt_repository;
 mod apt_sources;
 mod debconf;
-mod dpkg_divert;
+pub(super) mod dpkg_divert;
 #[cfg(feature = "controller")]
 mod first_release;
 mod npm_package;

@@ -10,6 +10,27 @@ const MAX_REQUIREMENTS_FILES: usize = 100;
 /// The installed versions, by normalized package name.
 type Versions = BTreeMap<String, String>;
 
+/// Prints `installed NAME` or `missing NAME` for the requirements in its arguments, and for all that those require.
+const DEPENDENCIES_SCRIPT: &str = "
+import sys
+from importlib.metadata import PackageNotFoundError, distribution
+from pip._vendor.packaging.requirements import Requirement
+queue, seen = [Requirement(text) for text in sys.argv[1:]], set()
+for wanted in queue:
+    key = wanted.name.lower(), frozenset(wanted.extras)
+    if key not in seen:
+        seen.add(key)
+        try:
+            needs = [Requirement(text) for text in distribution(wanted.name).requires or []]
+        except PackageNotFoundError:
+            print('missing', wanted.name)
+            continue
+        print('installed', wanted.name)
+        for need in needs:
+            if not need.marker or any(need.marker.evaluate({'extra': extra}) for extra in wanted.extras or ['']):
+                queue.append(need)
+";
+
 /// Ensures that a Python package is installed with pip.
 ///
 /// The check reads the metadata of the installed packages, so it needs neither pip nor a network. The exception is
@@ -93,20 +114,42 @@ fn normalize_name(name: &str) -> String {
 
 /// Returns whether an installed version satisfies `==wanted`: `1.0.0+cpu` satisfies `1.0`.
 fn matches_version(installed: &str, wanted: &str) -> bool {
-    let normal = |version: &str| {
-        let version = version.to_ascii_lowercase();
-        let version = version.trim_start_matches('v');
-        let end = version.find(|c: char| !c.is_ascii_digit() && c != '.');
-        let (release, suffix) = version.split_at(end.unwrap_or(version.len()));
-        let numbers: Vec<&str> = release.split('.').map(|part| part.trim_start_matches('0')).collect();
-        let suffix = suffix
-            .replace(['-', '_', '.'], "")
-            .replace("alpha", "a")
-            .replace("beta", "b");
-        (numbers.join(".").trim_end_matches('.').to_owned(), suffix)
-    };
     let public = installed.split('+').next().unwrap_or(installed);
-    normal(installed) == normal(wanted) || normal(public) == normal(wanted)
+    [installed, public]
+        .map(normalize_version)
+        .contains(&normalize_version(wanted))
+}
+
+/// Returns the same text for all spellings of a version that PEP 440 treats as equal.
+fn normalize_version(version: &str) -> String {
+    let version = version.to_ascii_lowercase();
+    let (public, local) = version
+        .trim_start_matches('v')
+        .split_once('+')
+        .unwrap_or((version.trim_start_matches('v'), ""));
+    let (epoch, release) = release_numbers(public);
+    let mut rest = public.trim_start_matches(|c: char| c.is_ascii_digit() || ".!".contains(c));
+    let mut parts = Vec::new();
+    while !rest.is_empty() {
+        let part = rest.trim_start_matches(['-', '_', '.']);
+        let (word, after) = part.split_at(part.find(|c: char| !c.is_alphabetic()).unwrap_or(part.len()));
+        let after = after.trim_start_matches(['-', '_', '.']);
+        let (number, after) = after.split_at(after.find(|c: char| !c.is_ascii_digit()).unwrap_or(after.len()));
+        let word = match word {
+            "alpha" => "a",
+            "beta" => "b",
+            "c" | "pre" | "preview" => "rc",
+            "" | "r" | "rev" => "post",
+            word => word,
+        };
+        parts.push(format!("{word}{}", number.trim_start_matches('0')));
+        rest = if after.len() < rest.len() { after } else { "" };
+    }
+    format!(
+        "{epoch}!{release:?}{}+{}",
+        parts.join("."),
+        local.replace(['-', '_'], ".")
+    )
 }
 
 /// Returns the epoch and the release numbers of a version, without trailing zeros: `1!2.0rc1` gives `(1, [2])`.
@@ -249,6 +292,15 @@ impl PipPackage {
             let library = path.join("lib")?;
             let versions = system.list(&library)?.unwrap_or_default();
             if let ([version], false) = (&versions[..], config.contains("include-system-site-packages = true")) {
+                let python = real_path(system, &format!("{path}/bin/python"));
+                let actual = python.rsplit('/').next().unwrap_or_default();
+                if self.present && actual.starts_with("python3.") && !actual.starts_with(version.trim_end_matches('t'))
+                {
+                    return Err(Error::message(format!(
+                        "cannot use the environment {path}: it was created for {version}, but its interpreter is now {actual}; remove the \
+ directory, so that the next run creates it again"
+                    )));
+                }
                 let own = |library| path.join(&format!("{library}/{version}/site-packages"));
                 return Ok(Some(vec![own("lib")?, own("lib64")?]));
             }
@@ -381,7 +433,7 @@ impl PipPackage {
                 format!("[{}]", self.extras.join(","))
             };
             // When upgrading with `.latest()`, install exactly the version that the check found.
-            let version = match diff.changes.first().map(|change| (&change.from, &change.to)) {
+            let version = match diff.change("version").map(|change| (&change.from, &change.to)) {
                 Some((Shown::Value(_), Shown::Value(latest))) if self.latest => Some(latest),
                 _ => self.version.as_ref(),
             };
@@ -474,6 +526,21 @@ impl Converge for PipPackage {
         } else if installed.is_some() {
             diff.push("version", installed, Shown::Absent);
         }
+        if self.present && diff.is_empty() && !self.extras.is_empty() {
+            // Python before 3.8 cannot run the script.
+            let listed = self.list_dependencies(system).unwrap_or_default();
+            let missing: Vec<&str> = listed
+                .lines()
+                .filter_map(|line| line.strip_prefix("missing "))
+                .collect();
+            if !missing.is_empty() {
+                diff.push(
+                    "extras",
+                    format!("without {}", missing.join(", ")),
+                    self.extras.join(", "),
+                );
+            }
+        }
         Ok(diff.into())
     }
 
@@ -520,6 +587,10 @@ impl Converge for PipPackage {
         (self.present && self.requirements.is_none()).then(|| Box::new(absent) as _)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let links = self
             .find_links
@@ -548,6 +619,49 @@ impl Converge for PipPackage {
             .provides
             .extend(programs.filter(|_| self.present).map(Effect::Path));
         effects
+    }
+}
+
+impl PipPackage {
+    /// Returns the output of [`DEPENDENCIES_SCRIPT`] for the declared packages.
+    fn list_dependencies(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
+        let roots = match &self.requirements {
+            Some(path) => Requirements::read(system, path)?
+                .into_iter()
+                .flat_map(|file| file.packages)
+                .map(|(name, _)| name)
+                .collect(),
+            None => vec![format!("{}[{}]", self.name, self.extras.join(","))],
+        };
+        let arguments = ["-B", "-c", DEPENDENCIES_SCRIPT]
+            .into_iter()
+            .chain(roots.iter().map(String::as_str));
+        self.python_command(system, "python", &arguments.collect::<Vec<_>>())?
+            .query_cached(system)
+    }
+}
+
+impl Pruning for PipPackage {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        let is_neighbor = |other: &&Self| {
+            other.virtualenv == self.virtualenv && (self.virtualenv.is_some() || other.python == self.python)
+        };
+        as_kind::<Self>(inverse)
+            .filter(|_| self.present)
+            .filter(is_neighbor)
+            .is_some_and(|other| {
+                let listed = self.list_dependencies(system).unwrap_or_default();
+                let mut names = listed.lines().filter_map(|line| line.strip_prefix("installed "));
+                names.any(|name| normalize_name(name) == normalize_name(&other.name))
+            })
+    }
+
+    fn reason_to_keep(&self, own: &ResourceId, _: &ResourceId) -> Option<String> {
+        Some(format!("{own} requires it"))
+    }
+
+    fn leftover(&self, _: &dyn ReadSystem) -> Option<AbsPath> {
+        self.virtualenv.clone()
     }
 }
 
@@ -609,5 +723,28 @@ mod tests {
         }
         assert_eq!(parse_include("--constraint=../c.txt"), Some(("../c.txt", true)));
         assert_eq!(parse_include("-r base.txt"), Some(("base.txt", false)));
+    }
+
+    #[test]
+    fn versions_are_compared_as_by_pip() {
+        for (installed, wanted) in [
+            ("1.0.post1", "1.0-1"),
+            ("1.0.post2", "1.0.rev2"),
+            ("2.0rc1", "2.0-C.1"),
+            ("1.0a0", "1.0alpha"),
+            ("1.0.dev0", "1-dev"),
+            ("1.2", "0!1.02.0"),
+            ("1.0+a.b", "1.0+a-b"),
+        ] {
+            assert!(matches_version(installed, wanted), "{installed} {wanted}");
+        }
+        for (installed, wanted) in [
+            ("1.0.post1", "1.0.1"),
+            ("1.0.post1", "1.0"),
+            ("1!1.0", "1.0"),
+            ("1.0", "1.0+a"),
+        ] {
+            assert!(!matches_version(installed, wanted), "{installed} {wanted}");
+        }
     }
 }

@@ -47,10 +47,13 @@ pub struct CronJobBuilder {
     user: Option<String>,
     /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
     /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
-    #[param(method = command(line), parse = escape_command)]
+    #[param(method = command(line), parse = |line| validate_single_line("cron command", line))]
     command: Option<String>,
     #[param(skip)]
     environment: BTreeMap<String, String>,
+    /// True for cronie, the cron of the rpm families.
+    #[param(skip)]
+    is_cronie: bool,
     deferred_error: DeferredError,
 }
 
@@ -90,16 +93,23 @@ fn validate_user(user: &str) -> Result<String> {
 
 /// Validates a command and escapes it for the crontab. cron treats an unescaped `%` as the end of the command. It reads
 /// `\%` as `%` and `\\` as `\`, and keeps all other backslashes.
-fn escape_command(line: &str) -> Result<String> {
-    let line = validate_single_line("cron command", line)?;
+fn escape_command(line: &str, is_cronie: bool) -> Result<String> {
     let mut escaped = String::with_capacity(line.len());
-    let mut rest = line.as_str();
+    let mut rest = line;
     while let Some(c) = rest.chars().next() {
         let backslashes = rest.len() - rest.trim_start_matches('\\').len();
         if backslashes > 0 {
             rest = &rest[backslashes..];
-            let is_kept = backslashes == 1 && !rest.starts_with('%');
-            escaped.push_str(&"\\".repeat(if is_kept { 1 } else { 2 * backslashes }));
+            // cronie removes a backslash only before `%`, so it cannot pass `\%` on.
+            if is_cronie && backslashes % 2 == 1 && rest.starts_with('%') {
+                return Err(invalid_error(
+                    "cron command",
+                    line,
+                    "no backslash before `%`, which cronie would remove; write a script and run that",
+                ));
+            }
+            let is_kept = is_cronie || backslashes == 1 && !rest.starts_with('%');
+            escaped.push_str(&"\\".repeat(if is_kept { backslashes } else { 2 * backslashes }));
             continue;
         }
         if c == '%' {
@@ -155,6 +165,13 @@ impl RenderedFile for CronJobBuilder {
         self.present
     }
 
+    fn adapted_to(self, host: &HostView<'_>) -> Self {
+        Self {
+            is_cronie: host.family().is_some_and(Family::uses_rpm),
+            ..self
+        }
+    }
+
     fn render_content(self) -> Result<String> {
         self.deferred_error.clone().check()?;
         let (Some(schedule), Some(command)) = (&self.schedule, &self.command) else {
@@ -163,7 +180,14 @@ impl RenderedFile for CronJobBuilder {
                 self.name
             )));
         };
-        Ok(self.render(schedule, command))
+        let ends_with_space =
+            |(_, value): &(&String, &String)| !self.is_cronie && (value.ends_with(" \"") || value.ends_with(" '"));
+        if let Some((name, _)) = self.environment.iter().find(ends_with_space) {
+            return Err(Error::message(format!(
+                "invalid cron variable {name}: cron removes spaces at the end of a value; set it in the command"
+            )));
+        }
+        Ok(self.render(schedule, &escape_command(command, self.is_cronie)?))
     }
 }
 
@@ -177,7 +201,7 @@ mod tests {
             .env("MAILTO", "")
             .env("OPTIONS", "say \"hi\"")
             .user("haproxy");
-        let text = job.render("@daily", &escape_command("date +%F > /tmp/x").unwrap());
+        let text = job.render("@daily", &escape_command("date +%F > /tmp/x", false).unwrap());
         assert_eq!(
             text,
             "MAILTO=\"\"\nOPTIONS='say \"hi\"'\n@daily haproxy date +\\%F > /tmp/x\n"
@@ -193,10 +217,10 @@ mod tests {
             (r"grep '\.log$' x", r"grep '\.log$' x"),
             (r"echo a\\b \", r"echo a\\\\b \"),
         ] {
-            assert_eq!(escape_command(command).unwrap(), escaped);
+            assert_eq!(escape_command(command, false).unwrap(), escaped);
         }
-        assert!(escape_command(&"a".repeat(998)).is_ok());
-        assert!(escape_command(&"%".repeat(500)).is_err());
+        assert!(escape_command(&"a".repeat(998), false).is_ok());
+        assert!(escape_command(&"%".repeat(500), false).is_err());
     }
 
     #[test]

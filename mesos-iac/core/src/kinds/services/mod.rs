@@ -5,6 +5,7 @@ mod cron;
 mod cron_schedule;
 mod installed_agent;
 mod logrotate;
+pub(super) mod logrotate_config;
 mod service;
 mod timer;
 mod tmpfiles;

@@ -9,6 +9,8 @@ use std::time::Duration;
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct TimerBuilder {
     file: UnitFileBuilder,
+    /// A schedule with `..`, which needs systemd 233.
+    schedule_with_range: Option<String>,
     deferred_error: DeferredError,
 }
 
@@ -36,6 +38,7 @@ pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
     let stem = name.strip_suffix(".timer").unwrap_or(name);
     TimerBuilder {
         file: unit_file(format!("{stem}.timer")).unit("Description", format!("Timer of {stem}")),
+        schedule_with_range: None,
         deferred_error: DeferredError::default(),
     }
 }
@@ -48,6 +51,9 @@ impl TimerBuilder {
         let checked =
             validate_single_line("timer schedule", times).and_then(|times| validate_schedule(&times).map(|()| times));
         let times = self.deferred_error.catch(checked);
+        self.schedule_with_range = self
+            .schedule_with_range
+            .or_else(|| times.clone().filter(|times| times.contains("..")));
         self.set_timer_option("OnCalendar", times.unwrap_or_default())
     }
 
@@ -126,6 +132,17 @@ impl Declare for TimerBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<File> {
         self.deferred_error.check()?;
+        let version = host.os().and_then(|os| os.version.as_deref()?.split('.').next());
+        if let Some(times) = self
+            .schedule_with_range
+            .filter(|_| host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2")))
+        {
+            return Err(invalid_error(
+                "timer schedule",
+                &times,
+                "a list such as `Mon,Tue`, because systemd 219 ignores a schedule with `..`",
+            ));
+        }
         if self.file.is_present() && !self.file.has_setting("Timer", |key| key.starts_with("On")) {
             return Err(Error::message(format!(
                 "incomplete timer {}: a schedule is required, for example `.on_calendar(\"daily\")`",

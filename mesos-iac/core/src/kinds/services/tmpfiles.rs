@@ -71,7 +71,7 @@ impl Declare for TmpfilesBuilder {
 }
 
 fn parse_mode(field: &str) -> Option<Mode> {
-    Mode::try_from(u32::from_str_radix(field, 8).ok()?).ok()
+    Mode::new(u32::from_str_radix(field, 8).ok()?).ok()
 }
 
 fn check_entry(line: &str) -> Result<()> {

@@ -97,7 +97,11 @@ impl UnitFileBuilder {
     ///
     /// To use specifiers or variables of systemd, call `.service("ExecStart", …)`.
     pub fn exec_start<W: AsRef<str>>(self, words: impl Words<W>) -> Self {
-        let words: Vec<String> = words.into_words().map(|word| quote_word(word.as_ref())).collect();
+        let mut words: Vec<String> = words.into_words().map(|word| quote_word(word.as_ref())).collect();
+        // systemd expands no variables in the path of the program, so it does not read `$$` as `$` there.
+        if let Some(program) = words.first_mut() {
+            *program = program.replace("$$", "$");
+        }
         self.service("ExecStart", words.join(" "))
     }
 

@@ -329,7 +329,7 @@ impl Declare for CommandBuilder<Complete> {
     fn identity(&self) -> Result<ResourceId> {
         let name = match &self.name {
             Some(name) => name.clone(),
-            None => self.private.describe(&CommandLine::new(&self.words)?),
+            None => super::guard::as_one_line(&self.private.describe(&CommandLine::new(&self.words)?)),
         };
         Ok(ResourceId::new("core.command", name)?)
     }

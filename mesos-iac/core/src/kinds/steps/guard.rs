@@ -201,3 +201,15 @@ impl CommandInputs {
 fn format_command_line(command: &CommandLine, arguments: impl Iterator<Item = String>) -> String {
     arguments.fold(command.to_string(), |line, argument| line + " " + &visible(&argument))
 }
+
+/// Escapes the control characters of a command, so that it can be the name of a resource.
+pub(super) fn as_one_line(command: &str) -> String {
+    let escape = |c: char| {
+        if c.is_control() {
+            c.escape_default().to_string()
+        } else {
+            c.to_string()
+        }
+    };
+    command.chars().map(escape).collect()
+}

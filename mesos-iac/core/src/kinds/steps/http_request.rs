@@ -260,8 +260,18 @@ impl HttpRequestBuilder {
         self.deferred_error.clone().check()?;
         let resolve =
             |(name, value): &(String, ContentSource)| -> Result<_> { Ok((name.clone(), value.clone().resolve(host)?)) };
+        let mut headers: Vec<(String, Content)> = self.headers.iter().map(resolve).collect::<Result<_>>()?;
+        // An explicit type overrides the one of `.json(…)`.
+        let is_type = |name: &str| name.eq_ignore_ascii_case("Content-Type");
+        if headers.iter().filter(|(name, _)| is_type(name)).count() > 1
+            && let Some(json) = headers
+                .iter()
+                .position(|(name, value)| is_type(name) && *value == Content::text("application/json"))
+        {
+            headers.remove(json);
+        }
         let request = Request {
-            headers: self.headers.iter().map(resolve).collect::<Result<_>>()?,
+            headers,
             body: self.body.clone().map(|body| body.resolve(host)).transpose()?,
             login: self.login.as_ref().map(resolve).transpose()?,
             ..self.request.clone()

@@ -3,7 +3,7 @@ use crate::kinds::prelude::*;
 use crate::model::{HttpQuestion, SocketAddress, SocketRequest};
 use crate::words::url::Url;
 use std::fmt;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 /// Time limit of one connection attempt. The limit is short because a request to stop the run has to wait until the
@@ -35,6 +35,9 @@ enum WaitCondition {
         address: SocketAddr,
         path: String,
         status: u16,
+        /// True if the URL names `localhost`, which has an IPv6 address too.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_localhost: bool,
     },
     Present(AbsPath),
     Absent(AbsPath),
@@ -184,7 +187,12 @@ fn parse_http_condition(url: &str, status: u16) -> Result<WaitCondition> {
         _ => return Err(invalid()),
     };
     let path = if path.is_empty() { "/" } else { path }.to_owned();
-    Ok(WaitCondition::Http { address, path, status })
+    Ok(WaitCondition::Http {
+        address,
+        path,
+        status,
+        is_localhost: server.starts_with("localhost"),
+    })
 }
 
 fn condition_count_error() -> Error {
@@ -202,7 +210,7 @@ impl Declare for WaitForBuilder {
         self.deferred_error.clone().check()?;
         let condition = match (self.targets.as_slice(), self.commands.as_slice()) {
             ([target], []) => target.to_string(),
-            ([], [guard]) => guard.private.describe(&guard.probe.invocation.command),
+            ([], [guard]) => super::guard::as_one_line(&guard.private.describe(&guard.probe.invocation.command)),
             _ => return Err(condition_count_error()),
         };
         Ok(ResourceId::new(
@@ -259,13 +267,27 @@ impl WaitFor {
                 Err(SystemError::NotListening(_)) => None,
                 result => result.map(|_| Some(format!("{address} accepts connections")))?,
             },
-            WaitCondition::Http { address, path, status } => {
-                let response = system.http_get(&HttpQuestion {
-                    address: *address,
-                    target: path.clone(),
-                    credentials: None,
-                    time_out: timeout,
-                })?;
+            WaitCondition::Http {
+                address,
+                path,
+                status,
+                is_localhost,
+            } => {
+                let get = |address, target| {
+                    system.http_get(&HttpQuestion {
+                        address,
+                        target,
+                        credentials: None,
+                        time_out: timeout,
+                    })
+                };
+                let response = if *is_localhost && !system.is_simulated() {
+                    let url = format!("http://localhost:{}{path}", address.port());
+                    get(*address, url.clone())
+                        .or_else(|error| get((Ipv6Addr::LOCALHOST, address.port()).into(), url).map_err(|_| error))?
+                } else {
+                    get(*address, path.clone())?
+                };
                 (response.status != *status || self.lacks_text(&response.body))
                     .then(|| format!("status {}{}", response.status, format_excerpt(&response.body, system)))
             }

@@ -41,7 +41,15 @@ enum Size {
     PercentOfFree(u64),
 }
 
+/// The tag of a volume whose file system may be smaller than the volume. LVM extends the volume first.
+const RESIZE_TAG: &str = "mesos-iac-resizing";
+const FILE_SYSTEM_PROPERTY: &str = "file system";
+
 impl LogicalVolume {
+    fn set_resize_tag(&self, option: &str, system: &dyn System) -> Result<()> {
+        run(system, &["lvm", "lvchange", option, RESIZE_TAG, &self.name])
+    }
+
     /// Returns the names of the group and of the volume.
     fn group_and_volume_names(&self) -> (&str, &str) {
         self.name.split_once('/').unwrap_or_default()
@@ -118,6 +126,11 @@ impl Converge for LogicalVolume {
         if is_real_host(system)? {
             let (current, desired) = self.current_and_desired_size(system)?;
             diff.compare("size", current.map(format_size), desired.map(format_size));
+            if current.is_some()
+                && query(system, &["lvm", "lvs", "--noheadings", "-o", "lv_tags", &self.name])?.contains(RESIZE_TAG)
+            {
+                diff.push(FILE_SYSTEM_PROPERTY, "not resized", "the whole volume");
+            }
         } else {
             compare_simulated(self, Some(self.size.clone()), &mut diff, system)?;
         }
@@ -130,6 +143,10 @@ impl Converge for LogicalVolume {
         }
         // Compute the size again, because another volume may have taken free space since the check.
         let (_, Some(bytes)) = self.current_and_desired_size(system)? else {
+            if diff.has(FILE_SYSTEM_PROPERTY) {
+                run(system, &["fsadm", "--yes", "resize", &format!("/dev/{}", self.name)])?;
+                self.set_resize_tag("--deltag", system)?;
+            }
             return Ok(());
         };
         let (group, name) = self.group_and_volume_names();
@@ -155,7 +172,11 @@ impl Converge for LogicalVolume {
                 Some("ext2" | "ext3" | "ext4" | "xfs")
             )
         {
-            words.push("--resizefs");
+            // Without `--yes`, LVM asks before it mounts XFS.
+            words.extend(["--resizefs", "--yes"]);
+            self.set_resize_tag("--addtag", system)?;
+            run(system, &words)?;
+            return self.set_resize_tag("--deltag", system);
         }
         run(system, &words)
     }

@@ -234,7 +234,7 @@ impl Mount {
     fn desired_fstab_entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
         (self.listed == Some(true)).then(|| FstabEntry {
             source: self.source.clone(),
-            target: self.path.as_str().to_owned(),
+            target: old.map_or(self.path.as_str(), |old| &old.target).to_owned(),
             fstype: self.fstype.clone(),
             options: self.options.clone(),
             dump: self.dump.or(old.map(|old| old.dump)).unwrap_or(0),
@@ -245,7 +245,7 @@ impl Mount {
     /// Returns the entries for this mount point in `/etc/fstab`, if the resource manages them.
     fn current_fstab_entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
         match self.listed {
-            Some(_) => fstab::find(system, &|_, target, _| target == self.path.as_str()),
+            Some(_) => fstab::find(system, &|_, target, _| self.is_mount_point(target, system)),
             None => Ok(Vec::new()),
         }
     }
@@ -452,9 +452,22 @@ impl Mount {
                 _ => system.create_directory(&self.path, &PathAttributes::UNMANAGED)?,
             }
         }
+        // The policy may forbid mounts on the label that it gives to the path, and the next boot would then fail.
+        let has_labels = !self.is_bind() && has_selinux_tools(system)?;
+        if has_labels {
+            drop(run(system, &["chcon", "--type=mnt_t", self.path.as_str()]));
+        }
         // Omit `nofail`, because it makes `mount` report success for a missing device.
         let options: Vec<&str> = self.options.split(',').filter(|option| *option != "nofail").collect();
-        self.run_mount_command(&[&["defaults"], &options[..]].concat().join(","), system)
+        self.run_mount_command(&[&["defaults"], &options[..]].concat().join(","), system)?;
+        if has_labels
+            && query(system, &["stat", "--format=%C", self.path.as_str()])
+                .is_ok_and(|label| label.contains(":unlabeled_t"))
+        {
+            // A read-only file system cannot be labeled.
+            drop(run(system, &["restorecon", self.path.as_str()]));
+        }
+        Ok(())
     }
 
     fn remount(&self, system: &dyn System) -> Result<()> {
@@ -477,7 +490,105 @@ impl Mount {
             }
         }
         options.extend(remountable_options(&self.options));
-        self.run_mount_command(&options.join(","), system)
+        self.run_mount_command(&options.join(","), system)?;
+        // A remount ignores the owner and the mode of a tmpfs.
+        if current.is_some_and(|current| current.fstype == "tmpfs")
+            && !self.is_bind()
+            && self.declared_flag(MOUNT_FLAGS[0]) != Some(true)
+        {
+            system.set_attributes(&system.resolve(&self.path)?, &self.top_attributes())?;
+        }
+        Ok(())
+    }
+
+    /// Returns the attributes that the options of a tmpfs give to its top directory.
+    fn top_attributes(&self) -> PathAttributes {
+        let value = |name| option_value(&self.options, name);
+        PathAttributes {
+            mode: value("mode").and_then(|mode| Mode::new(u32::from_str_radix(mode, 8).ok()?).ok()),
+            owner: value("uid").map(str::to_owned),
+            group: value("gid").map(str::to_owned),
+        }
+    }
+
+    /// Returns whether a path in `/etc/fstab` is the mount point, possibly through a link. Only the parents are resolved,
+    /// because a look at a mount point can hang if its file server does not respond.
+    fn is_mount_point(&self, target: &str, system: &dyn ReadSystem) -> bool {
+        let parent = |path: &AbsPath| system.resolve(&path.parent()?).ok();
+        AbsPath::new(target).is_ok_and(|target| {
+            target == self.path
+                || target.file_name() == self.path.file_name()
+                    && parent(&target).is_some_and(|real| Some(real) == parent(&self.path))
+        })
+    }
+}
+
+fn option_value<'o>(options: &'o str, name: &str) -> Option<&'o str> {
+    options
+        .rsplit(',')
+        .find_map(|option| option.strip_prefix(name)?.strip_prefix('='))
+}
+
+fn has_selinux_tools(system: &dyn ReadSystem) -> Result<bool> {
+    Ok(exists(system, "/sys/fs/selinux/enforce")? && system.has_program("restorecon")?)
+}
+
+impl Verification for Mount {
+    fn test_change(&self, system: &dyn ReadSystem, diff: &Diff, _: &RunContext<'_>) -> Result<()> {
+        if self.is_bind() && self.mounted == Some(true) && diff.has(MOUNTED_PROPERTY) && !exists(system, &self.source)?
+        {
+            let (action, why) = (
+                "bind".to_owned(),
+                "no such file or directory; declare the source first".to_owned(),
+            );
+            return Err(SystemError::Path {
+                action,
+                path: AbsPath::new(&self.source)?,
+                why,
+            }
+            .into());
+        }
+        Ok(())
+    }
+
+    /// Lists the options that the kernel accepts only for a new mount, and that have another value.
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let Some(current) = self
+            .current_mount(system)?
+            .filter(|_| self.mounted == Some(true) && !self.is_bind())
+        else {
+            return Ok(Vec::new());
+        };
+        let mut diff = Diff::new();
+        if current.fstype == "tmpfs" {
+            compare_attributes(
+                &mut diff,
+                system.entry(&system.resolve(&self.path)?)?.as_ref(),
+                &self.top_attributes(),
+                system,
+            )?;
+        }
+        for name in ["data", "proto", "sec", "vers"] {
+            if let (Some(desired), Some(actual)) =
+                (option_value(&self.options, name), option_value(&current.options, name))
+                && !actual.starts_with(desired)
+            {
+                diff.push(name, actual, desired);
+            }
+        }
+        let warnings = diff.changes.iter().map(|change| {
+            format!(
+                "its {} is {}, not {}; the option takes effect at the next mount",
+                change.property, change.from, change.to
+            )
+        });
+        Ok(warnings.collect())
+    }
+}
+
+impl Pruning for Mount {
+    fn leftover(&self, _: &dyn ReadSystem) -> Option<AbsPath> {
+        Some(self.path.clone())
     }
 }
 
@@ -555,6 +666,10 @@ impl Converge for Mount {
             while self.mounted == Some(false) && !system.is_simulated() && self.current_mount(system)?.is_some() {
                 run(system, &["umount", self.path.as_str()])?;
             }
+            if self.mounted == Some(false) && has_selinux_tools(system)? {
+                // The mount point was hidden, so it missed all changes of labels.
+                drop(run(system, &["restorecon", self.path.as_str()]));
+            }
             if self.mounted == Some(true)
                 && let Err(error) = self.mount_now(system)
             {
@@ -573,7 +688,7 @@ impl Converge for Mount {
         if diff.has(FSTAB) {
             fstab::replace_entries(
                 system,
-                &|_, target, _| target == self.path.as_str(),
+                &|_, target, _| self.is_mount_point(target, system),
                 self.desired_fstab_entry(self.current_fstab_entries(system)?.last())
                     .as_ref(),
             )?;
@@ -599,6 +714,14 @@ impl Converge for Mount {
 
     fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
         changed_files(diff)
+    }
+
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

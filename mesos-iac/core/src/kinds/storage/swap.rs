@@ -322,11 +322,39 @@ impl Converge for Swap {
         changed_files(diff)
     }
 
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none()
             .write(Effect::Setting(format!("content of {}", self.path)))
             .read_if(path_effect(FSTAB))
             .read_if(path_effect(&self.path))
             .removing(!self.present)
+    }
+}
+
+impl Verification for Swap {
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let table = read_text(system, "/proc/swaps")?
+            .filter(|_| self.present)
+            .unwrap_or_default();
+        let mut warnings = Vec::new();
+        for line in table.lines() {
+            if let [device, "partition", kibibytes, ..] = line.split_ascii_whitespace().collect::<Vec<_>>()[..]
+                && self.matches_source(device, None, system)
+                && let (Ok(used), Ok(size)) = (
+                    kibibytes.parse::<u64>(),
+                    query(system, &["blockdev", "--getsize64", device])?
+                        .trim()
+                        .parse::<u64>(),
+                )
+                && size > used * 1024 + MEBIBYTE
+            {
+                warnings.push(format!("the device has grown to {}, but its swap area has not; run `swapoff` and `mkswap` for it, and apply again", format_size(size)));
+            }
+        }
+        Ok(warnings)
     }
 }

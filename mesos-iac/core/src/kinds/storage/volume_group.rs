@@ -128,7 +128,7 @@ impl Converge for VolumeGroup {
                 Some(volume) => Some(format!("it belongs to the group {}", volume.group)),
                 None => Signature::read(system, device)?
                     .describe_content()
-                    .map(|content| format!("it contains {content}; if the data is not needed, erase it with `wipefs`")),
+                    .map(|content| describe_occupied_device(&content)),
             };
             if let Some(problem) = problem {
                 let name = &self.name;
@@ -181,5 +181,23 @@ impl Converge for VolumeGroup {
         }
         effects.provides.extend(path_effect(&format!("/dev/{}", self.name)));
         effects
+    }
+}
+
+fn describe_occupied_device(content: &str) -> String {
+    match content {
+"LVM2_member" => "it is a physical volume that LVM does not list; import its group with `vgimportdevices`, or check the filters in lvm.conf".to_owned(),
+_ => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
+}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hidden_physical_volume_is_not_offered_for_erasing() {
+        let text = describe_occupied_device("LVM2_member");
+        assert!(text.contains("vgimportdevices") && !text.contains("wipefs"), "{text}");
     }
 }

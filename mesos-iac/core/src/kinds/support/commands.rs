@@ -37,3 +37,18 @@ pub(in crate::kinds) fn stdout_or_error(words: &[&str], output: Output) -> Resul
 pub fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     stdout_or_error(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
 }
+
+/// Runs a read-only command that reads `content` from the file `{}`. Returns whether it succeeded, and all its output.
+pub(in crate::kinds) fn test_content(
+    system: &dyn ReadSystem,
+    words: &[&str],
+    content: Vec<u8>,
+) -> Result<(bool, String)> {
+    let data = PrivateData {
+        file: Some(content),
+        ..PrivateData::default()
+    };
+    let output = system.capture_with(&invoke(words.iter().copied())?, &data, 16 << 20)?;
+    let text = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
+    Ok((output.ended == Ended::Exit(0), text))
+}

@@ -119,3 +119,8 @@ pub(in crate::kinds) fn validate_time_limit(noun: &str, duration: Duration) -> R
         ))),
     }
 }
+
+/// Returns a resource as the kind `R`, or `None` if it is of another kind.
+pub(in crate::kinds) fn as_kind<R: Resource>(resource: &dyn Resource) -> Option<&R> {
+    (resource as &dyn std::any::Any).downcast_ref()
+}

@@ -148,6 +148,22 @@ impl CaCertificate {
     }
 }
 
+impl CaCertificate {
+    /// Returns whether the trust store may still have the certificate, although its file is gone.
+    fn has_outdated_bundle(&self, system: &dyn ReadSystem) -> Result<bool> {
+        if self.store == TrustStore::Debian {
+            let link = system.entry(&AbsPath::new(format!("/etc/ssl/certs/{}.pem", self.name))?)?;
+            return Ok(link.is_some_and(|link| link.kind == PathKind::Symlink(self.file.path().to_string())));
+        }
+        // The other stores keep no trace of the file's name. But deleting the file has changed the time of its directory.
+        let is_newer = run_read_only(
+            system,
+            &["test", self.store.directory(), "-nt", self.store.bundle_path()],
+        )?;
+        Ok(is_newer.ended == Ended::Exit(0))
+    }
+}
+
 impl Converge for CaCertificate {
     fn validate(&self) -> Result<()> {
         let Some(bytes) = self.file.content().and_then(Content::plain_bytes) else {
@@ -165,6 +181,8 @@ impl Converge for CaCertificate {
         multi_file::compare(&self.file, &mut diff, system)?;
         if self.file.is_present() && is_real_host(system)? {
             diff.compare(TRUSTED_PROPERTY, Some(self.is_trusted(system)?), Some(true));
+        } else if diff.is_empty() && is_real_host(system)? && self.has_outdated_bundle(system)? {
+            diff.push(TRUSTED_PROPERTY, true, false);
         }
         Ok(diff.into())
     }
@@ -173,7 +191,7 @@ impl Converge for CaCertificate {
         let mut update = vec![self.store.update_program_name()];
         // If the certificate file already exists, this method is about to replace or remove it. Debian's
         // `update-ca-certificates` keeps its links to the old certificate unless it runs with `--fresh`.
-        if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
+        if self.store == TrustStore::Debian && (!self.file.is_present() || exists(system, self.file.path().as_str())?) {
             update.push("--fresh");
         }
         create_parents(system, self.file.path())?;

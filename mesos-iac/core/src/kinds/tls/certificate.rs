@@ -216,6 +216,59 @@ impl Certificate {
     }
 }
 
+impl Certificate {
+    /// Returns the text that follows the certificate in its file, such as the certificate of the issuer.
+    fn appended_text(&self, system: &dyn ReadSystem) -> Result<String> {
+        let text = read_text(system, &self.path)?.unwrap_or_default();
+        Ok(text
+            .split_once("-----END CERTIFICATE-----")
+            .unwrap_or_default()
+            .1
+            .trim_start()
+            .to_owned())
+    }
+
+    /// Returns whether the declared issuer signed the certificate, even if one of the two has expired.
+    fn has_declared_issuer(&self, current: &Description, system: &dyn ReadSystem) -> Result<bool> {
+        let path = self.path.as_str();
+        let verify = |time: &[&str]| {
+            run_read_only(
+                system,
+                &[&[PROGRAM], &self.verification_arguments(path)[..], time, &[path]].concat(),
+            )
+        };
+        let is_usage = |output: &Output| {
+            String::from_utf8_lossy(&output.stderr)
+                .to_lowercase()
+                .contains("usage: verify")
+        };
+        let mut output = verify(&["-no_check_time"])?;
+        // OpenSSL 1.0.2 lacks that option. Ask about the first second of the certificate instead.
+        if is_usage(&output) {
+            let start = query(system, &["date", "-d", &format!("{} + 1 second", current.start), "+%s"])?;
+            output = verify(&["-attime", start.trim()])?;
+        }
+        match output.ended {
+            Ended::Exit(status @ 0..=2) if !is_usage(&output) => Ok(status == 0),
+            _ => stdout_or_error(&[PROGRAM, "verify", path], output).map(|_| false),
+        }
+    }
+}
+
+impl Verification for Certificate {
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let Some((issuer, _)) = &self.issuer else {
+            return Ok(Vec::new());
+        };
+        let has_expired = system.ask_once(&format!("expiry of {issuer}"), || {
+            openssl::expires_within(system, issuer.as_str(), 0)
+        })?;
+        Ok(Vec::from_iter(has_expired.then(|| {
+            format!("clients reject it, because its issuer {issuer} has expired; renew the issuer")
+        })))
+    }
+}
+
 impl Converge for Certificate {
     converge_methods!();
 
@@ -244,16 +297,19 @@ impl Converge for Certificate {
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);
-            let verify = [&self.verification_arguments(path)[..], &["-no_check_time", path]].concat();
-            if openssl::query(system, &verify)?.is_none() {
+            if !self.has_declared_issuer(&current, system)? {
+                if !self.appended_text(system)?.trim().is_empty() {
+                    return Err(Error::message(format!(
+                        "cannot change the issuer of {path}: the certificates that are appended to it would be lost or wrong; remove them"
+                    )));
+                }
                 let issuer = self
                     .issuer
                     .as_ref()
                     .map_or("self-signed", |(issuer, _)| issuer.as_str());
                 diff.push("issuer", "other", issuer);
             }
-            let seconds = (u32::from(self.renewal_days) * 24 * 3600).to_string();
-            if openssl::query(system, &["x509", "-noout", "-in", path, "-checkend", &seconds])?.is_none() {
+            if openssl::expires_within(system, path, self.renewal_days)? {
                 diff.push(
                     "expiry",
                     current.expiry.unwrap_or_default(),
@@ -280,6 +336,7 @@ impl Converge for Certificate {
             ..PrivateData::default()
         };
         openssl::run_and_capture(system, &self.verification_arguments("{}"), &data)?;
+        let content = [content, self.appended_text(system)?.into_bytes()].concat();
         Ok(system.write_file(&self.path, &generated::write_request(&self.file, &content))?)
     }
 
@@ -293,6 +350,10 @@ impl Converge for Certificate {
 
     fn programs(&self) -> Vec<&str> {
         vec![PROGRAM]
+    }
+
+    fn verification(&self) -> Option<&dyn Verification> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -7,6 +7,8 @@ use std::net::IpAddr;
 
 pub(super) const PROGRAM: &str = "openssl";
 
+const MAX_COMMON_NAME_BYTES: usize = 64;
+
 /// Options for `openssl x509` and `openssl req` that print the fields of a [`Description`].
 const PRINT_OPTIONS: [&str; 6] = [
     "-noout",
@@ -81,6 +83,8 @@ pub(in crate::kinds) struct Description {
     names: BTreeSet<String>,
     is_authority: bool,
     pub(super) expiry: Option<String>,
+    /// The start of the certificate's validity, as OpenSSL prints it.
+    pub(super) start: String,
 }
 
 impl Description {
@@ -147,6 +151,7 @@ impl Description {
             names: names.into_iter().flatten().map(name).collect(),
             is_authority: extension("X509v3 Basic Constraints:").is_some_and(|line| line.contains("CA:TRUE")),
             expiry: after("Not After :"),
+            start: after("Not Before:").unwrap_or_default(),
         }
     }
 
@@ -185,7 +190,10 @@ pub(super) struct Profile {
 impl Profile {
     /// Returns the fields of the subject. The common name comes last.
     fn subject(&self) -> impl Iterator<Item = (&str, &str)> {
-        let common_name = self.common_name.as_ref().or(self.names.first());
+        let common_name = self.common_name.as_ref().or(self
+            .names
+            .iter()
+            .find(|name| name.len() <= MAX_COMMON_NAME_BYTES || name.contains('«')));
         let fields = self
             .fields
             .iter()
@@ -213,6 +221,11 @@ impl Profile {
             return Err(Error::message(
                 "missing subject: expected `.names(…)` or `.common_name(…)`",
             ));
+        }
+        if self.subject().all(|(field, _)| field != "CN") {
+            return Err(Error::message(format!(
+                "missing subject: a common name has at most {MAX_COMMON_NAME_BYTES} characters, so no name fits; add `.common_name(…)`"
+            )));
         }
         for (field, _) in &self.fields {
             let is_known = SUBJECT_FIELDS.iter().any(|(known, _)| known == field);
@@ -253,6 +266,7 @@ impl Profile {
             names: self.names.iter().map(|name| normalize_host_name(name)).collect(),
             is_authority: self.is_authority,
             expiry: None,
+            start: String::new(),
         }
     }
 
@@ -331,3 +345,10 @@ macro_rules! profile_methods {
     };
 }
 pub(super) use profile_methods;
+
+/// Returns whether a certificate expires within some days. OpenSSL 3.6.0 reports that only in its output.
+pub(super) fn expires_within(system: &dyn ReadSystem, path: &str, days: u16) -> Result<bool> {
+    let seconds = (u32::from(days) * 24 * 3600).to_string();
+    Ok(query(system, &["x509", "-noout", "-in", path, "-checkend", &seconds])?
+        .is_none_or(|text| text.contains("will expire")))
+}

@@ -28,7 +28,15 @@ pub static CRON_FILE_IGNORED: Lint = Lint {
     page: include_str!("../pages/cron-file-ignored.md"),
 };
 
-lint_rule!(check_permissions => [&WORLD_WRITABLE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
+/// A mode looks like the decimal spelling of another mode.
+pub static DECIMAL_MODE: Lint = Lint {
+    name: "decimal-mode",
+    level: Level::Warning,
+    summary: "a mode was probably written without `0o`",
+    page: include_str!("../pages/decimal-mode.md"),
+};
+
+lint_rule!(check_permissions => [&WORLD_WRITABLE, &DECIMAL_MODE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
 
 /// Directories whose files are executed.
 const PROGRAM_DIRECTORIES: [&str; 11] = [
@@ -63,6 +71,13 @@ fn check_permissions(cx: &LintCx<'_>) {
             } else {
                 continue;
             };
+            if let Some(mode) =
+                mode.filter(|mode| [100, 111, 200, 300, 311, 404, 410, 411, 500, 501, 505, 510].contains(&mode.bits()))
+            {
+                let message = format!("{path} gets the mode {mode}, which is {} in decimal", mode.bits());
+                let finding = DECIMAL_MODE.finding(message).on(host.name()).of(&entry.id);
+                cx.report(finding.hint(format!("if you mean the mode 0{0}, write `0o{0}`", mode.bits())));
+            }
             if let Some(mode) = mode.filter(|mode| mode.bits() & 0o002 != 0 && !is_shared) {
                 let message = format!("every user can change {path}: its mode is {:04o}", mode.bits());
                 let finding = WORLD_WRITABLE.finding(message).on(host.name()).of(&entry.id);

@@ -49,12 +49,19 @@ fn check_text(cx: &LintCx<'_>) {
                 cx.report(finding.hint("save the source of the file as UTF-8 without a byte-order mark (BOM)"));
             }
         }
-        for file in host.files().iter().filter(|file| file.path.starts_with("/etc/")) {
+        for file in host
+            .files()
+            .iter()
+            .filter(|file| file.path.starts_with("/etc/") || file.text.starts_with("#!"))
+        {
             // Use `split('\n')`, because `lines()` would remove the `\r`.
             if let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r')) {
                 let message = format!("line {} of {} ends with `\\r\\n`", line + 1, file.path);
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
+            }
+            if !file.path.starts_with("/etc/") {
+                continue;
             }
             // Look for typographic characters, such as curly quotes and long dashes. Skip comment lines, where such
             // characters are harmless.

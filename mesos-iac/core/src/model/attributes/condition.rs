@@ -28,6 +28,11 @@ trait Predicate: Send + Sync {
     fn holds(&self, host: &HostView<'_>) -> Result<bool>;
     fn attributes(&self) -> Vec<&'static str>;
     fn describe(&self) -> String;
+
+    /// Returns a text that only equal predicates share, or `None` if there is no such text.
+    fn cache_key(&self) -> Option<String> {
+        Some(self.describe())
+    }
 }
 
 struct AttributeEquals<T: AttributeValue> {
@@ -36,6 +41,11 @@ struct AttributeEquals<T: AttributeValue> {
 }
 
 impl<T: AttributeValue> Predicate for AttributeEquals<T> {
+    fn cache_key(&self) -> Option<String> {
+        let json = crate::model::Value::new(self.value.clone().ok()?).to_json().ok()?;
+        Some(format!("{} = {json}", self.key.name()))
+    }
+
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         match &self.value {
             Ok(value) => Ok(host.get(self.key)? == *value),
@@ -128,6 +138,10 @@ struct CustomPredicate<F> {
 }
 
 impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Predicate for CustomPredicate<F> {
+    fn cache_key(&self) -> Option<String> {
+        None
+    }
+
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         (self.test)(host)
     }
@@ -200,7 +214,23 @@ impl Condition {
     }
 }
 
+impl Condition {
+    /// Returns a text that only equal conditions share. Returns `None` if the condition calls a closure.
+    pub(crate) fn cache_key(&self) -> Option<String> {
+        self.0.cache_key()
+    }
+}
+
 impl Node {
+    fn cache_key(&self) -> Option<String> {
+        Some(match self {
+            Self::Test(test) => format!("{:?}", test.cache_key()?),
+            Self::Not(node) => format!("!{}", node.cache_key()?),
+            Self::All(a, b) => format!("({}&{})", a.cache_key()?, b.cache_key()?),
+            Self::Any(a, b) => format!("({}|{})", a.cache_key()?, b.cache_key()?),
+        })
+    }
+
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         Ok(match self {
             Self::Test(test) => test.holds(host)?,

@@ -1,7 +1,7 @@
 use crate::model::define::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port};
 use crate::model::{Assignment, AttributeSpec, Cluster, Code, Host, HostSelection, Origin, Problem, Problems, nearest};
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// Attribute values and connection settings from the command line and from `--inputs` files.
 ///
@@ -95,13 +95,20 @@ impl Cluster {
                 Err(problem) => problems.push(problem),
             }
         }
+        let by_name: HashMap<String, usize> = self.hosts.iter().map(|host| host.name().to_string()).zip(0..).collect();
         for source in inputs.hosts.chunk_by(|one, next| one.origin == next.origin) {
             let sections: Vec<HostSection<'_>> = source
                 .iter()
-                .filter_map(|input| self.parse_section(input, &mut problems))
+                .filter_map(|input| self.parse_section(input, &by_name, &mut problems))
                 .collect();
-            for (index, host) in self.hosts.iter_mut().enumerate() {
-                apply_sections(index, host, &sections, &mut problems);
+            let mut by_host = BTreeMap::<usize, Vec<&HostSection<'_>>>::new();
+            for section in &sections {
+                for index in &section.hosts {
+                    by_host.entry(*index).or_default().push(section);
+                }
+            }
+            for (index, sections) in by_host {
+                apply_sections(&mut self.hosts[index], sections, &mut problems);
             }
         }
         problems.into_result(self)
@@ -138,7 +145,12 @@ impl Cluster {
     }
 
     /// Parses and checks a `[host.…]` section. Returns `None` if its host pattern is invalid.
-    fn parse_section<'a>(&self, input: &'a HostInput, problems: &mut Problems) -> Option<HostSection<'a>> {
+    fn parse_section<'a>(
+        &self,
+        input: &'a HostInput,
+        by_name: &HashMap<String, usize>,
+        problems: &mut Problems,
+    ) -> Option<HostSection<'a>> {
         let origin = input.place();
         let pattern = match HostSelection::parse(&input.pattern) {
             Ok(pattern) => pattern,
@@ -154,7 +166,10 @@ impl Cluster {
                 Err(problem) => problems.push(problem),
             }
         }
-        let hosts = pattern.select(self).unwrap_or_else(|error| {
+        let hosts = by_name
+            .get(&input.pattern)
+            .map_or_else(|| pattern.select(self), |index| Ok(vec![*index]));
+        let hosts = hosts.unwrap_or_else(|error| {
             problems.push(error.into_problem(&format!("{origin}: "), &self.hosts));
             Vec::new()
         });
@@ -232,10 +247,9 @@ fn invalid_value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
 
 /// Applies the matching `[host.…]` sections of one file or option to `host`. A section for the exact host name
 /// overrides sections for patterns.
-fn apply_sections(index: usize, host: &mut Host, sections: &[HostSection<'_>], problems: &mut Problems) {
+fn apply_sections(host: &mut Host, sections: Vec<&HostSection<'_>>, problems: &mut Problems) {
     let (own, others): (Vec<_>, Vec<_>) = sections
-        .iter()
-        .filter(|section| section.hosts.binary_search(&index).is_ok())
+        .into_iter()
         .partition(|section| section.input.pattern == host.name().as_str());
     let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| section_fields(section.input)).collect();
     let mut first_values = BTreeMap::<String, (RawValue, &HostSection<'_>)>::new();

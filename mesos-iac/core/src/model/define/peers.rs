@@ -5,9 +5,10 @@ use crate::model::{
     RoleInstance, instance_of, short_role_name, short_type_name,
 };
 use crate::words::Location;
-use std::any::Any;
-use std::collections::BTreeSet;
+use std::any::{Any, TypeId};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The state of a cluster's compilation: the roles and endpoints found so far for all hosts.
 pub struct World<'w> {
@@ -23,6 +24,16 @@ pub struct World<'w> {
     /// One flag per host, set if a role on the host looked up other hosts and the result may be incomplete. That
     /// happens if an earlier error left those hosts without some roles or endpoints.
     incomplete_lookups: Vec<AtomicBool>,
+    /// The results of lookups. Without them, each host would search all hosts.
+    found: Mutex<HashMap<Lookup, Arc<[usize]>>>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+enum Lookup {
+    Role(TypeId),
+    /// The type of an endpoint, and the number of endpoints at the time of the lookup.
+    Endpoint(TypeId, usize),
+    Condition(String),
 }
 
 impl<'w> World<'w> {
@@ -35,6 +46,7 @@ impl<'w> World<'w> {
             hosts_missing_roles: BTreeSet::new(),
             hosts_missing_endpoints: BTreeSet::new(),
             incomplete_lookups: cluster.hosts().iter().map(|_| AtomicBool::new(false)).collect(),
+            found: Mutex::default(),
         }
     }
 
@@ -60,14 +72,37 @@ impl<'w> World<'w> {
     /// Returns all endpoints of type `E` with their hosts, in host order.
     pub(crate) fn endpoints_of<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         let of_type = |instance: &EndpointInstance| Some((self.host_view(instance.host), instance.get::<E>()?.clone()));
-        self.endpoints.iter().filter_map(of_type).collect()
+        let count = self.endpoints.len();
+        let found = self.find_once(Lookup::Endpoint(TypeId::of::<E>(), count), count, |index| {
+            self.endpoints[index].get::<E>().is_some()
+        });
+        found
+            .iter()
+            .filter_map(|index| of_type(&self.endpoints[*index]))
+            .collect()
+    }
+
+    /// Returns the indexes below `count` that match. Calls `matches` only for the first such lookup.
+    fn find_once(&self, lookup: Lookup, count: usize, matches: impl Fn(usize) -> bool) -> Arc<[usize]> {
+        let cache = || self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = cache().get(&lookup).cloned();
+        known.unwrap_or_else(|| {
+            let found: Arc<[usize]> = (0..count).filter(|index| matches(*index)).collect();
+            cache().insert(lookup, Arc::clone(&found));
+            found
+        })
     }
 
     /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
         self.flag_lookup_if_incomplete(from.index(), &self.hosts_missing_roles);
-        (0..self.roles.len())
-            .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
+        let found = self.find_once(Lookup::Role(TypeId::of::<R>()), self.roles.len(), |index| {
+            self.has_role::<R>(index)
+        });
+        found
+            .iter()
+            .copied()
+            .filter(|index| self.cluster.is_visible(from.index(), *index))
             .map(|index| self.host_view(index))
             .collect()
     }
@@ -88,7 +123,18 @@ impl<'w> World<'w> {
 
     fn hosts_where(&self, from: HostView<'w>, condition: &Condition) -> Result<Vec<HostView<'w>>> {
         let mut hosts = Vec::new();
-        for index in (0..self.cluster.hosts().len()).filter(|index| self.cluster.is_visible(from.index(), *index)) {
+        let count = self.cluster.hosts().len();
+        // Keep the hosts with an error among the candidates, so that the loop reports it.
+        let may_hold = |index| condition.holds(&self.host_view(index)).unwrap_or(true);
+        let candidates = condition.cache_key().map_or_else(
+            || (0..count).collect(),
+            |key| self.find_once(Lookup::Condition(key), count, may_hold),
+        );
+        for index in candidates
+            .iter()
+            .copied()
+            .filter(|index| self.cluster.is_visible(from.index(), *index))
+        {
             let host = self.host_view(index);
             if condition.holds(&host)? {
                 hosts.push(host);

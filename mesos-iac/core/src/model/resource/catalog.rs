@@ -96,7 +96,13 @@ impl Entry {
             crate::model::hex(&Sha256::digest(key)),
             crate::model::hex(&mac.finalize().into_bytes()),
         );
-        Some(format!("{digest}:{key:.8}:{values}"))
+        // Observed values are sources too, but most of them are public.
+        let plain = if secrets.iter().any(SecretSource::is_secret) {
+            ""
+        } else {
+            ":plain"
+        };
+        Some(format!("{digest}:{key:.8}:{values}{plain}"))
     }
 
     /// Returns the secrets that the resource refers to, sorted. Observed values are omitted, although they also have a

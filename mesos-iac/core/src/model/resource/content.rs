@@ -1,7 +1,7 @@
+use super::shared::Shared;
 use crate::model::{AttributeTemplate, Error, FormedSecret, HostView, MOST_BYTES, ReadSystem, Result, Template};
 use crate::words::{Secret, SecretSource};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
+
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -13,8 +13,9 @@ pub struct Content(Vec<Segment>);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Segment {
-    Text(String),
-    Base64(String),
+    Text(Shared<String>),
+    #[serde(rename = "base64")]
+    Bytes(Shared<Vec<u8>>),
     Secret(Secret<String>),
     Formed(FormedSecret),
 }
@@ -39,7 +40,7 @@ impl Content {
     pub fn bytes(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::text(text),
-            Err(_) => Self(vec![Segment::Base64(BASE64.encode(bytes))]),
+            Err(_) => Self(vec![Segment::Bytes(bytes.to_vec().into())]),
         }
     }
 
@@ -53,7 +54,7 @@ impl Content {
 
     pub(crate) fn push_text(&mut self, text: String) {
         if !text.is_empty() {
-            self.0.push(Segment::Text(text));
+            self.0.push(Segment::Text(text.into()));
         }
     }
 
@@ -80,10 +81,10 @@ impl Content {
     #[must_use]
     pub fn within(self, form: crate::model::SecretForm) -> Self {
         let escape = |segment| match segment {
-            Segment::Text(text) => Segment::Text(form.escaped(&text)),
+            Segment::Text(text) => Segment::Text(form.escaped(&text).into()),
             Segment::Secret(secret) => Segment::Formed(form.of(&secret)),
             Segment::Formed(secret) => Segment::Formed(secret.within(form)),
-            Segment::Base64(bytes) => Segment::Base64(bytes),
+            Segment::Bytes(bytes) => Segment::Bytes(bytes),
         };
         Self(self.0.into_iter().map(escape).collect())
     }
@@ -94,7 +95,7 @@ impl Content {
         self.0.iter().any(|segment| match segment {
             Segment::Secret(secret) => secret.source().is_secret(),
             Segment::Formed(secret) => secret.source().is_secret(),
-            Segment::Text(_) | Segment::Base64(_) => false,
+            Segment::Text(_) | Segment::Bytes(_) => false,
         })
     }
 
@@ -103,7 +104,7 @@ impl Content {
     pub fn plain_length(&self) -> u64 {
         let lengths = self.0.iter().map(|segment| match segment {
             Segment::Text(text) => text.len(),
-            Segment::Base64(text) => base64_decoded_length(text),
+            Segment::Bytes(bytes) => bytes.len(),
             Segment::Secret(_) | Segment::Formed(_) => 0,
         });
         lengths.sum::<usize>() as u64
@@ -112,17 +113,14 @@ impl Content {
     /// Returns the final content, with the values of all secrets filled in.
     ///
     /// # Errors
-    /// A secret has no value in this run, a secret's value does not fit its output format, the base64 encoding is
-    /// corrupt, or the final content is longer than [`MOST_BYTES`].
+    /// A secret has no value in this run, a secret's value does not fit its output format, or
+    /// the final content is longer than [`MOST_BYTES`].
     pub fn reveal(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for segment in &self.0 {
             match segment {
                 Segment::Text(text) => bytes.extend_from_slice(text.as_bytes()),
-                Segment::Base64(text) => {
-                    let decoded = BASE64.decode(text);
-                    bytes.extend(decoded.map_err(|e| Error::message(format!("cannot decode the content: {e}")))?);
-                }
+                Segment::Bytes(part) => bytes.extend_from_slice(part),
                 Segment::Secret(secret) => bytes.extend_from_slice(system.reveal(secret.source())?.expose()),
                 Segment::Formed(secret) => {
                     let written = secret.written(&system.reveal(secret.source())?);
@@ -153,18 +151,26 @@ impl Content {
     pub fn plain_bytes(&self) -> Option<Vec<u8>> {
         let parts = self.0.iter().map(|segment| match segment {
             Segment::Text(text) => Some(text.as_bytes().to_vec()),
-            Segment::Base64(text) => BASE64.decode(text).ok(),
+            Segment::Bytes(bytes) => Some(bytes.to_vec()),
             Segment::Secret(_) | Segment::Formed(_) => None,
         });
         Some(parts.collect::<Option<Vec<_>>>()?.concat())
     }
 
+    /// Returns a value that is the same for two contents if they share their memory.
+    pub(crate) fn shared_address(&self) -> Option<*const String> {
+        match &self.0[..] {
+            [Segment::Text(text)] => Some(std::sync::Arc::as_ptr(&text.0)),
+            _ => None,
+        }
+    }
+
     /// Returns the text with each secret replaced by `stand_in`. Omits binary parts.
     pub(crate) fn text_with_secrets_replaced(&self, stand_in: &str) -> String {
         let parts = self.0.iter().map(|segment| match segment {
-            Segment::Text(part) => part,
+            Segment::Text(part) => part.as_str(),
             Segment::Secret(_) | Segment::Formed(_) => stand_in,
-            Segment::Base64(_) => "",
+            Segment::Bytes(_) => "",
         });
         parts.collect()
     }
@@ -174,10 +180,10 @@ impl Content {
     #[must_use]
     pub fn redacted(&self) -> Option<String> {
         let parts = self.0.iter().map(|segment| match segment {
-            Segment::Text(part) => Some(part.clone()),
+            Segment::Text(part) => Some(part.to_string()),
             Segment::Secret(secret) => Some(format!("«{}»", secret.source())),
             Segment::Formed(secret) => Some(format!("«{}»", secret.source())),
-            Segment::Base64(_) => None,
+            Segment::Bytes(_) => None,
         });
         parts.collect()
     }
@@ -192,12 +198,6 @@ pub(crate) fn check_content_length(length: u64) -> std::result::Result<(), Strin
     Err(format!(
         "{length} bytes exceed the limit of {MOST_BYTES} bytes ({mebibytes} MiB)"
     ))
-}
-
-/// Returns the number of bytes that padded base64 text decodes to.
-fn base64_decoded_length(text: &str) -> usize {
-    let padding = text.bytes().rev().take_while(|byte| *byte == b'=').count();
-    (text.len() / 4 * 3).saturating_sub(padding)
 }
 
 impl fmt::Display for Content {
@@ -260,6 +260,12 @@ impl IntoContent for &str {
 impl IntoContent for String {
     fn into_content(self) -> ContentSource {
         ContentSource::Ready(Content::text(self))
+    }
+}
+
+impl IntoContent for Vec<u8> {
+    fn into_content(self) -> ContentSource {
+        ContentSource::Ready(Content::bytes(&self))
     }
 }
 

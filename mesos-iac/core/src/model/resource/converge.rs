@@ -1,4 +1,4 @@
-use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation};
+use crate::model::hooks::{Compilation, Prediction, Pruning, Simulation, Verification};
 use crate::model::{
     Check, Diff, Effects, Error, FileDraft, OwnedPaths, PackageRequest, ReadSystem, Result, RunContext, Shown, Step,
     System,
@@ -298,6 +298,11 @@ pub trait Converge {
 
     /// Returns the rules of the kind for `apply --prune`.
     fn pruning(&self) -> Option<&dyn Pruning> {
+        None
+    }
+
+    /// Returns the questions that show whether the resource is in force.
+    fn verification(&self) -> Option<&dyn Verification> {
         None
     }
 

@@ -15,6 +15,7 @@ mod owned_paths;
 mod retry;
 mod revert;
 mod run_context;
+mod shared;
 mod step;
 
 pub(crate) use anchor::Anchor;

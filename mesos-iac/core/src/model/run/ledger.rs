@@ -34,6 +34,15 @@ pub struct OwnedResource {
     pub inverse: Option<Inverse>,
 }
 
+impl OwnedResource {
+    /// Returns whether the resource had a secret when a run last changed or checked it.
+    pub(crate) fn had_secret(&self) -> bool {
+        self.desired
+            .as_ref()
+            .is_some_and(|desired| desired.contains(':') && !desired.ends_with(":plain"))
+    }
+}
+
 /// The origin of a managed resource, which decides whether pruning may remove it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ownership {
@@ -400,8 +409,11 @@ impl Inverse {
     /// Returns the resource that undoes `entry`, or `None` if its kind does not support removal.
     #[must_use]
     pub fn of(entry: &Entry) -> Option<Self> {
-        let inverse = entry.resource.behavior().inverse()?;
-        serde_json::to_string(&inverse).ok().map(Self)
+        Self::from_resource(&*entry.resource.behavior().inverse()?)
+    }
+
+    pub(crate) fn from_resource(inverse: &dyn Resource) -> Option<Self> {
+        serde_json::to_string(inverse).ok().map(Self)
     }
 
     /// Deserializes the resource.

@@ -617,6 +617,14 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
+    /// Flushes all local file systems if a command has run since the last call. A command can write to any of them.
+    ///
+    /// # Errors
+    /// Writing failed.
+    fn sync_commands(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Creates a directory, whose parent must exist. An existing directory gets the given attributes.
     ///
     /// # Errors

@@ -24,6 +24,8 @@ struct Cache {
 
 thread_local! {
     static CACHE: RefCell<Cache> = RefCell::default();
+    /// The templates that have exceeded a limit in the current compilation. `None` outside of a compilation.
+    static STOPPED: RefCell<Option<HashMap<SourceKey, TemplateError>>> = const { RefCell::new(None) };
 }
 
 impl Cache {
@@ -49,9 +51,25 @@ pub(super) fn render_cached(
     if let Some(content) = CACHE.with_borrow(|cache| cache.contents.get(&key).cloned()) {
         return Ok(content);
     }
-    let content = render(source, context)?;
+    if let Some(error) = STOPPED.with_borrow(|stopped| stopped.as_ref()?.get(&key.0).cloned()) {
+        return Err(error);
+    }
+    let content = render(source, context).inspect_err(|error| {
+        if matches!(error, TemplateError::TooLarge { .. }) {
+            STOPPED.with_borrow_mut(|stopped| stopped.as_mut()?.insert(source.key(), error.clone()));
+        }
+    })?;
     CACHE.with_borrow_mut(|cache| cache.insert(key, &content));
     Ok(content)
+}
+
+/// Runs a compilation. A template that exceeds a limit on one host then fails on the later hosts at once, because it
+/// takes seconds to reach the limit.
+pub(crate) fn stopping_endless_templates<T>(compile: impl FnOnce() -> T) -> T {
+    let outer = STOPPED.replace(Some(HashMap::new()));
+    let result = compile();
+    STOPPED.set(outer);
+    result
 }
 
 #[cfg(test)]

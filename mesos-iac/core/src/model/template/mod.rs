@@ -24,6 +24,7 @@ mod secret_guard;
 mod source;
 mod stand_ins;
 
+pub(crate) use cache::stopping_endless_templates;
 pub use error::TemplateError;
 #[cfg(feature = "testing")]
 pub(crate) use render::render_values;

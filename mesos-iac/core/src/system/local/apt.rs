@@ -411,7 +411,22 @@ fn finish_interrupted_transaction(denied: &ServicePolicyGuard<'_>, dpkg: &Dpkg) 
     let arguments = ["dpkg", "--force-confdef", "--force-confold", "--configure", "-a"];
     let command = command(denied.wrap(arguments.into_iter().map(str::to_owned).collect()))?;
     // Ignore the exit status: the following apt-get call either fixes or reports any remaining problem.
-    run_with_lock_retries(&command, denied).map(drop)
+    run_with_lock_retries(&command, denied)?;
+    let broken = dpkg.broken_packages()?;
+    if !broken.is_empty() {
+        // A package whose unpacking was interrupted cannot be configured. Only another installation repairs it.
+        let operands = broken
+            .iter()
+            .map(|name| name_operand(name))
+            .collect::<Result<Vec<_>>>()?;
+        let arguments = [
+            &["--no-remove", "--reinstall", "install"],
+            &as_str_slices(&operands)[..],
+        ]
+        .concat();
+        run_with_lock_retries(&denied.apt_get_command(&arguments)?, denied)?;
+    }
+    Ok(())
 }
 
 /// Downloads the package lists and returns any download errors. Such an error need not be fatal, because the required

@@ -74,6 +74,22 @@ impl Dpkg {
             .collect())
     }
 
+    /// Returns the packages that dpkg began to unpack, but did not finish.
+    pub(super) fn broken_packages(&self) -> Result<Vec<String>> {
+        let packages = self.packages()?;
+        let is_broken = |name: &&str| {
+            packages
+                .find(name)
+                .is_some_and(|record| record.state == PackageState::Broken)
+        };
+        Ok(packages
+            .unfinished_packages()
+            .into_iter()
+            .filter(is_broken)
+            .map(str::to_owned)
+            .collect())
+    }
+
     fn packages(&self) -> Result<Arc<Packages>> {
         let (status, journal) = (path(STATUS_FILE)?, path(JOURNAL_DIRECTORY)?);
         let stamp = (self.fingerprint_of(&status)?, self.fingerprint_of(&journal)?);

@@ -3,8 +3,9 @@
 
 use crate::http::{Deadline, Request, Response, send};
 use crate::model::{HttpAnswer, HttpQuestion, MOST_HTTP_BYTES, SystemError};
+use crate::words::url::Url;
 use crate::words::visible;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 
 /// Maximum number of redirects. A replicated service redirects a request once to its leader, and again if the leader
 /// has changed in the meantime.
@@ -22,16 +23,19 @@ pub(in crate::system) fn send_following_redirects(
     method: &str,
     body: Option<&[u8]>,
 ) -> Result<HttpAnswer, SystemError> {
+    // A target that is a whole URL also names the server for the header `Host`.
+    let url = Url::parse_http(&question.target);
+    let target = url.map_or(question.target.as_str(), |url| url.path);
     let fail = |reason: String| SystemError::Http {
         address: question.address,
-        target: question.target.clone(),
+        target: target.to_owned(),
         why: reason,
     };
     let deadline = Deadline::after(question.time_out);
     let mut location = Location {
         address: question.address,
-        host: question.address.to_string(),
-        target: question.target.clone(),
+        host: url.map_or_else(|| question.address.to_string(), |url| url.server.to_owned()),
+        target: target.to_owned(),
     };
     if !location.target.starts_with('/') || has_space_or_control(&location.target) {
         return Err(fail(
@@ -101,11 +105,13 @@ impl Location {
         if has_space_or_control(header) {
             return Err("invalid redirect: its location contains spaces or control characters".into());
         }
-        if header.starts_with('/') && !header.starts_with("//") {
+        let header = header.split('#').next().unwrap_or_default();
+        let has_scheme = header.split(['/', '?']).next().is_some_and(|first| first.contains(':'));
+        if !has_scheme && !header.starts_with("//") {
             return Ok(Self {
                 address: self.address,
                 host: self.host.clone(),
-                target: header.to_owned(),
+                target: join_reference(&self.target, header),
             });
         }
         let Some(("" | "http:", rest)) = header.split_once("//") else {
@@ -115,20 +121,18 @@ impl Location {
             ));
         };
         let (host, target) = rest.find('/').map_or((rest, "/"), |index| rest.split_at(index));
-        let host_and_port = match host.contains(':') {
-            true => host.to_owned(),
-            false => format!("{host}:80"),
+        let invalid = |reason: &str| format!("invalid redirect to `{}`: {reason}", shorten_for_error(host));
+        let (name, port) = match host.rsplit_once(':').filter(|_| !host.ends_with(']')) {
+            Some((name, port)) => (name, port.parse().map_err(|_| invalid("invalid port value"))?),
+            None => (host, 80),
         };
-        let address = host_and_port
-            .to_socket_addrs()
-            .map_err(|error| format!("invalid redirect to `{}`: {error}", shorten_for_error(host)))?
-            .next()
-            .ok_or_else(|| {
-                format!(
-                    "invalid redirect to `{}`: the host has no address",
-                    shorten_for_error(host)
-                )
-            })?;
+        let addresses = super::resolver::resolve_host(name.trim_matches(['[', ']']), port)
+            .map_err(|error| invalid(&error.to_string()))?;
+        // Prefer the address that has just answered.
+        let known = addresses.iter().find(|address| address.ip() == self.address.ip());
+        let address = *known
+            .or(addresses.first())
+            .ok_or_else(|| invalid("the host has no address"))?;
         Ok(Self {
             address,
             host: host.to_owned(),
@@ -143,4 +147,44 @@ fn has_space_or_control(text: &str) -> bool {
 
 fn shorten_for_error(text: &str) -> String {
     visible(&text.chars().take(MAX_SHOWN_CHARS).collect::<String>())
+}
+
+/// Resolves a reference without a server, such as `../page`, against the path and query `base`.
+fn join_reference(base: &str, reference: &str) -> String {
+    let (path, query) = reference.split_at(reference.find('?').unwrap_or(reference.len()));
+    let base = base.split('?').next().unwrap_or_default();
+    let joined = match path.chars().next() {
+        None => base.to_owned(),
+        Some('/') => path.to_owned(),
+        Some(_) => format!("{}/{path}", base.rsplit_once('/').unwrap_or_default().0),
+    };
+    let mut segments = Vec::new();
+    for segment in joined.split('/').skip(1) {
+        match segment {
+            "." => {}
+            ".." => drop(segments.pop()),
+            segment => segments.push(segment),
+        }
+    }
+    segments.extend((joined.ends_with("/.") || joined.ends_with("/..")).then_some(""));
+    format!("/{}{query}", segments.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn relative_locations_are_resolved() {
+        for (reference, target) in [
+            ("../other/page", "/a/other/page"),
+            ("d?x=/..", "/a/b/d?x=/.."),
+            ("?y", "/a/b/c?y"),
+            ("..", "/a/"),
+            ("../../../x", "/x"),
+            ("/x/./y", "/x/y"),
+        ] {
+            assert_eq!(join_reference("/a/b/c?q", reference), target);
+        }
+    }
 }

@@ -35,6 +35,7 @@ use std::io::Write as _;
 use std::os::fd::{AsFd, AsRawFd as _};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -57,6 +58,8 @@ pub struct LocalSystem {
     secrets: KnownSecrets,
     run_cgroup: RunCgroup,
     uploads: Option<Box<dyn Uploads>>,
+    /// True if a command may have written data that is not on the disk yet.
+    has_unflushed_commands: AtomicBool,
 }
 
 impl LocalSystem {
@@ -91,6 +94,7 @@ impl LocalSystem {
             secrets: KnownSecrets::default(),
             run_cgroup: RunCgroup::default(),
             uploads: None,
+            has_unflushed_commands: AtomicBool::new(false),
         }
     }
 
@@ -496,6 +500,13 @@ impl System for LocalSystem {
         self.files.sync()
     }
 
+    fn sync_commands(&self) -> Result<()> {
+        match self.has_unflushed_commands.swap(false, Ordering::Relaxed) && self.root().place().is_none() {
+            true => super::flush::flush_local_file_systems(),
+            false => Ok(()),
+        }
+    }
+
     fn create_directory(&self, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
         self.files.create_directory(path, attributes)
     }
@@ -707,10 +718,11 @@ impl System for LocalSystem {
     }
 
     fn run(&self, invocation: &Invocation) -> Result<Output> {
-        self.execute(invocation, &PrivateData::default())
+        self.run_with(invocation, &PrivateData::default())
     }
 
     fn run_with(&self, invocation: &Invocation, data: &PrivateData) -> Result<Output> {
+        self.has_unflushed_commands.store(true, Ordering::Relaxed);
         self.execute(invocation, data)
     }
 }

@@ -10,10 +10,14 @@ const MAX_LINES: usize = 10;
 /// Creates the error for a file that its verify command rejected. The error quotes the command's output. The command
 /// checked a temporary file, so the error replaces that file's path with `path`.
 pub(super) fn verification_error(path: &AbsPath, command: &CommandLine, output: &Output) -> SystemError {
-    let is_temp = |word: &&String| word.rsplit('/').next().is_some_and(is_temp_name);
-    let temp = command.arguments().iter().find(is_temp);
+    let is_temp = |word: &&str| word.rsplit('/').next().is_some_and(is_temp_name);
+    let words = command.arguments().iter().map(String::as_str);
+    let parts = words
+        .clone()
+        .flat_map(|word| word.split([' ', '=', '"', '\'', '<', ';']));
+    let temp = words.filter(|word| word.starts_with('/')).chain(parts).find(is_temp);
     let with_path = |text: &str| match temp {
-        Some(temp) => text.replace(temp.as_str(), path.as_str()),
+        Some(temp) => text.replace(temp, path.as_str()),
         None => text.to_owned(),
     };
     // Read both streams, because some programs report errors on standard output.

@@ -4,6 +4,7 @@
 //! used. An unsupported line that could redirect the connection is an error, but only for the hosts to which the line
 //! applies.
 
+mod keywords;
 mod local_user;
 mod settings;
 mod syntax;
@@ -101,7 +102,7 @@ impl SshConfig {
     pub fn read(file: Option<&Path>, user: LocalUser) -> Result<Self, SshConfigError> {
         let default = user.ssh_file("config").filter(|file| file.exists());
         let lines = match file.or(default.as_deref()) {
-            Some(file) => syntax::read(file, &user, 0)?,
+            Some(file) => syntax::read(file, &user, 0, &mut Vec::new())?,
             None => Vec::new(),
         };
         Ok(Self { lines, user })

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use super::super::known_hosts::{Place, read_with_size_limit};
+use super::keywords::is_without_effect;
 use super::{LocalUser, SshConfigError};
 
 /// Maximum depth of `Include`, as in OpenSSH.
@@ -102,7 +103,12 @@ impl Line {
 }
 
 /// Reads a configuration file. `depth` is its `Include` nesting level, 0 for the top-level file.
-pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Line>, SshConfigError> {
+pub(super) fn read(
+    file: &Path,
+    user: &LocalUser,
+    depth: usize,
+    ignored: &mut Vec<String>,
+) -> Result<Vec<Line>, SshConfigError> {
     let bytes = read_unless_world_writable(file).map_err(|error| SshConfigError::Unreadable {
         file: file.to_owned(),
         why: error.to_string(),
@@ -115,7 +121,22 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
     {
         let text = text.trim();
         let (word, rest) = text.split_at(text.find([' ', '\t', '=']).unwrap_or(text.len()));
-        let Some(keyword) = Keyword::parse(word) else { continue };
+        let word = word.trim_matches('"');
+        let Some(keyword) = Keyword::parse(word) else {
+            if word.eq_ignore_ascii_case("IgnoreUnknown") {
+                ignored.extend(rest.split([',', ' ', '\t', '=', '"']).map(str::to_ascii_lowercase));
+            } else if !(text.is_empty() || text.starts_with('#') || is_without_effect(word, ignored)) {
+                return Err(SshConfigError::Invalid {
+                    keyword: format!("keyword {:?}", word.chars().take(40).collect::<String>()),
+                    place: Place {
+                        file: file.to_owned(),
+                        line: index + 1,
+                    },
+                    why: "OpenSSH does not know it; if a newer release does, list it in `IgnoreUnknown`".to_owned(),
+                });
+            }
+            continue;
+        };
         let mut line = Line {
             keyword,
             arguments: Vec::new(),
@@ -134,7 +155,7 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
             return Err(line.invalid_error("expected one value; quote a value that contains spaces"));
         }
         if keyword == Keyword::Include {
-            line.included = read_included_files(&line, user, depth + 1)?;
+            line.included = read_included_files(&line, user, depth + 1, ignored)?;
         }
         lines.push(line);
     }
@@ -150,7 +171,12 @@ fn read_unless_world_writable(file: &Path) -> io::Result<Vec<u8>> {
     read_with_size_limit(file)
 }
 
-fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
+fn read_included_files(
+    line: &Line,
+    user: &LocalUser,
+    depth: usize,
+    ignored: &mut Vec<String>,
+) -> Result<Vec<Vec<Line>>, SshConfigError> {
     if depth > MAX_INCLUDE_DEPTH {
         return Err(line.invalid_error(format!(
             "more than {MAX_INCLUDE_DEPTH} nested files; does a file include itself?"
@@ -170,7 +196,7 @@ fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Ve
         let pattern = pattern.to_string_lossy().replace("**", "*");
         let paths = glob::glob_with(&pattern, options).map_err(|error| line.invalid_error(error.msg))?;
         for path in paths.flatten().filter(|path| path.is_file()) {
-            files.push(read(&path, user, depth)?);
+            files.push(read(&path, user, depth, ignored)?);
         }
     }
     Ok(files)

@@ -33,7 +33,12 @@ const FAILURE_PHRASES: [(PackageFailure, &[&str]); 10] = [
     ),
     (
         PackageFailure::Script,
-        &["scriptlet failed", "scriptlet in rpm package"],
+        &[
+            "scriptlet failed",
+            "scriptlet in rpm package",
+            "script warning in",
+            "script error in",
+        ],
     ),
     (
         PackageFailure::Signature,
@@ -187,6 +192,13 @@ pub(super) const fn hint(cause: PackageFailure) -> &'static str {
 fn contains_any(line: &str, phrases: &[&str]) -> bool {
     let line = line.to_lowercase();
     phrases.iter().any(|phrase| line.contains(phrase))
+}
+
+/// Returns whether tdnf skipped a repository that it cannot read. It still reports success.
+pub(super) fn has_skipped_repository(messages: &[String]) -> bool {
+    messages
+        .iter()
+        .any(|line| contains_any(line, &["failed to synchronize cache"]))
 }
 
 #[cfg(test)]

@@ -101,7 +101,11 @@ impl Rpm {
         // even after a success.
         let is_partial =
             matches!(tool, Tool::Yum | Tool::Tdnf) && failure::classify(&messages) == Some(PackageFailure::NotFound);
-        if is_partial || !was_declined && !tool.has_succeeded(&output) {
+        // Without one of its repositories, an upgrade would look unnecessary.
+        let misses_upgrades = tool == Tool::Tdnf
+            && matches!(operation.verb, Verb::Upgrade | Verb::UpgradeAll)
+            && failure::has_skipped_repository(&messages);
+        if is_partial || misses_upgrades || !was_declined && !tool.has_succeeded(&output) {
             return Err(self.operation_error(tool, operation, &output));
         }
         match output::parse_dry_run(tool, &String::from_utf8_lossy(&output.stdout)) {

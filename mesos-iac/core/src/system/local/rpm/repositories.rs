@@ -84,10 +84,13 @@ impl Rpm {
     /// Returns whether all new packages come from repositories that require signatures.
     pub(super) fn all_require_signatures(&self, changes: &[Change]) -> Result<bool> {
         let is_used = |repository: &Repository| changes.iter().any(|change| change.repository == repository.id);
-        Ok(!self
-            .repositories()?
-            .iter()
-            .any(|repository| is_used(repository) && repository.is_off("gpgcheck")))
+        // A local file belongs to no repository, and the other package managers accept it without a signature.
+        let has_file = changes.iter().any(|change| change.repository == "@cmdline");
+        Ok(!has_file
+            && !self
+                .repositories()?
+                .iter()
+                .any(|repository| is_used(repository) && repository.is_off("gpgcheck")))
     }
 
     /// Returns whether rpm has imported a repository's keys. Does not check for the repository's metadata, because the

@@ -65,7 +65,9 @@ impl Rpm {
         let tool = self.tool()?;
         retry_while_locked(|| {
             let output = self.run(words.clone(), None)?;
-            match tool.has_succeeded(&output) {
+            let is_partial =
+                tool == Tool::Tdnf && failure::has_skipped_repository(&output::extract_messages(tool, &output));
+            match tool.has_succeeded(&output) && !is_partial {
                 true => Ok(()),
                 false => Err(self.command_error(tool, arguments, &output)),
             }
@@ -80,6 +82,15 @@ impl Rpm {
                 .iter_mut()
                 .filter(|package| !operation.options.files.contains_key(&package.name))
                 .try_for_each(|package| self.resolve_for_zypper(package))?;
+        }
+        if tool == Tool::Tdnf && operation.verb == Verb::Install {
+            // tdnf installs no package by the path of one of its files.
+            for package in packages.iter_mut().filter(|package| package.name.starts_with('/')) {
+                let listing = self.run([tool.command("provides"), vec![package.name.clone()]].concat(), None)?;
+                if let Some(name) = first_provider(&String::from_utf8_lossy(&listing.stdout)) {
+                    package.name = name.to_owned();
+                }
+            }
         }
         Ok(tool.operation_command(
             Operation {
@@ -250,6 +261,14 @@ pub(super) const fn was_killed(ended: Ended) -> bool {
     matches!(ended, Ended::Signal(_) | Ended::Exit(129..=143))
 }
 
+/// Returns the first package in the output of `tdnf provides`, whose lines are `NAME-VERSION-RELEASE.ARCH : SUMMARY`.
+fn first_provider(listing: &str) -> Option<&str> {
+    let packages = listing.lines().filter_map(|line| Some(line.split_once(" : ")?.0));
+    packages
+        .filter(|package| !package.contains(char::is_whitespace))
+        .find_map(|package| package.rsplitn(3, '-').nth(2))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -258,5 +277,12 @@ mod tests {
     fn ignores_logged_errors_of_earlier_calls() {
         let call = |error| format!("T [7] INFO --- DNF5 launched with arguments: x\nT [7] ERROR [rpm] {error}\n");
         assert_eq!(last_rpm_errors(&(call("old") + &call("new"))), ["new"]);
+    }
+
+    #[test]
+    fn provider_of_a_path_is_read_from_tdnf() {
+        let listing = "Refreshing metadata for: 'a-b-c'\nbind-utils-9.18.1-2.ph5.x86_64 : DNS tools\nRepo\t : photon\n";
+        assert_eq!(first_provider(listing), Some("bind-utils"));
+        assert_eq!(first_provider("No data available\n"), None);
     }
 }

@@ -232,8 +232,12 @@ impl Tool {
             (Some(version), _) if self == Self::Zypper => format!("{name}={version}"),
             (Some(version), Some((name, arch))) if ARCHITECTURES.contains(&arch) => {
                 // With an architecture, the argument must have the form `NAME-VERSION-RELEASE.ARCH`. Use `*` if no
-                // release is given.
-                let any_release = if version.contains('-') { "" } else { "-*" };
+                // release is given. tdnf knows no `*` there, and needs no release.
+                let any_release = if version.contains('-') || self == Self::Tdnf {
+                    ""
+                } else {
+                    "-*"
+                };
                 format!("{name}-{version}{any_release}.{arch}")
             }
             (Some(version), _) => format!("{name}-{version}"),
