@@ -8,6 +8,7 @@ mod coordinated;
 mod families;
 mod haproxy;
 mod inventories;
+mod kernel;
 mod kills;
 mod kind_workload;
 mod kinds;
@@ -22,6 +23,7 @@ mod os;
 mod plans;
 mod server_roles;
 mod storage_profiles_before;
+mod verdicts;
 mod yum;
 mod zookeeper;
 
@@ -39,6 +41,7 @@ fn selected_cluster() -> Result<Cluster> {
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),
         "inventories" => inventories::cluster(),
+        "kernel" => kernel::cluster(),
         "kills" => kills::cluster(),
         "kind_workload" => kind_workload::cluster(),
         "kinds" => kinds::cluster(),
@@ -52,6 +55,7 @@ fn selected_cluster() -> Result<Cluster> {
         "plans" => plans::cluster(),
         "server_roles" => server_roles::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
+        "verdicts" => verdicts::cluster(),
         "yum" => yum::cluster(),
         "zookeeper" => zookeeper::cluster(),
         name => Err(Error::message(format!(

@@ -26,7 +26,7 @@ impl Cases {
         })
     }
 
-    fn first_host<'b>(self, bed: &'b Bed, group: &str, hosts: &[&'static str]) -> Host<'b> {
+    pub(crate) fn first_host<'b>(self, bed: &'b Bed, group: &str, hosts: &[&'static str]) -> Host<'b> {
         let names: Vec<_> = hosts.iter().copied().map(host_name).collect();
         let program = (self.program)(bed)
             .with_options(["--inputs", &bed.inputs_file()])

@@ -19,6 +19,7 @@ mod examples;
 mod families;
 mod group;
 mod host;
+mod kernel;
 mod lab;
 mod life_cycles;
 mod machines;
@@ -34,6 +35,7 @@ mod runs;
 mod support;
 #[path = "../testbed/testbed.rs"]
 mod testbed;
+mod verdicts;
 
 use std::process::ExitCode;
 
@@ -41,10 +43,12 @@ use std::process::ExitCode;
 /// with one busy processor.
 const AREAS: &[runner::Area] = &[
     ("mesos", mesos::groups),
+    ("kernel", kernel::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),
     ("life_cycles", life_cycles::groups),
     ("families", families::groups),
+    ("verdicts", verdicts::groups),
     ("runs", runs::groups),
     ("ordinary", ordinary::groups),
     ("machines", machines::groups),

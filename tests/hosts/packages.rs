@@ -32,7 +32,7 @@ tar -cf ../repository.tar ."#;
 pub(crate) struct PackageRepository {
     /// The public signing key of the repository.
     pub(crate) key: String,
-    archive: Vec<u8>,
+    pub(crate) archive: Vec<u8>,
 }
 
 impl PackageRepository {

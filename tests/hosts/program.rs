@@ -113,7 +113,7 @@ impl<'b> Program<'b> {
         command.arg(subcommand).args(&self.options);
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.
-        if *subcommand != "check" && self.variables.iter().all(|(name, _)| *name != "HOME") {
+        if !matches!(*subcommand, "check" | "show") && self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.

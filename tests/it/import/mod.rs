@@ -4,6 +4,7 @@
 mod conditions;
 mod inventories;
 mod marathon;
+mod saved_files;
 mod stacki;
 
 use crate::support::repository;

@@ -271,7 +271,8 @@ fn hosts_entry_keeps_one_address_per_ip_version() {
         ("::1 db\n# 10.0.0.9 db\n", "::1 db\n# 10.0.0.9 db\n10.0.0.9 db sql\n"),
         ("10.0.0.1\tDB # x\nz\n", "10.0.0.9\tDB sql # x\nz\n"),
         ("10.0.0.1\tdb  web sql # x\n", "10.0.0.1\t web # x\n10.0.0.9 db sql\n"),
-        ("10.0.0.1 db\n10.0.0.9 sql web db\n", "10.0.0.9 sql web db\n"),
+        // The first name is the canonical one, so the name moves before its alias.
+        ("10.0.0.1 db\n10.0.0.9 sql web db\n", "10.0.0.9 db sql web\n"),
     ] {
         assert_eq!(content_after_edits(before, db), after);
     }

@@ -381,6 +381,7 @@ fn mirror_sized_in_percent_is_not_extended() {
         let groups = lvm("vgs", "vg_uuid,vg_name,vg_extent_size,vg_extent_count,vg_free_count");
         let system = fake_kernel(&[], &[])
             .with_output(groups, "id|data|1048576|100|50\n")
+            .with_output("lvm lvs --noheadings -o lv_tags data/logs".split(' '), "")
             .with_output(lvm("lvs", "lv_name,vg_name,lv_size"), "logs|data|26214400\n");
         let mut plan = plan(&compile(recipe).hosts[0].catalog, &system, &Ledger::default());
         plan.resources.remove(0).planned

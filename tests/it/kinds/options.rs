@@ -88,7 +88,7 @@ fn mysql_password_is_not_an_argument() {
         // According to the `login` row, the `mysql` client itself logs in as `shop`. For the client's own account, the
         // resource does not verify the new password after setting it. Verifying would fail here, because the fake
         // server keeps returning the same rows.
-        let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
+        let rows = format!("login\tshop@localhost\nplugin\t{plugin}\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB_COMMAND.split(' '), rows);
         let mut commands = apply(&system, |cx| {
             _ = cx.add(mysql_user("shop").password(&password_secret()));
@@ -217,6 +217,7 @@ fn auto_alternative_ends_the_manual_selection() {
     let group = "manual\n/usr/bin/editor\n\n/bin/ed\n10\n/bin/vi\n50\n\n";
     let system = FakeSystem::new()
         .with_file(&path("/var/lib/dpkg/alternatives/editor"), group)
+        .with_file(&path("/etc/alternatives/README"), "")
         .with_command(command.split(' '), 0);
     let commands = apply(&system, |cx| _ = cx.add(alternative("editor", "/bin/ed").auto()));
     assert_eq!(commands, [command]);

@@ -81,6 +81,46 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\nclientPort=2181\n")]),
         },
         Case {
+            lint: &lint::CRLF_LINES,
+            bad: || cluster_with_files([("/opt/start", "#!/bin/sh\r\n")]),
+            good: || cluster_with_files([("/opt/notes", "for Windows\r\n")]),
+        },
+        Case {
+            lint: &lint::DECIMAL_MODE,
+            bad: || one_host_cluster(by_hand().file_with_mode("/etc/app", "0764", "x\n")),
+            good: || one_host_cluster(by_hand().file_with_mode("/etc/app", "0500", "x\n")),
+        },
+        Case {
+            lint: &lint::DEFINED_TWICE,
+            bad: || {
+                cluster_with_files([
+                    ("/etc/logrotate.d/a", "/var/log/a {\n}\n"),
+                    ("/etc/logrotate.d/b", "\"/var/log/a\" {\n}\n"),
+                ])
+            },
+            good: || {
+                cluster_with_files([
+                    ("/etc/logrotate.d/a", "/var/log/a {\n}\n"),
+                    ("/etc/logrotate.d/b", "/var/log/b {\n}\n"),
+                ])
+            },
+        },
+        Case {
+            lint: &lint::DEFINED_TWICE,
+            bad: || {
+                cluster_with_files([
+                    ("/etc/sudoers.d/a", "User_Alias A = x\n"),
+                    ("/etc/sudoers.d/b", "User_Alias A = y\n"),
+                ])
+            },
+            good: || {
+                cluster_with_files([
+                    ("/etc/sudoers.d/a", "User_Alias A = x\n"),
+                    ("/etc/sudoers.d/b", "User_Alias B = y\n"),
+                ])
+            },
+        },
+        Case {
             lint: &lint::TYPOGRAPHIC_DAMAGE,
             bad: || cluster_with_files([("/etc/default/mesos", "ULIMIT=\u{201c}-n 8192\u{201d}\n")]),
             good: || {

@@ -183,7 +183,15 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                 }
             }
             other => {
-                if let Some(&owner) = self.owners.get(other) {
+                let is_implied = |owner| {
+                    owner < index
+                        && self.nodes[index]
+                            .rules()
+                            .is_some_and(|rules| rules.follows_declaration_order(other))
+                };
+                if let Some(&owner) = self.owners.get(other)
+                    && !is_implied(owner)
+                {
                     self.add_edge(owner, index, reason_for(other));
                 }
                 for provider in self.providers.get(other).cloned().unwrap_or_default() {

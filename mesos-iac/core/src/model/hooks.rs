@@ -4,7 +4,7 @@
 //! It asks every other kind through these traits. Implement a trait, and return `Some(self)` from the function of
 //! [`Converge`](super::Converge) that has its name. Every function has a default.
 
-use super::{Diff, Ownership, ReadSystem, Resource, Result, RunContext, Sha256Digest};
+use super::{Diff, Effect, Ownership, ReadSystem, Resource, Result, RunContext, Sha256Digest};
 use crate::words::{AbsPath, Mode, ResourceId};
 
 /// A function that changes another resource of the same host, and returns whether it may have.
@@ -15,6 +15,12 @@ pub trait Compilation {
     /// Returns the paths that must not exist. The resource comes after the resources that remove them.
     fn absent_paths(&self) -> &[AbsPath] {
         &[]
+    }
+
+    /// Returns whether the resource needs no edge to the owner of `effect` if the definition declares that owner first.
+    /// Such an edge would change released snapshots, but not the order.
+    fn follows_declaration_order(&self, _effect: &Effect) -> bool {
+        false
     }
 
     /// Returns whether the resource comes after the removal of a path that it reads. By default, it comes before.

@@ -168,3 +168,18 @@ fn quote_for_mermaid(text: &str) -> String {
             .replace('>', "&gt;")
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        /// For these characters, a string of dot has the syntax of a JSON string. Graphviz then replaces entities.
+        #[test]
+        fn graphviz_shows_the_text(text in r#"([\\"&;N{} ]|amp|lt){0,10}"#) {
+            let label: String = serde_json::from_str(&quote_for_dot(&text)).unwrap();
+            assert!(!label.contains("&lt;"));
+            assert_eq!(label.replace("&amp;", "&"), text);
+        }
+    }
+}

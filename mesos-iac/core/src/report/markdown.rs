@@ -109,3 +109,31 @@ fn code_fence(text: &str) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(longest.max(2) + 1)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn code_holds_no_markup_and_all_of_the_text(text in r"([*`\\~$|@_\[\]()<>&#;:/!a ]|www\.){0,16}") {
+            let code = format_as_code(&text);
+            let inner = code.strip_prefix("<code>").unwrap().strip_suffix("</code>").unwrap();
+            for markup in ["*", "`", "\\", "~", "$", "|", "@", "<", ">", "](", "][", "]:", ":/", "www.", " _", "_ "] {
+                assert!(!inner.contains(markup), "{code}");
+            }
+            let mut parts = inner.split('&');
+            let mut read = parts.next().unwrap().to_owned();
+            for (entity, rest) in parts.map(|part| part.split_once(';').unwrap()) {
+                read.push(match entity {
+                    "amp" => '&',
+                    "lt" => '<',
+                    "gt" => '>',
+                    number => char::from_u32(number[1..].parse().unwrap()).unwrap(),
+                });
+                read.push_str(rest);
+            }
+            assert_eq!(read, text);
+        }
+    }
+}

@@ -169,3 +169,30 @@ impl Declare for SudoRuleBuilder {
             .build(host)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Removes one level of backslashes. Returns `None` if a character of `syntax` has no backslash.
+    fn unescape(text: &str, syntax: &str) -> Option<String> {
+        let (mut plain, mut characters) = (String::new(), text.chars());
+        while let Some(c) = characters.next() {
+            plain.push(match c {
+                '\\' => characters.next()?,
+                c => Some(c).filter(|c| !syntax.contains(*c))?,
+            });
+        }
+        Some(plain)
+    }
+
+    proptest::proptest! {
+        /// sudo removes backslashes when it reads the file, and again when it matches the arguments.
+        #[test]
+        fn sudo_matches_the_declared_argument(argument in r#"(\\?[,:=#a"'!%ü]){1,8}"#) {
+            let command = format!("/bin/echo {argument}");
+            let pattern = unescape(&escape_command(&command).unwrap(), ",:=#").unwrap();
+            assert_eq!(unescape(&pattern, "").unwrap(), command);
+        }
+    }
+}

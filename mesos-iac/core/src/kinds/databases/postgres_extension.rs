@@ -166,7 +166,17 @@ impl Converge for PostgresExtension {
         }
     }
 
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
     fn programs(&self) -> Vec<&str> {
         vec!["psql"]
+    }
+}
+
+impl Compilation for PostgresExtension {
+    fn follows_declaration_order(&self, effect: &Effect) -> bool {
+        matches!(effect, Effect::Object(noun, _) if noun.ends_with("schema"))
     }
 }

@@ -156,13 +156,13 @@ impl Postgres {
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
         let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
         words.extend(options);
-        let fixed = [program, "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=default"];
+        let fixed = [program, "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse"];
         Ok(Client {
             server: "PostgreSQL",
             invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
             // The owner of a database can set its default search path and role. Reset both. Otherwise, the owner could
             // make this superuser session call the owner's functions instead of the built-in ones.
-            preamble: "SET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
+            preamble: "\\set VERBOSITY default\nSET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
             read_only: "SET default_transaction_read_only = on;",
         })
     }

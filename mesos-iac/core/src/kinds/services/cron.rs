@@ -237,4 +237,31 @@ mod tests {
             assert!(quote_variable(name, value).is_err(), "{name}");
         }
     }
+
+    /// Reads a command as the two daemons do. Returns `None` if a `%` ends the command early.
+    fn read_command(line: &str, is_cronie: bool) -> Option<String> {
+        let (mut command, mut characters) = (String::new(), line.chars());
+        while let Some(c) = characters.next() {
+            match c {
+                '%' => return None,
+                '\\' => match characters.next() {
+                    Some('%') => command.push('%'),
+                    Some('\\') if !is_cronie => command.push('\\'),
+                    next => command.extend(['\\'].into_iter().chain(next)),
+                },
+                c => command.push(c),
+            }
+        }
+        Some(command)
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn cron_reads_the_declared_command(line in r#"[\\%a '"$ü]{0,12}"#, is_cronie: bool) {
+            match escape_command(&line, is_cronie) {
+                Ok(escaped) => assert_eq!(read_command(&escaped, is_cronie), Some(line)),
+                Err(_) => assert!(is_cronie && line.contains("\\%")),
+            }
+        }
+    }
 }

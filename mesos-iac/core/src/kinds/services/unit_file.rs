@@ -314,4 +314,31 @@ mod tests {
         }
         assert!(unit_file("a").drop_in("../b").path().is_err());
     }
+
+    /// Reads one word of a command as systemd does. Returns `None` if systemd would split it or substitute something.
+    fn read_word(text: &str) -> Option<String> {
+        let inner = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        let (mut word, mut characters) = (String::new(), inner.unwrap_or(text).chars());
+        while let Some(c) = characters.next() {
+            word.push(match c {
+                '%' | '$' => characters.next().filter(|next| *next == c)?,
+                '\\' => match characters.next()? {
+                    'n' => '\n',
+                    't' => '\t',
+                    next => Some(next).filter(|next| "\"\\".contains(*next))?,
+                },
+                '"' | '\n' => return None,
+                ' ' | '\t' | '\'' | ';' if inner.is_none() => return None,
+                c => c,
+            });
+        }
+        (!text.is_empty()).then_some(word)
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn systemd_reads_the_declared_word(word in r#"[\\%$'"; \t\nn{}ü]{0,10}"#) {
+            assert_eq!(read_word(&quote_word(&word)), Some(word));
+        }
+    }
 }

@@ -1,0 +1,133 @@
+# shellcheck shell=sh
+# Functions for the scripts of the stories.
+set -e
+cd /
+
+# Unlike `!`, this stops a script with `set -e`.
+not() { if "$@"; then echo "unexpected success: $*" >&2; exit 1; fi; }
+
+packages() { dpkg -s "$@" >/dev/null 2>&1 || apt-get install -y -qq --no-install-recommends "$@" >/dev/null; }
+
+pg() { runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1 -d "${2:-postgres}" -c "$1"; }
+
+my() { mysql -NBe "$1"; }
+
+# usage: wheel NAME VERSION [METADATA-LINE...]
+wheel() {
+    packages python3-venv
+    mkdir -p /srv/wheels
+    python3 - "$@" <<'END'
+import sys, zipfile
+name, version, *lines = sys.argv[1:]
+with zipfile.ZipFile(f"/srv/wheels/{name}-{version}-py3-none-any.whl", "w") as wheel:
+    info = f"{name}-{version}.dist-info/"
+    wheel.writestr(f"{name}.py", "")
+    wheel.writestr(info + "METADATA", "\n".join(["Metadata-Version: 2.1", f"Name: {name}", f"Version: {version}", *lines, ""]))
+    wheel.writestr(info + "WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+    wheel.writestr(info + "RECORD", "".join(file + ",,\n" for file in wheel.namelist() + [info + "RECORD"]))
+END
+}
+
+# usage: repository PATH BRANCH
+repository() {
+    packages git
+    git init -qb "$2" "$1"
+    git -C "$1" -c user.name=a -c user.email=a@example.org commit -qm first --allow-empty
+}
+
+authority() {
+    packages ca-certificates openssl
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=corp -keyout /srv/ca.key -out /srv/ca.crt
+}
+
+# Starts a server on [::1]:8002 that answers with the path, and logs the requests to /run/requests.
+serve_http() {
+    packages curl perl
+    : >/run/requests
+    grep -q '^::1.*localhost' /etc/hosts || echo '::1 localhost' >>/etc/hosts
+    cat >/run/server.pl <<'END'
+use IO::Socket::IP;
+my $server = IO::Socket::IP->new(LocalHost => "::1", LocalPort => 8002, Listen => 9, ReuseAddr => 1) or die;
+while (my $client = $server->accept) {
+    my $head = do { local $/ = "\r\n\r\n"; <$client> };
+    read $client, my $body, $1 if $head =~ /Content-Length: (\d+)/i;
+    open my $log, ">>", "/run/requests"; print $log $head; close $log;
+    my ($path) = $head =~ m{^\w+ (\S+)};
+    print $client $path =~ /redirect/ ? "HTTP/1.0 302 Found\r\nLocation: ../other/page\r\n\r\n"
+        : "HTTP/1.0 200 OK\r\n\r\n" . ($path eq "/payload" ? "payload" : $path);
+}
+END
+    systemctl -q is-active server || systemd-run -q --unit server perl /run/server.pl
+    timeout 20 sh -c 'until curl -sg "http://[::1]:8002/"; do sleep 0.1; done'
+}
+
+start_podman() {
+    packages podman crun
+    printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >/etc/containers/storage.conf
+    printf '[engine]\nruntime="crun"\ncgroup_manager="cgroupfs"\n' >/etc/containers/containers.conf
+    systemctl start podman.socket
+}
+
+# Starts the servers that `databases.sh` has packed. Neither listens on the network.
+start_new_databases() {
+    tar -xf /var/tmp/databases.tar -C /
+    prefix=$(cat /databases-prefix)
+    ln -s "$prefix/mysql/bin/mysql" "$prefix/postgresql/bin/psql" /usr/local/bin
+    useradd -m postgres
+    runuser -u postgres -- "$prefix/postgresql/bin/initdb" -D /home/postgres/data -E UTF8 --locale-provider=icu --icu-locale=en
+    systemd-run -q --uid postgres "$prefix/postgresql/bin/postgres" -D /home/postgres/data -c listen_addresses= -c fsync=off
+    "$prefix/mysql/bin/mysqld" --initialize-insecure --user=root --datadir=/var/lib/mysql
+    systemd-run -q "$prefix/mysql/bin/mysqld" --user=root --datadir=/var/lib/mysql --skip-networking --mysqlx=OFF
+    timeout 120 sh -c 'until mysql -e "SELECT 1"; do sleep 0.5; done'
+}
+
+# Creates all that the prunable resources need.
+prepare_for_pruning() {
+    packages acl ca-certificates git libcap2-bin logrotate mariadb-server nftables npm postgresql ufw
+    systemctl start postgresql mariadb
+    start_podman
+    podman network ls
+    serve_http
+    authority
+    wheel demo 1.0
+    python3 -m venv /var/tmp/venv
+    repository /var/tmp/origin main
+    useradd -m keeper
+    pg 'CREATE USER keeper'
+    my 'CREATE USER keeper@localhost'
+    mkdir /srv/parts /run/package
+    echo one >/srv/parts/one
+    touch /srv/shared
+    tar -cf /srv/app.tar -C /srv parts
+    echo '{"name":"demo","version":"1.0.0"}' >/run/package/package.json
+    tar -czf /srv/demo.tgz -C /run package
+    printf '[Service]\nExecStart=/bin/sleep 99999\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/idle.service
+}
+
+# Prints one line for each object on the host, with its name first.
+describe_host() {
+    # The tools list the content of these files, or keep backups in them.
+    files() {
+        find /etc /srv /opt /home /usr/local -regextype egrep \
+            -regex '/etc/((passwd|group|g?shadow|sub[ug]id)-?|ufw/user6?\.rules|ld\.so\.cache|containers/networks|cni)' -prune -o "$@"
+    }
+    files -printf '%p %y %m %u %g %l\n'
+    files -type f -exec md5sum {} + | sed 's/^\(\S*\) *\(.*\)/\2 \1/'
+    getent passwd | sed 's/^/user:/'
+    getent group | sed 's/^/group:/'
+    getfacl -cp /srv/shared | sed 's|^|/srv/shared |'
+    getcap -r /srv
+    findmnt -rno TARGET | grep ^/srv || :
+    dpkg-query -W -f 'package:${Package} ${db:Status-Status}\n'
+    dpkg-divert --list
+    systemctl list-units --plain --no-legend --state active 'own.*' idle.service
+    find /var/tmp/venv/lib/*/site-packages -maxdepth 1 -name 'demo*' -printf 'pip:%f\n'
+    nft list tables | sed 's/^/nft:/' | grep own || :
+    ufw show added | sed 's/^/ufw:/'
+    pg "SELECT 'role:' || rolname FROM pg_roles UNION SELECT concat('database:', datname, ' ', datacl) FROM pg_database
+        UNION SELECT 'schema:' || nspname FROM pg_namespace UNION SELECT 'extension:' || extname FROM pg_extension"
+    my "SELECT concat('account:', User) FROM mysql.user UNION SELECT concat('mysql:', schema_name) FROM information_schema.schemata
+        UNION SELECT concat('grant:', grantee, table_schema, privilege_type) FROM information_schema.schema_privileges"
+    podman network ls -q | sed 's/^/network:/'
+    podman volume ls -q | sed 's/^/volume:/'
+}

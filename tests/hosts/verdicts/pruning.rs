@@ -1,0 +1,66 @@
+//! A seeded property test: after `apply` and `--prune`, the host is as before, apart from what the report names.
+//! `PRUNE_SEED=N` selects other resources and earlier states.
+
+use super::stories::prunable::{ITEMS, Item};
+use super::{forget_runs, sh};
+use crate::host::Host;
+use proptest::prelude::Rng as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+use std::collections::BTreeSet;
+
+const ROUNDS: usize = 5;
+
+fn describe(host: &Host<'_>) -> BTreeSet<String> {
+    sh(host, "describe_host").lines().map(str::to_owned).collect()
+}
+
+/// Returns the parts of the names of all objects that stay according to a report.
+fn kept_objects<'r>(items: &[&Item], report: &'r str) -> Vec<&'r str> {
+    let mut kept = Vec::new();
+    for line in report.lines() {
+        if let Some(start) = line.strip_suffix(" stays on the host") {
+            kept.extend(start.rsplit(' ').next());
+        } else if line.contains(" kept ") {
+            let is_named = |item: &&&Item| match item.kind.contains('.') {
+                true => line.contains(item.kind),
+                false => line.contains(&format!(" {}[", item.kind)),
+            };
+            kept.extend(items.iter().filter(is_named).flat_map(|item| item.objects.split(' ')));
+        }
+    }
+    kept
+}
+
+pub(super) fn prune_restores_the_host(host: &Host<'_>) {
+    let seed: u8 = std::env::var("PRUNE_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let mut random = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
+    let mut below = |limit: usize| random.next_u32() as usize % limit;
+    sh(host, "prepare_for_pruning");
+    let host = &host.with_env_var("DIGEST", &host.sh("sha256sum /srv/app.tar")[..64]);
+    let mut failures = Vec::new();
+    for round in 0..ROUNDS {
+        // The first round creates every resource from nothing.
+        let items: Vec<&Item> = ITEMS.iter().filter(|_| round == 0 || below(4) > 0).collect();
+        let states: Vec<&str> = items
+            .iter()
+            .map(|item| item.states[if round == 0 { 0 } else { below(item.states.len()) }])
+            .collect();
+        sh(host, &states.join("\n"));
+        forget_runs(host);
+        let before = describe(host);
+        let kinds: Vec<&str> = items.iter().map(|item| item.kind).collect();
+        host.apply(&format!("prunable:{}", kinds.join(",")));
+        assert_ne!(describe(host), before);
+        let report = host.program("prunable:").run(&["apply", "--prune"], 0).stdout;
+        let (after, kept) = (describe(host), kept_objects(&items, &report));
+        let is_unexplained = |line: &&String| !kept.iter().any(|name| line.contains(name));
+        let lost: Vec<_> = before.difference(&after).filter(is_unexplained).collect();
+        let left: Vec<_> = after.difference(&before).filter(is_unexplained).collect();
+        if !lost.is_empty() || !left.is_empty() {
+            failures.push(format!(
+                "seed {seed}, round {round}: lost {lost:#?}\nleft {left:#?}\n{report}"
+            ));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
