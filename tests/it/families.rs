@@ -147,6 +147,32 @@ fn cron_file_names_may_contain_dots_on_rpm_hosts() {
     assert_eq!(of(Os::debian("12"), "a.cron"), ["cron-file-ignored"]);
 }
 
+#[derive(Role, Clone)]
+#[role(name = "scheduled")]
+#[resource(cron_job("job").schedule("@daily").user("root").command(r"printf 'a\\b'"))]
+#[resource(timer("job").on_calendar("Mon..Fri 04:00"))]
+struct Scheduled;
+
+#[test]
+fn schedules_suit_the_programs_of_the_family() {
+    let compile = |os| {
+        Cluster::new("lab")
+            .hosts(host("a").os(os).role(Scheduled))
+            .build()
+            .unwrap()
+            .compile()
+    };
+    let text = |os| snapshot_text(&compile(os).unwrap().hosts[0]);
+    assert!(text(Os::rocky("9")).contains(r"printf 'a\\b'"));
+    assert!(text(Os::debian("12")).contains(r"printf 'a\\\\b'"));
+    assert!(
+        compile(Os::centos("7"))
+            .unwrap_err()
+            .to_string()
+            .contains("systemd 219")
+    );
+}
+
 #[test]
 fn explain_shows_family_specific_names() {
     let lab = Lab::of_cluster("mistakes");

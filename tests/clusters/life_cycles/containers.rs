@@ -128,6 +128,17 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("compose", |cx| declare_compose(cx, "one")),
     ("compose-variable", |cx| declare_compose(cx, "two")),
+    ("compose-profile", |cx| {
+        cx.add(
+            compose_project("shop")
+                .file("/srv/shop.yml")
+                .variable("WORD", "two")
+                .one_shot("migrate")
+                .profile("debug"),
+        );
+        cx.add(file("/srv/shop.yml").content(COMPOSE_FILE));
+        Ok(())
+    }),
 ];
 
 const IMAGE: &str = "localhost/web:1";
@@ -235,6 +246,10 @@ services:
   migrate:
     image: localhost/web:1
     command: [sh, -c, "true"]
+  debug:
+    image: localhost/web:1
+    command: [sh, -c, "trap exit TERM; sleep 999 & wait"]
+    profiles: [debug]
 volumes:
   state: {}
 "#;

@@ -420,6 +420,10 @@ fn compose_life_cycle(host: &Host<'_>) {
     host.apply("compose-variable");
     host.sh(&format!("grep -x two {word}"));
     assert_eq!(host.sh("docker ps -aqf name=migrate"), migration);
+    host.apply("compose-profile");
+    host.sh("docker ps | grep shop_debug");
+    host.apply("compose-variable");
+    host.sh("! docker ps -a | grep shop_debug");
     LifeCycle {
         case: "compose",
         is_applied: &format!("grep -x one {word} && docker ps | grep shop_app"),

@@ -51,6 +51,11 @@ pub(super) fn each_host_gets_its_own_image_and_login() {
         );
         let seed = read(&format!("hosts/{host}/user-data"));
         assert_eq!(seed["users"][0]["name"], user);
+        // Ubuntu's images have the group `admin`, so cloud-init must not create it.
+        assert_eq!(
+            seed["users"][0]["primary_group"].as_str(),
+            (user == "admin").then_some(user)
+        );
         assert_eq!(seed["disable_root"], user != "root");
     }
 }

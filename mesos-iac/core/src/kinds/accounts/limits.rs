@@ -57,7 +57,7 @@ pub struct LimitsBuilder {
 #[reference]
 impl LimitsBuilder {
     /// Sets a soft limit, which users may raise up to the hard limit. `domain` is a user, a `@group`, or `*` for all
-    /// users. `item` is a resource such as `nofile`. `value` is a number or `unlimited`.
+    /// users except root. `item` is a resource such as `nofile`. `value` is a number or `unlimited`.
     pub fn soft<D, E>(self, domain: impl Text<D>, item: impl Text<E>, value: impl ToString) -> Self {
         let domain = domain.as_text();
         let item = item.as_text();

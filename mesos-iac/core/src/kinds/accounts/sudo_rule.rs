@@ -37,7 +37,8 @@ pub struct SudoRuleBuilder {
     #[param(skip)]
     tags: Vec<&'static str>,
     /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
-    /// arguments are allowed. `*` matches any text.
+    /// arguments are allowed. `*` matches any text; sudo-rs accepts it only as the whole last argument. Write a space in
+    /// the path of the program as `\ `.
     #[param(each = command, parse = escape_command)]
     commands: Vec<String>,
     /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the

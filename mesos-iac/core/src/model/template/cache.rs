@@ -102,4 +102,19 @@ mod tests {
         });
         assert_eq!(sizes, [1, 2, 0, 1]);
     }
+
+    #[test]
+    fn endless_template_is_rendered_once_in_a_compilation() {
+        let source = TemplateSource {
+            name: "t",
+            text: "{% for a in range(n) %}{% for b in range(n) %}{% for c in range(n) %}{{ 'x' * 9999 }}{% endfor %}{% endfor %}{% endfor %}",
+            includes: &[],
+        };
+        let render = |n: u32| render_cached(&source, &[("n", n.into())]);
+        stopping_endless_templates(|| {
+            assert!(matches!(render(999), Err(TemplateError::TooLarge { .. })));
+            assert!(matches!(render(0), Err(TemplateError::TooLarge { .. })));
+        });
+        assert_eq!(render(0).unwrap(), Content::text(""));
+    }
 }
