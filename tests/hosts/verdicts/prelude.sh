@@ -84,7 +84,10 @@ start_new_databases() {
 # Creates all that the prunable resources need.
 prepare_for_pruning() {
     packages acl ca-certificates git libcap2-bin logrotate mariadb-server nftables npm postgresql ufw
+        # The test sets only a parameter of the host's own network namespace.
+    mount -o remount,rw /proc/sys
     systemctl start postgresql mariadb
+
     start_podman
     podman network ls
     serve_http

@@ -128,4 +128,9 @@ mod tests {
         };
         assert!(!reason.contains('\u{1b}') && !reason.contains('\u{7}'));
     }
+
+    #[test]
+    fn names_the_penalty_of_openssh() {
+        assert_eq!(describe_early_close(b"Not allowed at this time\r\n"), BLOCKED_MESSAGE);
+    }
 }

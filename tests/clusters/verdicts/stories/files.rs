@@ -67,11 +67,11 @@ pub(super) const STORIES: &[Story] = &[
         "decimal_modes_are_refused",
         &[
             define![file("/srv/mode").mode(400)],
-            Run("check", 1, "0o400"),
+            Run("check", 1, "400 in decimal"),
             define![file("/srv/mode").mode(440)],
-            Run("check", 1, "0o440"),
+            Run("check", 1, "440 in decimal"),
             define![file("/srv/mode").mode(444)],
-            Run("check", 1, "0o444"),
+            Run("check", 1, "444 in decimal"),
         ],
     ),
     (
@@ -191,7 +191,8 @@ pub(super) const STORIES: &[Story] = &[
     (
         "later_sysctl_file_is_reported",
         &[
-            Sh("echo 'net.ipv4.ip_default_ttl = 70' >/etc/sysctl.d/99-later.conf"),
+            // The parameter belongs to the host's own network namespace.
+            Sh("mount -o remount,rw /proc/sys; echo 'net.ipv4.ip_default_ttl = 70'  >/etc/sysctl.d/99-later.conf"),
             define![sysctl("net.ipv4.ip_default_ttl").value(77)],
             Run(
                 "apply",

@@ -114,6 +114,7 @@ pub(super) const STORIES: &[Story] = &[
         "checkout_of_other_owner_gets_a_hint",
         &[
             Sh("repository /srv/upstream main; git clone -q /srv/upstream /srv/foreign; chown -R nosudo /srv/foreign"),
+            Sh("git -C /srv/upstream -c user.name=a -c user.email=a@example.org commit -qm next --allow-empty"),
             define![git_checkout("/srv/foreign", "/srv/upstream").branch("main")],
             Run("plan", 4, "add `.user(…)`"),
             Lacks(r"\u{a}"),

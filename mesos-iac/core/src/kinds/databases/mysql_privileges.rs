@@ -282,13 +282,15 @@ impl Converge for MysqlPrivileges {
             .is_some_and(|change| change.to == Shown::Absent)
         {
             // Each dynamic privilege of MySQL, such as `BACKUP_ADMIN`, has its own grant option. Only a new grant clears it.
+            // Revoke the privilege first: after `REVOKE GRANT OPTION`, the server lists it twice.
             let (_, revoked) = self.privileges.resolve_grants_and_revokes(&held)?;
             for (name, (_, grantable)) in &held.counts {
                 if *grantable > 0 && name.contains('_') && !revoked.contains(name.as_str()) {
-                    statements.extend([
+                    let renewal = [
                         format!("REVOKE {name} ON {level} FROM {account}"),
                         format!("GRANT {name} ON {level} TO {account}"),
-                    ]);
+                    ];
+                    statements.splice(0..0, renewal);
                 }
             }
         }

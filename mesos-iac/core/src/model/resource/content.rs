@@ -158,6 +158,7 @@ impl Content {
     }
 
     /// Returns a value that is the same for two contents if they share their memory.
+    #[cfg(feature = "lint")]
     pub(crate) fn shared_address(&self) -> Option<*const String> {
         match &self.0[..] {
             [Segment::Text(text)] => Some(std::sync::Arc::as_ptr(&text.0)),

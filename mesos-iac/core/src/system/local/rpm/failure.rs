@@ -251,4 +251,14 @@ mod tests {
             "Package: web-1-1 (base); Requires: data"
         );
     }
+
+    #[test]
+    fn finds_repository_that_tdnf_skipped() {
+        assert!(has_skipped_repository(&[
+            "Error: Failed to synchronize cache for repo 'Updates'".to_owned()
+        ]));
+        assert!(!has_skipped_repository(&[
+            "Refreshing metadata for: 'Updates'".to_owned()
+        ]));
+    }
 }
