@@ -85,7 +85,7 @@ fn declare(case: &str, n: u32, cx: &mut Cx<'_>) -> Result<()> {
                 for i in 0..20 {
                     let text = format!("revision {n}\n").repeat(400) + "end\n";
                     let one = file(format!("/etc/power/{step}-{i}")).content(text);
-                    files.push(match before.clone() {
+                    files.push(match before {
                         Some(before) => cx.add(one.after(before)),
                         None => cx.add(one),
                     });

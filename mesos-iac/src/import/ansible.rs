@@ -206,14 +206,12 @@ impl<'a> Importer<'a> {
                 };
             self.outcomes.insert(setting.id(), outcome);
         }
-        let is_built_in = |name: &String, setting: &mut Setting<'_>| {
-            *name == setting.variable.name && setting.variable.is_built_in_setting()
-        };
-        self.outcomes.extend(
-            settings
-                .extract_if(.., is_built_in)
-                .map(|(_, setting)| (setting.id(), Outcome::Carried)),
-        );
+        settings.retain(|name, setting| {
+            let is_built_in = *name == setting.variable.name && setting.variable.is_built_in_setting();
+            self.outcomes
+                .extend(is_built_in.then(|| (setting.id(), Outcome::Carried)));
+            !is_built_in
+        });
         let group = self.inventory.groups_of(entry).last().map(|group| group.name.as_str());
         let appliance = group.filter(|name| *name != "ungrouped");
         if let Some(name) = appliance {

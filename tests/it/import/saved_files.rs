@@ -193,10 +193,14 @@ fn similar_variables_get_different_attributes() {
     let program = import_variables("    ports: {80: http}\n    ports_80: open\n").stdout;
     let (_, fields) = program.split_once("struct Site").unwrap();
     let fields = &fields[..fields.find('}').unwrap()];
-    assert_eq!(fields.matches("Option<").count(), 2, "{program}");
+    assert_eq!(fields.matches(": String,").count(), 2, "{program}");
     assert_eq!(
-        fields.matches("\"ports_80\"").count() + fields.matches(" ports_80:").count(),
-        1,
+        [
+            fields.matches("\"ports_80\"").count(),
+            fields.matches(" ports_80:").count(),
+            fields.matches("name = ").count()
+        ],
+        [1, 1, 2],
         "{program}"
     );
 }

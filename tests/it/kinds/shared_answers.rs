@@ -41,7 +41,7 @@ fn fake_host() -> FakeSystem {
         "extension\te#\nschema\ts#\tu#\tfalse\ngrant\tlist\tu#\tUSAGE\tfalse\n",
     );
     let mysql = rows(
-        "version\tMariaDB\nSelect\n",
+        "version\tMariaDB\nplugin\tunix_socket\nSelect\n",
         "v#\tON\ndatabase\td#\nuser\tu#\tlocalhost\tunix_socket\ngrant\t'u#'@'localhost'\td#\t\tSELECT\tNO\n",
     );
     let system = FakeSystem::new()

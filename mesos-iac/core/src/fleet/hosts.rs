@@ -73,8 +73,10 @@ pub struct HostTask {
 pub(crate) struct QueuedTask {
     pub(crate) task: HostTask,
     /// Fills in the requests.
-    pub(crate) complete: Option<Box<dyn FnOnce(&mut HostTask) + Send>>,
+    pub(crate) complete: Option<TaskCompletion>,
 }
+
+type TaskCompletion = Box<dyn FnOnce(&mut HostTask) + Send>;
 
 impl From<HostTask> for QueuedTask {
     fn from(task: HostTask) -> Self {

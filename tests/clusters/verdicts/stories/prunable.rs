@@ -10,7 +10,7 @@ pub(crate) struct Item {
     pub(crate) declare: Definition,
     /// Scripts that create earlier states. Each also works in the state that an earlier round has left.
     pub(crate) states: &'static [&'static str],
-    /// Parts of the names of the objects that may differ if the report says that the resource stays.
+    /// Parts of the names of the objects that may differ if the report lists the resource as kept.
     pub(crate) objects: &'static str,
 }
 

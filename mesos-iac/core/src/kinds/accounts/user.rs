@@ -18,6 +18,10 @@ use crate::model::{AccountChange, Observed};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.user", key = name)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the fields are independent, and are stored"
+)]
 #[builder(user, check = check_options)]
 pub struct User {
     #[param(argument, named_on)]

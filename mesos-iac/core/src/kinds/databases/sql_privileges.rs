@@ -18,6 +18,10 @@ const ALIASES: [(&str, &str); 4] = [
 /// The declared privileges of one user on some objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the fields are independent, and are stored"
+)]
 pub(super) struct Privileges {
     pub(super) grant: BTreeSet<String>,
     pub(super) revoke: BTreeSet<String>,

@@ -88,7 +88,7 @@ impl Rpm {
             for package in packages.iter_mut().filter(|package| package.name.starts_with('/')) {
                 let listing = self.run([tool.command("provides"), vec![package.name.clone()]].concat(), None)?;
                 if let Some(name) = first_provider(&String::from_utf8_lossy(&listing.stdout)) {
-                    package.name = name.to_owned();
+                    name.clone_into(&mut package.name);
                 }
             }
         }
