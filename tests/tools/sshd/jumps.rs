@@ -167,7 +167,8 @@ fn jump_host_timeout_also_fails_queued_hosts() {
         }
     });
     silent.set_nonblocking(true).unwrap();
-    assert_eq!(silent.incoming().map_while(Result::ok).count(), 6);
+    // Until a login has succeeded, only one is in progress.
+    assert_eq!(silent.incoming().map_while(Result::ok).count(), 1);
 }
 
 #[test]
