@@ -8,12 +8,12 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use std::time::{Duration, Instant};
 
 /// Prepares packages that write a line to the console when dpkg begins to unpack them.
-const PACKAGES: &str = r#"for n in 3 7 11 15 19; do
+const PACKAGES: &str = r"for n in 3 7 11 15 19; do
     p=packages/probe-$n; mkdir -p $p/DEBIAN $p/opt/probe-$n
     printf 'Package: probe-%s\nVersion: 1\nArchitecture: all\nMaintainer: x\nDescription: x\n' $n >$p/DEBIAN/control
     printf '#!/bin/sh\necho unpacking-%s. >/dev/ttyS0\n' $n >$p/DEBIAN/preinst; chmod +x $p/DEBIAN/preinst
     for i in $(seq 300); do seq 999 >$p/opt/probe-$n/$i; done
-done"#;
+done";
 
 pub(super) fn one_run_repairs_each_of_20_power_failures(bed: &Bed) {
     let seed: u8 = std::env::var("POWER_SEED").map_or(1, |seed| seed.parse().unwrap());
