@@ -261,8 +261,8 @@ pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
 }
 
 /// The last words of settings about secrets, such as `password_max_days`.
-const SETTING_WORDS: &str = "age algorithm command count days encryption endpoint expiry format header history \
-    interval len lifetime max method min name policy program retries size type uri";
+const SETTING_WORDS: &str = "age algorithm command count days encryption endpoint expiry format history \
+    interval len lifetime max method min name policy program retries size type";
 
 /// Returns whether a value is a URL without a login, a query, or a part that is long enough to be a token.
 fn is_plain_url(value: &str) -> bool {

@@ -113,7 +113,8 @@ impl SiteFields {
         }
         let mut lines = vec!["#[derive(Attributes)]\nstruct Site {".to_owned()];
         for (name, (field, of_type)) in &self.attributes {
-            // An attribute whose name is not available takes the name of its field, unless another attribute has that name.
+            // An attribute whose name is not available takes the name of its field, unless another attribute has that
+            // name.
             let is_taken =
                 |other: &str| self.attributes.contains_key(other) || other != field && self.fields.contains(other);
             let own = if name == field || is_name_available(name) {

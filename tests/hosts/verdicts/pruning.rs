@@ -14,6 +14,11 @@ fn describe(host: &Host<'_>) -> BTreeSet<String> {
     sh(host, "describe_host").lines().map(str::to_owned).collect()
 }
 
+/// Returns the name of the object in a line of the description.
+fn name_of(line: &str) -> &str {
+    line.split(' ').next().unwrap()
+}
+
 /// Returns the parts of the names of all objects that stay according to a report.
 fn kept_objects<'r>(items: &[&Item], report: &'r str) -> Vec<&'r str> {
     let mut kept = Vec::new();
@@ -23,7 +28,9 @@ fn kept_objects<'r>(items: &[&Item], report: &'r str) -> Vec<&'r str> {
         } else if line.contains(" kept ") {
             let is_named = |item: &&&Item| match item.kind.contains('.') {
                 true => line.contains(item.kind),
-                false => line.contains(&format!(" {}[", item.kind)),
+                false => {
+                    line.contains(&format!(" {}[", item.kind)) || line.contains(&format!(" edit[{}:", item.objects))
+                }
             };
             kept.extend(items.iter().filter(is_named).flat_map(|item| item.objects.split(' ')));
         }
@@ -53,9 +60,17 @@ pub(super) fn prune_restores_the_host(host: &Host<'_>) {
         assert_ne!(describe(host), before);
         let report = host.program("prunable:").run(&["apply", "--prune"], 0).stdout;
         let (after, kept) = (describe(host), kept_objects(&items, &report));
-        let is_unexplained = |line: &&String| !kept.iter().any(|name| line.contains(name));
-        let lost: Vec<_> = before.difference(&after).filter(is_unexplained).collect();
-        let left: Vec<_> = after.difference(&before).filter(is_unexplained).collect();
+        let is_kept = |line: &str| kept.iter().any(|name| line.contains(name));
+        // A kept object may have changed, but must still exist. A kept path needs the directories above it.
+        let exists = |line: &str| after.iter().any(|other| name_of(other) == name_of(line));
+        let is_parent = |line: &str| kept.iter().any(|name| name.starts_with(&format!("{}/", name_of(line))));
+        let lost = before
+            .difference(&after)
+            .filter(|line| !(is_kept(line) && exists(line)));
+        let left = after
+            .difference(&before)
+            .filter(|line| !is_kept(line) && !is_parent(line));
+        let (lost, left): (Vec<_>, Vec<_>) = (lost.collect(), left.collect());
         if !lost.is_empty() || !left.is_empty() {
             failures.push(format!(
                 "seed {seed}, round {round}: lost {lost:#?}\nleft {left:#?}\n{report}"

@@ -127,11 +127,11 @@ fn inventory_with_latin1_and_ipv6_host_is_read() {
 #[test]
 fn only_passwords_become_secrets() {
     let ran = import_variables(
-        "    admin_pass_prod: made-up\n    password_max_days: 90\n    token_uri: https://login.example.com/token\n",
+        "    token_header: made-up\n    admin_pass_prod: made-up\n    password_max_days: 90\n    token_uri: https://login.example.com/token\n",
     );
     assert!(!ran.stdout.contains("made-up") && ran.stdout.contains("90"), "{ran}");
     assert!(ran.stdout.contains("https://login.example.com/token"), "{ran}");
-    assert_eq!(ran.stdout.matches("from_env").count(), 1, "{ran}");
+    assert_eq!(ran.stdout.matches("from_env").count(), 2, "{ran}");
 
     let ran = import_node_file(
         "/etc/shop.conf",

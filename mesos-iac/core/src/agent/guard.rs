@@ -1,7 +1,7 @@
 //! The guard: a process on the host that reverts a `--confirm` run if no confirmation arrives.
 
 use super::serve::Machinery;
-use crate::converge::{Event, UndoOptions, undo_log};
+use crate::converge::{Event, RESTORED, UndoOptions, undo_log};
 use crate::kinds::File;
 use crate::model::{AfterFailure, Kind as _, LedgerRecord, RefreshAction, RefreshCause, System, Timing, invoke};
 use crate::state::{Armed, Hold, KeptReport, Reports, UndoLog, UndoStep, take_back_and_record};
@@ -135,7 +135,8 @@ fn restores_early_file(line: &str) -> bool {
         "systemd/system.conf",
         "udev/",
     ];
-    line.strip_prefix("restored /etc/")
+    line.strip_prefix(RESTORED)
+        .and_then(|path| path.strip_prefix(" /etc/"))
         .is_some_and(|name| EARLY_FILES.iter().any(|start| name.starts_with(start)))
 }
 

@@ -156,7 +156,10 @@ impl<'a> AutomaticEdgeBuilder<'a> {
                 }
             }
             Effect::Mount(directory) => {
-                let overlaps = |effect: &Effect| matches!(effect, Effect::Mount(path) if path.is_within(directory) || directory.is_within(path));
+                let overlaps = |effect: &Effect| match effect {
+                    Effect::Mount(path) => path.is_within(directory) || directory.is_within(path),
+                    _ => false,
+                };
                 for (owner, node) in self.nodes.iter().enumerate() {
                     if node.effects.writes.iter().any(overlaps) {
                         self.add_edge(owner, index, Reason::Path);

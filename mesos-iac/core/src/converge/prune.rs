@@ -229,8 +229,8 @@ impl Run<'_, '_> {
         check(entry, self.system, &self.context(entry), false).result
     }
 
-    /// Returns whether the first change of an orphan was interrupted, and left nothing on the host. An object that appears
-    /// there later does not come from a run.
+    /// Returns whether the first change of an orphan was interrupted, and left nothing on the host. An object that
+    /// appears there later does not come from a run.
     fn was_never_created(&self, orphan: &Orphan) -> bool {
         let ledger = self.store.ledger();
         let is_unfinished = ledger

@@ -12,6 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::Duration;
 
+/// First word of the report line for a restored path.
+pub(crate) const RESTORED: &str = "restored";
+
 /// Returns the steps that undo a change. The steps record the current state of the resource's own paths and units, and
 /// of any other path that the change affects. Returns no steps if the change cannot be reverted.
 pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
@@ -314,7 +317,7 @@ impl Rollback<'_> {
         // During boot, systemd has already read configuration files to generate units such as `ssh.socket` on Ubuntu.
         // Any restored file may be one of those files, so the units must be reloaded.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
-        self.needs_unit_reload |= self.record_result(("restored", "restore"), path.as_str(), result) && affects_units;
+        self.needs_unit_reload |= self.record_result((RESTORED, "restore"), path.as_str(), result) && affects_units;
     }
 
     fn stop_unit_and_report(&mut self, name: &str) {

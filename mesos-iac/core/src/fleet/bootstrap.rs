@@ -31,7 +31,8 @@ pub(super) const IS_ROOT_MARKER: &[u8] = b"mesos-iac is root\n";
 /// `noexec`. The test `-s` skips a file whose content was lost in a power failure.
 pub(super) fn agent_start_script(digest: &str) -> String {
     format!(
-        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
+        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
+                 \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }

@@ -3,8 +3,8 @@
 /// The characters 0x80 to 0x9F of Windows-1252. The others are those of Latin-1.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
-/// Decodes UTF-8, or UTF-16 with a byte-order mark. Reads bytes that are not UTF-8 as Windows-1252, and then also returns
-/// the first line that has such a byte and is no comment.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark. Reads bytes that are not UTF-8 as Windows-1252, and then also
+/// returns the first line that has such a byte and is no comment.
 #[must_use]
 pub fn decode_text(bytes: &[u8]) -> (String, Option<usize>) {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {

@@ -33,8 +33,19 @@ pub struct LintHost<'c> {
     repeated: HashMap<&'c str, Arc<RenderedFile<'c>>>,
 }
 
-/// The size from which a file that several hosts share is listed on only one of them.
+/// The size from which a file that many hosts share is listed on only some of them.
 const LARGE_FILE_BYTES: u64 = 128 * 1024;
+
+/// The total size of the copies of large files from which lints list no further copies.
+const MAX_REPEATED_BYTES: u64 = 32 * 1024 * 1024;
+
+/// The large files of the hosts so far.
+#[derive(Default)]
+struct LargeFiles<'c> {
+    /// The distinct files for each path and shared content.
+    variants: HashMap<(&'c str, *const String), Vec<Arc<RenderedFile<'c>>>>,
+    repeated_bytes: u64,
+}
 
 /// A file resource together with the text that a run will write to the file.
 #[derive(Debug)]
@@ -57,7 +68,7 @@ impl<'c> LintCx<'c> {
         for instance in &compiled.endpoints {
             endpoints.entry(instance.host).or_default().push(instance);
         }
-        let mut large_files = HashMap::new();
+        let mut large_files = LargeFiles::default();
         let hosts = compiled.hosts.iter().filter_map(|host| {
             let index = *indices.get(host.name())?;
             let exposed = endpoints.remove(&index).unwrap_or_default();
@@ -143,7 +154,7 @@ impl<'c> LintHost<'c> {
         view: HostView<'c>,
         compiled: &'c CompiledHost,
         endpoints: Vec<&'c EndpointInstance>,
-        large_files: &mut HashMap<(&'c str, *const String), Vec<Arc<RenderedFile<'c>>>>,
+        large_files: &mut LargeFiles<'c>,
     ) -> Self {
         let mut repeated = HashMap::new();
         let files = compiled.catalog.resources().filter_map(|entry| {
@@ -154,17 +165,21 @@ impl<'c> LintHost<'c> {
                 .filter(|content| content.plain_length() >= LARGE_FILE_BYTES);
             if let Some(address) = large.and_then(Content::shared_address) {
                 let path = file.path().as_str();
-                let variants = large_files.entry((path, address)).or_default();
+                let variants = large_files.variants.entry((path, address)).or_default();
                 if let Some(same) = variants.iter().find(|variant| variant.file == file) {
-                    repeated.insert(path, Arc::clone(same));
-                    return None;
+                    large_files.repeated_bytes += same.text.len() as u64;
+                    if large_files.repeated_bytes > MAX_REPEATED_BYTES {
+                        repeated.insert(path, Arc::clone(same));
+                        return None;
+                    }
+                } else {
+                    variants.push(Arc::new(RenderedFile {
+                        id: &entry.id,
+                        path,
+                        text: file.text()?,
+                        file,
+                    }));
                 }
-                variants.push(Arc::new(RenderedFile {
-                    id: &entry.id,
-                    path,
-                    text: file.text()?,
-                    file,
-                }));
             }
             Some(RenderedFile {
                 id: &entry.id,
@@ -219,8 +234,8 @@ impl<'c> LintHost<'c> {
 
     /// Returns the text files that have declared content, in catalog order.
     ///
-    /// If several hosts have the same file of at least 128 KiB, only the first of them lists it. [`Self::file`] finds it
-    /// on each host.
+    /// Once the copies of files of at least 128 KiB add up to 32 MiB in a cluster, later hosts list no further copies.
+    /// [`Self::file`] finds them on each host.
     #[must_use]
     pub fn files(&self) -> &[RenderedFile<'c>] {
         &self.files

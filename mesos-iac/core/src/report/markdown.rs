@@ -84,7 +84,8 @@ pub(super) fn format_as_code(text: &str) -> String {
     let mut code = String::from("<code>");
     for (index, &c) in text.iter().enumerate() {
         let (before, after) = (&text[..index], text.get(index + 1).copied().unwrap_or(' '));
-        // Markdown stays active between HTML tags, so replace its punctuation where that could start emphasis or a link.
+        // Markdown stays active between HTML tags, so replace its punctuation where that could start emphasis or a
+        // link.
         let is_markup = match c {
             '*' | '`' | '\\' | '~' | '$' | '|' | '@' => true,
             '_' => !(before.last().is_some_and(char::is_ascii_alphanumeric) && after.is_ascii_alphanumeric()),

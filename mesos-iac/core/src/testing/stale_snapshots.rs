@@ -38,7 +38,8 @@ impl AssertionPlace {
     pub(super) fn has_snapshot(&self, name: &str, host: &str, text: &str) -> bool {
         let settings = insta::Settings::clone_current();
         let (prefix, suffix) = self.file_name_parts(name, &settings);
-        // With these variables, `insta` also handles matching snapshots. For example, it deletes those that no test names.
+        // With these variables, `insta` also handles matching snapshots. For example, it deletes those that no test
+        // names.
         let is_managed = [
             "INSTA_SNAPSHOT_REFERENCES_FILE",
             "INSTA_REQUIRE_FULL_MATCH",

@@ -278,9 +278,11 @@ impl TransportError {
                 format!("check that the host is running and that an SSH server listens on {endpoint}")
             }
             Self::Handshake { why, .. } if why == BLOCKED_MESSAGE => {
-"wait and try again; failed or too many logins cause this, see PerSourcePenalties and MaxStartups of the server".to_owned()
-}
-Self::Handshake { .. } => "check that the port belongs to an SSH server, or try `--transport openssh`, \
+                "wait and try again; failed or too many logins cause this, see \
+                 PerSourcePenalties and MaxStartups of the server"
+                    .to_owned()
+            }
+            Self::Handshake { .. } => "check that the port belongs to an SSH server, or try `--transport openssh`, \
                  which supports more algorithms"
                 .to_owned(),
             Self::HostKey(error) => error.hint(),

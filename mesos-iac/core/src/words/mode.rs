@@ -60,7 +60,12 @@ impl TryFrom<u32> for Mode {
         // Read as numbers, these usual modes would let the group write: 0o620, 0o670 and 0o674.
         if bits > 0o777 || matches!(bits, 400 | 440 | 444) {
             // Show both octal and decimal, because the user may have written either.
-            Err(ModeError(format!("0o{bits:o} ({bits} in decimal)")))
+            let advice = if bits > 0o777 {
+                String::new()
+            } else {
+                format!("; write \"0{bits}\" or \"0{bits:o}\"")
+            };
+            Err(ModeError(format!("0o{bits:o} ({bits} in decimal{advice})")))
         } else {
             Self::new(bits)
         }

@@ -20,6 +20,14 @@ const AWKWARD_WORDS: [&str; 10] = [
 
 pub(super) const STORIES: &[Story] = &[
     (
+        "sudo_matches_a_regex_as_written",
+        &[
+            define![sudo_rule("regex").user("nosudo").command(r"/usr/bin/echo ^r\.[0-9]+$")],
+            Apply,
+            Sh(r"sudo -lU nosudo /usr/bin/echo r.1; not sudo -lU nosudo /usr/bin/echo 'r\x1'"),
+        ],
+    ),
+    (
         "prune_keeps_older_group_of_user",
         &[
             Sh("getent group operator >/run/before"),

@@ -36,6 +36,52 @@ pub(super) const STORIES: &[Story] = &[
         ],
     ),
     (
+        "secret_stays_hidden_while_it_is_in_the_file",
+        &[
+            define![file("/etc/kept.conf").content(password()).mode(0o600)],
+            Apply,
+            define![file("/etc/kept.conf").mode(0o640)],
+            Apply,
+            NOTHING,
+            Run("forget file[/etc/kept.conf]", 0, ""),
+            define![replacement("/etc/kept.conf", "^h").with("H")],
+            Run("plan", 0, "kept.conf"),
+            Lacks("unter2"),
+            define![file("/etc/kept.conf").content("first\n")],
+            Run("apply -v", 0, "kept.conf"),
+            Lacks("hunter2"),
+            define![file("/etc/kept.conf").content("second\n")],
+            Run("plan", 0, "first"),
+        ],
+    ),
+    (
+        "prune_keeps_rights_and_links_of_others",
+        &[
+            Sh("packages acl; install -m 640 /dev/null /srv/later; ln -s /usr/bin/false /usr/local/bin/by-hand"),
+            define![
+                acl("/srv/later", "user:nobody:rw"),
+                alternative("by-hand", "/usr/bin/true").link("/usr/local/bin/by-hand")
+            ],
+            Apply,
+            Sh("setfacl -m u:daemon:rw /srv/later"),
+            NOTHING,
+            PRUNE,
+            Sh("getfacl /srv/later | not grep -e effective -e nobody; test -e /usr/local/bin/by-hand"),
+        ],
+    ),
+    (
+        "user_comes_with_its_group_and_home",
+        &[
+            define![
+                user("sftp").create_home().home("/home/sftp"),
+                group("sftp"),
+                mount("/srv/view").source("/home/sftp").options("bind")
+            ],
+            Run("plan", 0, "mount[/srv/view]"),
+            Apply,
+        ],
+    ),
+    (
         "secret_in_plain_text_is_reported",
         &[
             define![
@@ -186,6 +232,9 @@ pub(super) const STORIES: &[Story] = &[
             define![logrotate("often").path("/var/log/often.log").frequency("hourly")],
             Run("apply", 0, "`hourly` has no effect"),
             Unchanged,
+            define![logrotate("renamed").path("/var/log/often.log")],
+            PRUNE,
+            Sh("logrotate --debug /etc/logrotate.conf; test -e /etc/logrotate.d/renamed"),
         ],
     ),
     (

@@ -161,8 +161,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Split a comment without regard to quotes, because it may contain unbalanced quotes. The splitter would skip an empty
-        // line without counting it.
+        // Split a comment without regard to quotes, because it may contain unbalanced quotes. The splitter would skip
+        // an empty line without counting it.
         let (line, rest) = self.rest.split_once('\n').unwrap_or((self.rest, ""));
         if line.starts_with('#') || line.trim_matches(' ').is_empty() {
             (self.rest, self.line) = (rest, self.line + 1);

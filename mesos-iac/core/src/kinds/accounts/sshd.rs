@@ -57,7 +57,8 @@ pub(in crate::kinds) fn overridden_settings(
             && declared.lines().any(|own| own.trim() == line)
         {
             warnings.push(format!(
-                "`{line}` is not in force: `sshd -T` shows {actual}, because the first value that sshd reads wins; put the \
+                "`{line}` is not in force: `sshd -T` shows {actual}, because the first \
+                 value that sshd reads wins; put the \
                  setting in a file that sorts first in /etc/ssh/sshd_config.d"
             ));
         }

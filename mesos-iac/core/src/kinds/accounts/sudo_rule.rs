@@ -37,8 +37,8 @@ pub struct SudoRuleBuilder {
     #[param(skip)]
     tags: Vec<&'static str>,
     /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
-    /// arguments are allowed. `*` matches any text; sudo-rs accepts it only as the whole last argument. Write a space in
-    /// the path of the program as `\ `.
+    /// arguments are allowed. `*` matches any text; sudo-rs accepts it only as the whole last argument. Write a space
+    /// in the path of the program as `\ `.
     #[param(each = command, parse = escape_command)]
     commands: Vec<String>,
     /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
@@ -107,7 +107,9 @@ fn escape_command(command: &str) -> Result<String> {
         )));
     }
     let (mut escaped, mut characters) = (String::new(), command.chars().peekable());
-    let (mut is_program, is_regex) = (true, command.contains(" ^") && command.ends_with('$'));
+    let first_argument = command.replace(r"\ ", "").split_whitespace().nth(1).map(str::to_owned);
+    let is_regex = first_argument.is_some_and(|word| word.starts_with('^')) && command.ends_with('$');
+    let mut is_program = true;
     while let Some(c) = characters.next() {
         match c {
             '\\' if is_program && characters.next_if_eq(&' ').is_some() => escaped.push_str(r"\ "),
@@ -118,7 +120,8 @@ fn escape_command(command: &str) -> Result<String> {
                     "a program with backslashes only before spaces; use `.line(…)` for other syntax",
                 ));
             }
-            '\\' if is_regex => escaped.push_str(r"\\"),
+            // sudo keeps the backslashes of a regular expression. Each keeps its next character from being syntax.
+            '\\' if is_regex => escaped.extend(std::iter::once('\\').chain(characters.next())),
             // sudo removes one level of backslashes when it reads the file, and another when it matches the pattern.
             '\\' => match characters.next_if(|next| "*?[] ".contains(*next) || *next == '\\') {
                 Some(next) if next != '\\' => escaped.extend(['\\', '\\', next]),

@@ -175,8 +175,9 @@ impl MysqlPrivileges {
                 _ => continue,
             };
             return Err(Error::message(format!(
-                "cannot change the privileges of {}: the account {problem} {name}, which it has through the pattern `{pattern}`, \
- because the server uses only the best matching grant; declare all privileges that the account needs here, with \
+                "cannot change the privileges of {}: the account {problem} {name}, \
+                 which it has through the pattern `{pattern}`, \
+                 because the server uses only the best matching grant; declare all privileges that the account needs here, with \
  `.revoke_others()`",
                 self.key
             )));
@@ -281,8 +282,8 @@ impl Converge for MysqlPrivileges {
             .change(GRANT_OPTION)
             .is_some_and(|change| change.to == Shown::Absent)
         {
-            // Each dynamic privilege of MySQL, such as `BACKUP_ADMIN`, has its own grant option. Only a new grant clears it.
-            // Revoke the privilege first: after `REVOKE GRANT OPTION`, the server lists it twice.
+            // Each dynamic privilege of MySQL, such as `BACKUP_ADMIN`, has its own grant option. Only a new grant
+            // clears it. Revoke the privilege first: after `REVOKE GRANT OPTION`, the server lists it twice.
             let (_, revoked) = self.privileges.resolve_grants_and_revokes(&held)?;
             for (name, (_, grantable)) in &held.counts {
                 if *grantable > 0 && name.contains('_') && !revoked.contains(name.as_str()) {

@@ -141,8 +141,9 @@ impl Converge for MysqlUser {
             let plugin = self.desired_plugin(&rows)?;
             if self.unix_socket && !rows.has(&["plugin", plugin]) {
                 return Err(Error::message(format!(
-                    "cannot use the socket login for `{}`: the server has not loaded its plugin; run `INSTALL PLUGIN {plugin} SONAME \
- 'auth_socket.so'`",
+                    "cannot use the socket login for `{}`: the server has not loaded its \
+                     plugin; run `INSTALL PLUGIN {plugin} SONAME \
+                     'auth_socket.so'`",
                     self.key
                 )));
             }

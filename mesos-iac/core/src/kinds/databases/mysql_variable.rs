@@ -126,8 +126,8 @@ impl MysqlVariable {
         if normalize_value(current) == normalize_value(&self.value) {
             return true;
         }
-        // Setting the variable for one session shows its spelling, such as the modes that `TRADITIONAL` stands for. That
-        // fails for a variable that is only global. A number must match, because the server cuts it to a range.
+        // Setting the variable for one session shows its spelling, such as the modes that `TRADITIONAL` stands for.
+        // That fails for a variable that is only global. A number must match, because the server cuts it to a range.
         let sql = format!(
             "SET SESSION {0} = {1}; SELECT 'value', @@SESSION.{0};",
             self.name,
@@ -168,19 +168,21 @@ impl Converge for MysqlVariable {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let set = |value: &str| {
-            let statement = format!("SET GLOBAL {} = {}", self.name, quote_value(value));
+            let statement = format!("SET GLOBAL {} = {}", self.name, value);
             self.server.client(system)?.execute(system, &[statement])
         };
-        set(&self.value)?;
+        set(&quote_value(&self.value))?;
         let stored = self.current_value(system)?;
         if self.is_same_value(&stored, system) {
             return Ok(());
         }
-        diff.changes
-            .iter()
-            .try_for_each(|change| set(&change.from.to_string()))?;
+        for old in diff.changes.iter().map(|change| change.from.to_string()) {
+            // The server shows `NULL` as empty text.
+            set(&quote_value(&old)).or_else(|error| if old.is_empty() { set("NULL") } else { Err(error) })?;
+        }
         Err(Error::message(format!(
-            "cannot set {} to {:?}: the server stores {stored:?} instead, so the old value was restored; declare the stored value",
+            "cannot set {} to {:?}: the server stores {stored:?} instead, so the \
+                 old value was restored; declare the stored value",
             self.name, self.value
         )))
     }

@@ -225,8 +225,9 @@ impl PostgresPrivileges {
                 .find(|[name]| revoked.contains(name))
             {
                 return Err(Error::message(format!(
-                    "cannot revoke {name} on future {}s: a default privilege of {creator} for the whole database grants it; revoke that \
- with `ALTER DEFAULT PRIVILEGES` without `IN SCHEMA`",
+                    "cannot revoke {name} on future {}s: a default privilege of {creator} \
+                     for the whole database grants it; revoke that \
+                     with `ALTER DEFAULT PRIVILEGES` without `IN SCHEMA`",
                     relation.noun()
                 )));
             }

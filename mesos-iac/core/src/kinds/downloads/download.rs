@@ -64,7 +64,7 @@ impl DownloadBuilder {
     /// Trusts the server and downloads the file only once. Add `.update_when_modified()` to download it again whenever
     /// it changes on the server.
     ///
-    /// Call this method after `.url(…)`. Any existing file counts as downloaded, even if the URL has changed.
+    /// Call this method after `.url(…)`. An existing file counts as downloaded, unless a run took it from another URL.
     pub const fn without_digest(self) -> UnverifiedDownloadBuilder {
         UnverifiedDownloadBuilder::new(self)
     }

@@ -171,7 +171,8 @@ impl Edit {
         self.create && !self.writes_secret()
     }
 
-    const fn has_back_references(&self) -> bool {
+    /// Returns whether the new text can contain parts of the old text.
+    pub(crate) const fn has_back_references(&self) -> bool {
         match &self.rule {
             Rule::Line(line) => line.backrefs,
             Rule::Replacement(_) => true,

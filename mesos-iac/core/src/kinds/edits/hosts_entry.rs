@@ -101,7 +101,8 @@ impl Declare for HostsEntryBuilder {
 pub(super) struct HostNames(Vec<String>);
 
 impl HostNames {
-    /// Moves or inserts the name before the first alias in `fields`. Resolvers take the first name as the canonical one.
+    /// Moves or inserts the name before the first alias in `fields`. Resolvers take the first name as the canonical
+    /// one.
     fn with_name_before_aliases(&self, fields: &[u8]) -> Vec<u8> {
         let name = self.0.first().map_or(&[][..], String::as_bytes);
         let is_name = |word: &[u8]| word.trim_ascii_end().eq_ignore_ascii_case(name);

@@ -35,6 +35,9 @@ pub struct Acl {
     /// The bits that runs added to the mask for this entry. Its removal clears them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     added_to_mask: Option<u16>,
+    /// In an inverse, the entries that the list had before the change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier_entries: Vec<EntryKey>,
 }
 
 /// The type of an ACL entry, as in `user:`, `group:` and `other:`.
@@ -124,6 +127,7 @@ impl AclBuilder {
             name: (!name.is_empty()).then(|| validate_owner_or_group(name)).transpose()?,
             permissions: self.present.then(|| granted.map(|(_, bit)| bit).sum()),
             added_to_mask: None,
+            earlier_entries: Vec::new(),
         })
     }
 }
@@ -256,7 +260,12 @@ impl Acl {
 impl Acl {
     fn update(&self, list: &mut AclEntries, qualifier: EntryKey) {
         if let Some(added) = self.added_to_mask.filter(|_| list.contains_key(&qualifier)) {
-            list.entry(MASK).and_modify(|mask| *mask &= !added);
+            // Entries that were added later keep their rights.
+            let later = list
+                .iter()
+                .filter(|(key, _)| ![qualifier, MASK].contains(key) && !self.earlier_entries.contains(key));
+            let needed = later.fold(0, |bits, (_, permissions)| bits | permissions);
+            list.entry(MASK).and_modify(|mask| *mask &= !added | needed);
         }
         update_entry(list, qualifier, self.permissions);
     }
@@ -265,13 +274,16 @@ impl Acl {
 impl Pruning for Acl {
     fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
         let (list, _) = self.read_entries(system).ok().filter(|_| self.name.is_some())?;
-        let earlier = previous
-            .and_then(as_kind::<Self>)
-            .and_then(|previous| previous.added_to_mask);
+        let previous = previous.and_then(as_kind::<Self>);
+        let earlier = previous.and_then(|previous| previous.added_to_mask);
         let added = self.permissions? & !list.get(&MASK).or(list.get(&OWNING_GROUP))? | earlier.unwrap_or(0);
         Some(Box::new(Self {
             permissions: None,
             added_to_mask: Some(added),
+            earlier_entries: previous.map_or_else(
+                || list.keys().copied().collect(),
+                |previous| previous.earlier_entries.clone(),
+            ),
             ..self.clone()
         }))
     }
@@ -371,6 +383,13 @@ impl Compilation for Acl {
         // The definition does not name the type of the path. An entry for a directory needs `x` to be of use.
         let is_directory = self.permissions.is_some_and(|permissions| permissions & 1 != 0);
         let required = self.required_mode(rules.mode().or_else(|| rules.mode_in_tree(&self.path, is_directory))?)?;
+        // A file whose mode has `x` can be meant too.
+        if rules.mode().is_none()
+            && is_directory
+            && let Some(mode) = rules.mode_in_tree(&self.path, false)
+        {
+            self.required_mode(mode)?;
+        }
         Some((
             format!("needs permissions that the mode of {} removes", owner.id().ok()?),
             format!("set the mode {required}, because its group bits limit all ACL entries"),

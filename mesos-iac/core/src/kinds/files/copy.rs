@@ -123,8 +123,9 @@ impl CopiedPath {
         let items = match system.entry(&self.path)?.map(|entry| entry.kind) {
             Some(PathKind::Directory) if !exists(system, &self.from)? => {
                 return Err(Error::message(format!(
-                    "cannot remove the copy {}: its source {} is gone, and only the source shows which files were copied; restore it, \
- or run `forget` to keep the copy",
+                    "cannot remove the copy {}: its source {} is gone, and only the source \
+                     shows which files were copied; restore it, \
+                     or run `forget` to keep the copy",
                     self.path, self.from
                 )));
             }

@@ -303,7 +303,10 @@ impl File {
         } else {
             None
         };
-        let inherited = original.map(|original| self.attributes_or(original.mode, original.owner, original.group));
+        // A replacement must not inherit the set-ID bits.
+        let plain = |mode: Mode| Mode::new(mode.bits() & 0o777).ok();
+        let inherited =
+            original.map(|original| self.attributes_or(original.mode.and_then(plain), original.owner, original.group));
         compare_attributes(diff, current, inherited.as_ref().unwrap_or(&self.attributes), system)?;
         if self.manages_immutable_flag(system) && (current.is_none() || system.flags(&self.path)? & IMMUTABLE == 0) {
             diff.push("immutable", current.map(|_| false), true);

@@ -64,8 +64,8 @@ impl SharedConfig {
     }
 }
 
-/// Returns the files next to `path` that no resource manages. Managed files are left out, because the run may still
-/// change or remove them.
+/// Returns the files next to `path` that no resource manages. Managed, edited and orphaned files are left out, because
+/// the run may still change or remove them.
 pub(in crate::kinds) fn unmanaged_siblings(
     path: &AbsPath,
     system: &dyn ReadSystem,
@@ -78,7 +78,7 @@ pub(in crate::kinds) fn unmanaged_siblings(
         .filter(|name| is_word(name, "_-.+@"))
         .filter_map(|name| directory.join(name).ok());
     Ok(files
-        .filter(|file| file != path && !run.is_managed(&Effect::Path(file.clone())))
+        .filter(|file| file != path && !run.may_change_file(file))
         .collect())
 }
 

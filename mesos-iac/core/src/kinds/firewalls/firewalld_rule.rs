@@ -420,8 +420,9 @@ impl Converge for FirewalldRule {
             && self.check(system)? != Check::NoChange
         {
             return Err(Error::message(format!(
-                "cannot close {}: firewalld before 0.9 cannot split the open range that contains it; remove that range, and declare \
- its other ports",
+                "cannot close {}: firewalld before 0.9 cannot split the open range that \
+                 contains it; remove that range, and declare \
+                 its other ports",
                 self.name
             )));
         }

@@ -7,6 +7,9 @@ use crate::kinds::prelude::*;
 /// Directory of the rule files.
 const RULES_DIRECTORY: &str = "/etc/mesos-iac-nftables";
 
+/// Directory of the drop-ins that load the tables again after `nftables.service` has flushed them.
+const DROP_IN_DIRECTORY: &str = "/etc/systemd/system/nftables.service.d";
+
 /// Name of the diff property for the table in the running kernel.
 const RUNNING_TABLE_PROPERTY: &str = "now";
 
@@ -187,7 +190,7 @@ WantedBy=sysinit.target
 
     fn drop_in_path(&self) -> String {
         let table = self.table.replace(' ', "-");
-        format!("/etc/systemd/system/nftables.service.d/mesos-iac-{table}.conf")
+        format!("{DROP_IN_DIRECTORY}/mesos-iac-{table}.conf")
     }
 
     /// Returns the path of the symlink that enables the table's systemd unit.
@@ -250,19 +253,11 @@ WantedBy=sysinit.target
         for path in self.all_paths()?.iter().rev() {
             system.remove(path)?;
         }
+        if let Some(directory) = empty_directory(system, RULES_DIRECTORY) {
+            system.remove(&directory)?;
+        }
         Ok(system.reload_units()?)
     }
-}
-
-/// Creates the missing parent directories of `path`.
-fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
-    if let Some(directory) = path.parent()
-        && system.entry(&directory)?.is_none()
-    {
-        create_parents(system, &directory)?;
-        system.create_directory(&directory, &PathAttributes::default())?;
-    }
-    Ok(())
 }
 
 impl Converge for NftablesTable {
@@ -339,6 +334,10 @@ impl Converge for NftablesTable {
         (!self.files.is_empty()).then(|| Box::new(absent) as _)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn verification(&self) -> Option<&dyn Verification> {
         Some(self)
     }
@@ -350,6 +349,12 @@ impl Converge for NftablesTable {
         let paths = self.all_paths().unwrap_or_default();
         effects.writes.extend(paths.into_iter().map(Effect::Path));
         effects
+    }
+}
+
+impl Pruning for NftablesTable {
+    fn leftover(&self, system: &dyn ReadSystem) -> Option<AbsPath> {
+        empty_directory(system, DROP_IN_DIRECTORY)
     }
 }
 

@@ -174,6 +174,12 @@ impl KernelModule {
     }
 }
 
+impl Pruning for KernelModule {
+    fn leftover(&self, system: &dyn ReadSystem) -> Option<AbsPath> {
+        empty_directory(system, "/etc/modprobe.d").or_else(|| empty_directory(system, "/etc/modules-load.d"))
+    }
+}
+
 impl Converge for KernelModule {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
@@ -216,6 +222,10 @@ impl Converge for KernelModule {
                 files: self.files.each_ref().map(|file| File::absent_at(file.path().clone())),
             }) as _
         })
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -445,7 +445,15 @@ impl Converge for Alternative {
         true
     }
 
-    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+    fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        // Pruning would delete a link that was made by hand.
+        if let Some(link) = &self.link
+            && let Some(PathKind::Symlink(target)) = system.entry(link)?.map(|entry| entry.kind)
+            && !target.starts_with(LINK_DIRECTORY)
+            && self.read_group(system)?.choices.is_empty()
+        {
+            return Ok(false);
+        }
         Ok(match self.state {
             DesiredState::Selected | DesiredState::Auto if self.link.is_some() => diff.has(REGISTERED_PROPERTY),
             state => state == DesiredState::Selected && diff.has(MODE_PROPERTY),

@@ -52,8 +52,8 @@ pub struct DpkgDivertBuilder {
     /// Ensures that the path is not diverted.
     #[param(absent)]
     present: bool,
-    /// With `.absent()`, deletes the file that took the place of the diverted one. This happens once, when the diversion
-    /// is removed.
+    /// With `.absent()`, deletes the file that took the place of the diverted one. This happens once, when the
+    /// diversion is removed.
     #[param(method = delete_own_file)]
     deletes_own_file: bool,
     deferred_error: DeferredError,
@@ -247,7 +247,8 @@ impl Converge for DpkgDivert {
 }
 
 impl Verification for DpkgDivert {
-    /// Rejects a path that dpkg knows under its other name, with or without `/usr`. Upgrades would ignore the diversion.
+    /// Rejects a path that dpkg knows under its other name, with or without `/usr`. Upgrades would ignore the
+    /// diversion.
     fn test_change(&self, system: &dyn ReadSystem, _: &Diff, _: &RunContext<'_>) -> Result<()> {
         let path = self.path.as_str();
         let alias = path

@@ -297,8 +297,9 @@ impl PipPackage {
                 if self.present && actual.starts_with("python3.") && !actual.starts_with(version.trim_end_matches('t'))
                 {
                     return Err(Error::message(format!(
-                        "cannot use the environment {path}: it was created for {version}, but its interpreter is now {actual}; remove the \
- directory, so that the next run creates it again"
+                        "cannot use the environment {path}: it was created for {version}, but \
+                         its interpreter is now {actual}; remove the \
+                         directory, so that the next run creates it again"
                     )));
                 }
                 let own = |library| path.join(&format!("{library}/{version}/site-packages"));

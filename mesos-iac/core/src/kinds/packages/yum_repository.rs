@@ -271,17 +271,6 @@ impl YumRepository {
     }
 }
 
-/// Creates the missing parent directories of `path`. SUSE, for example, has no `/etc/pki/rpm-gpg`.
-fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
-    if let Some(parent) = path.parent()
-        && system.entry(&parent)?.is_none()
-    {
-        create_parents(system, &parent)?;
-        system.create_directory(&parent, &PathAttributes::default())?;
-    }
-    Ok(())
-}
-
 impl Converge for YumRepository {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();

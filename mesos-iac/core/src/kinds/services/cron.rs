@@ -91,7 +91,7 @@ fn validate_user(user: &str) -> Result<String> {
     validate_account_name(user)
 }
 
-/// Validates a command and escapes it for the crontab. cron treats an unescaped `%` as the end of the command. It reads
+/// Escapes a command for the crontab. cron treats an unescaped `%` as the end of the command. Debian's cron reads
 /// `\%` as `%` and `\\` as `\`, and keeps all other backslashes.
 fn escape_command(line: &str, is_cronie: bool) -> Result<String> {
     let mut escaped = String::with_capacity(line.len());

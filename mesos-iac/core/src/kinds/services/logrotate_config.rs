@@ -26,9 +26,13 @@ pub(in crate::kinds) fn test_file(
     system: &dyn ReadSystem,
     run: &RunContext<'_>,
 ) -> Result<()> {
+    let is_skipped = |file: &AbsPath| SKIPPED_NAMES.iter().any(|part| file.file_name().contains(part));
+    if SKIPPED_NAMES.iter().any(|ending| path.file_name().ends_with(ending)) {
+        return Ok(());
+    }
     let (mut before, mut after) = (String::new(), String::from("\n"));
     for file in unmanaged_siblings(path, system, run)? {
-        if !SKIPPED_NAMES.iter().any(|part| file.file_name().contains(part)) {
+        if !is_skipped(&file) {
             let text = if file < *path { &mut before } else { &mut after };
             text.extend(["include ", file.as_str(), "\n"]);
         }
@@ -47,7 +51,8 @@ pub(in crate::kinds) fn test_file(
         && let Some(log) = found.difference(&duplicates(b"")?).next()
     {
         return Err(Error::message(format!(
-            "cannot write {path}: logrotate reports a duplicate log entry for {log}; remove the log here, or manage the \
+            "cannot write {path}: logrotate reports a duplicate log entry for \
+                 {log}; remove the log here, or manage the \
              other file in /etc/logrotate.d that lists it"
         )));
     }
@@ -68,7 +73,11 @@ pub(in crate::kinds) fn warnings(path: &AbsPath, declared: &str, system: &dyn Re
             &["systemctl", "show", "--property=TimersCalendar", "logrotate.timer"],
         )?;
         if !timer.contains(" *:") {
-            warnings.push("`hourly` has no effect, because logrotate does not start every hour; set `OnCalendar=hourly` in a drop-in of `logrotate.timer`".to_owned());
+            warnings.push(
+                "`hourly` has no effect, because logrotate does not start every hour; \
+                 set `OnCalendar=hourly` in a drop-in of `logrotate.timer`"
+                    .to_owned(),
+            );
         }
     }
     Ok(warnings)

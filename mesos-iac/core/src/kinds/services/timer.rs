@@ -133,10 +133,9 @@ impl Declare for TimerBuilder {
     fn build(self, host: &HostView<'_>) -> Result<File> {
         self.deferred_error.check()?;
         let version = host.os().and_then(|os| os.version.as_deref()?.split('.').next());
-        if let Some(times) = self
-            .schedule_with_range
-            .filter(|_| host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2")))
-        {
+        if let Some(times) = self.schedule_with_range.filter(|_| {
+            self.file.is_present() && host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2"))
+        }) {
             return Err(invalid_error(
                 "timer schedule",
                 &times,

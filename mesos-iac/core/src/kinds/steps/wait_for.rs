@@ -37,7 +37,7 @@ enum WaitCondition {
         status: u16,
         /// True if the URL names `localhost`, which has an IPv6 address too.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        is_localhost: bool,
+        url_names_localhost: bool,
     },
     Present(AbsPath),
     Absent(AbsPath),
@@ -191,7 +191,7 @@ fn parse_http_condition(url: &str, status: u16) -> Result<WaitCondition> {
         address,
         path,
         status,
-        is_localhost: server.starts_with("localhost"),
+        url_names_localhost: server.starts_with("localhost"),
     })
 }
 
@@ -271,7 +271,7 @@ impl WaitFor {
                 address,
                 path,
                 status,
-                is_localhost,
+                url_names_localhost,
             } => {
                 let get = |address, target| {
                     system.http_get(&HttpQuestion {
@@ -281,7 +281,7 @@ impl WaitFor {
                         time_out: timeout,
                     })
                 };
-                let response = if *is_localhost && !system.is_simulated() {
+                let response = if *url_names_localhost && !system.is_simulated() {
                     let url = format!("http://localhost:{}{path}", address.port());
                     get(*address, url.clone())
                         .or_else(|error| get((Ipv6Addr::LOCALHOST, address.port()).into(), url).map_err(|_| error))?

@@ -511,8 +511,8 @@ impl Mount {
         }
     }
 
-    /// Returns whether a path in `/etc/fstab` is the mount point, possibly through a link. Only the parents are resolved,
-    /// because a look at a mount point can hang if its file server does not respond.
+    /// Returns whether a path in `/etc/fstab` is the mount point, possibly through a link. Only the parents are
+    /// resolved, because a look at a mount point can hang if its file server does not respond.
     fn is_mount_point(&self, target: &str, system: &dyn ReadSystem) -> bool {
         let parent = |path: &AbsPath| system.resolve(&path.parent()?).ok();
         AbsPath::new(target).is_ok_and(|target| {

@@ -352,7 +352,11 @@ impl Verification for Swap {
                 )
                 && size > used * 1024 + MEBIBYTE
             {
-                warnings.push(format!("the device has grown to {}, but its swap area has not; run `swapoff` and `mkswap` for it, and apply again", format_size(size)));
+                warnings.push(format!(
+                    "the device has grown to {}, but its swap area has not; run `swapoff` \
+                 and `mkswap` for it, and apply again",
+                    format_size(size)
+                ));
             }
         }
         Ok(warnings)

@@ -186,9 +186,11 @@ impl Converge for VolumeGroup {
 
 fn describe_occupied_device(content: &str) -> String {
     match content {
-"LVM2_member" => "it is a physical volume that LVM does not list; import its group with `vgimportdevices`, or check the filters in lvm.conf".to_owned(),
-_ => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
-}
+        "LVM2_member" => "it is a physical volume that LVM does not list; import its group with \
+                 `vgimportdevices`, or check the filters in lvm.conf"
+            .to_owned(),
+        _ => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
+    }
 }
 
 #[cfg(test)]

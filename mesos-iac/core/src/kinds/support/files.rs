@@ -72,6 +72,12 @@ pub(in crate::kinds) fn require_writable(system: &dyn ReadSystem, path: &str) ->
     Ok(system.require_changeable(&system.resolve(&AbsPath::new(path)?)?, PathChange::Write)?)
 }
 
+/// Returns `path` if it is a directory without entries.
+pub(in crate::kinds) fn empty_directory(system: &dyn ReadSystem, path: &str) -> Option<AbsPath> {
+    let path = AbsPath::new(path).ok()?;
+    system.list(&path).ok()??.is_empty().then_some(path)
+}
+
 /// Creates the missing directories above a path.
 pub(in crate::kinds) fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
     match path.parent() {

@@ -155,7 +155,8 @@ impl CaCertificate {
             let link = system.entry(&AbsPath::new(format!("/etc/ssl/certs/{}.pem", self.name))?)?;
             return Ok(link.is_some_and(|link| link.kind == PathKind::Symlink(self.file.path().to_string())));
         }
-        // The other stores keep no trace of the file's name. But deleting the file has changed the time of its directory.
+        // The other stores keep no trace of the file's name. But deleting the file has changed the time of its
+        // directory.
         let is_newer = run_read_only(
             system,
             &["test", self.store.directory(), "-nt", self.store.bundle_path()],

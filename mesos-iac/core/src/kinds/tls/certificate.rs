@@ -300,7 +300,8 @@ impl Converge for Certificate {
             if !self.has_declared_issuer(&current, system)? {
                 if !self.appended_text(system)?.trim().is_empty() {
                     return Err(Error::message(format!(
-                        "cannot change the issuer of {path}: the certificates that are appended to it would be lost or wrong; remove them"
+                        "cannot change the issuer of {path}: the certificates that are appended \
+                         to it would be lost or wrong; remove them"
                     )));
                 }
                 let issuer = self

@@ -224,7 +224,8 @@ impl Profile {
         }
         if self.subject().all(|(field, _)| field != "CN") {
             return Err(Error::message(format!(
-                "missing subject: a common name has at most {MAX_COMMON_NAME_BYTES} characters, so no name fits; add `.common_name(…)`"
+                "missing subject: a common name has at most {MAX_COMMON_NAME_BYTES} \
+                 characters, so no name fits; add `.common_name(…)`"
             )));
         }
         for (field, _) in &self.fields {

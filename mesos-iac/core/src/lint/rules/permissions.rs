@@ -72,7 +72,7 @@ fn check_permissions(cx: &LintCx<'_>) {
                 continue;
             };
             if let Some(mode) =
-                mode.filter(|mode| [100, 111, 200, 300, 311, 404, 410, 411, 500, 501, 505, 510].contains(&mode.bits()))
+                mode.filter(|mode| [100, 111, 200, 300, 311, 404, 410, 411, 500, 501, 510].contains(&mode.bits()))
             {
                 let message = format!("{path} gets the mode {mode}, which is {} in decimal", mode.bits());
                 let finding = DECIMAL_MODE.finding(message).on(host.name()).of(&entry.id);

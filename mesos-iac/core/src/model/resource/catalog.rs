@@ -73,7 +73,7 @@ impl Entry {
     /// Returns a digest that covers the desired state and the values of the resource's secrets. The digest changes when
     /// a secret is rotated.
     ///
-    /// Without secrets, the result equals [`Entry::digest`]. With secrets, it is `DIGEST:KEY:VALUES`: that digest, a
+    /// Without secrets, the result equals [`Entry::digest`]. With secrets, it is `DIGEST:KEY:VALUES` (with `:plain` if no value is a secret): that digest, a
     /// short hash of `key`, and an HMAC of the secret values under `key`. Computing the HMAC requires `key`, so an
     /// attacker who has only the result cannot use it to check guesses of a secret.
     pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem, key: &[u8]) -> Option<String> {

@@ -46,8 +46,8 @@ pub enum Effect {
     Permissions(AbsPath),
     /// The `chattr` attributes of a file or directory.
     Flags(AbsPath),
-    /// The file system that is mounted at a path. A resource that reads this effect comes after all mounts at, above and
-    /// below the path.
+    /// The file system that is mounted at a path. A resource that reads this effect comes after all mounts at, above
+    /// and below the path.
     Mount(AbsPath),
     /// Any other setting that only one resource may manage. The text describes the setting, such as `default locale`.
     Setting(String),

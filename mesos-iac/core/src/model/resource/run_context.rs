@@ -1,16 +1,40 @@
+use crate::kinds::File;
 use crate::model::{Catalog, Effect, RefreshAction};
+use crate::model::{Entry, Ledger};
+use crate::words::AbsPath;
 use std::collections::HashSet;
 
 /// The objects on a host that a catalog's resources manage, such as paths, users and units.
 #[derive(Debug, Default)]
-pub(crate) struct ManagedObjects(HashSet<Effect>);
+pub(crate) struct ManagedObjects {
+    declared: HashSet<Effect>,
+    /// Files whose content the catalog declares or edits, and orphaned files.
+    touched_files: HashSet<String>,
+}
 
 impl ManagedObjects {
-    pub(crate) fn from_catalog(catalog: &Catalog) -> Self {
+    pub(crate) fn new(catalog: &Catalog, ledger: &Ledger) -> Self {
         let writes = catalog
             .resources()
             .flat_map(|entry| entry.resource.behavior().effects().writes);
-        Self(writes.collect())
+        let declared: HashSet<Effect> = writes.collect();
+        let written = declared.iter().filter_map(|effect| match effect {
+            Effect::Path(path) | Effect::FilePart(path, _) => Some(path.as_str()),
+            _ => None,
+        });
+        let keys = ledger.owned.keys().map(|id| id.key.as_str());
+        let mut touched_files: HashSet<String> = written
+            .chain(keys.filter(|key| key.starts_with('/')))
+            .map(ToOwned::to_owned)
+            .collect();
+        let files = catalog.resources().filter_map(Entry::as_kind::<File>);
+        for file in files.filter(|file| file.is_present() && file.content().is_none()) {
+            touched_files.remove(file.path().as_str());
+        }
+        Self {
+            declared,
+            touched_files,
+        }
     }
 }
 
@@ -29,7 +53,12 @@ impl<'r> RunContext<'r> {
     /// Returns whether any resource of the host manages `part`, such as a path or a unit.
     #[must_use]
     pub fn is_managed(&self, part: &Effect) -> bool {
-        self.managed.0.contains(part)
+        self.managed.declared.contains(part)
+    }
+
+    /// Returns whether the run may change or prune a file.
+    pub(crate) fn may_change_file(&self, path: &AbsPath) -> bool {
+        self.managed.touched_files.contains(path.as_str())
     }
 
     /// Returns the refresh that this resource will get because other resources change.

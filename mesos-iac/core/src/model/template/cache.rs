@@ -13,6 +13,9 @@ const MAX_CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// Estimated overhead of a cache entry in bytes, excluding its variables and its rendered content.
 const ENTRY_OVERHEAD_BYTES: u64 = 256;
 
+/// Number of hosts on which a template may exceed a limit before it is no longer rendered.
+const MAX_ENDLESS_RENDERS: usize = 3;
+
 /// The cache key: the identity of a template, and its variables as JSON.
 type CacheKey = (SourceKey, Vec<u8>);
 
@@ -25,7 +28,7 @@ struct Cache {
 thread_local! {
     static CACHE: RefCell<Cache> = RefCell::default();
     /// The templates that have exceeded a limit in the current compilation. `None` outside of a compilation.
-    static STOPPED: RefCell<Option<HashMap<SourceKey, TemplateError>>> = const { RefCell::new(None) };
+    static STOPPED: RefCell<Option<HashMap<SourceKey, Vec<TemplateError>>>> = const { RefCell::new(None) };
 }
 
 impl Cache {
@@ -51,19 +54,25 @@ pub(super) fn render_cached(
     if let Some(content) = CACHE.with_borrow(|cache| cache.contents.get(&key).cloned()) {
         return Ok(content);
     }
-    if let Some(error) = STOPPED.with_borrow(|stopped| stopped.as_ref()?.get(&key.0).cloned()) {
+    if let Some(error) =
+        STOPPED.with_borrow(|stopped| stopped.as_ref()?.get(&key.0)?.get(MAX_ENDLESS_RENDERS - 1).cloned())
+    {
         return Err(error);
     }
     let content = render(source, context).inspect_err(|error| {
         if matches!(error, TemplateError::TooLarge { .. }) {
-            STOPPED.with_borrow_mut(|stopped| stopped.as_mut()?.insert(source.key(), error.clone()));
+            STOPPED.with_borrow_mut(|stopped| {
+                if let Some(stopped) = stopped {
+                    stopped.entry(source.key()).or_default().push(error.clone());
+                }
+            });
         }
     })?;
     CACHE.with_borrow_mut(|cache| cache.insert(key, &content));
     Ok(content)
 }
 
-/// Runs a compilation. A template that exceeds a limit on one host then fails on the later hosts at once, because it
+/// Runs a compilation. A template that exceeds a limit on three hosts then fails on the later hosts at once, because it
 /// takes seconds to reach the limit.
 pub(crate) fn stopping_endless_templates<T>(compile: impl FnOnce() -> T) -> T {
     let outer = STOPPED.replace(Some(HashMap::new()));
@@ -104,17 +113,20 @@ mod tests {
     }
 
     #[test]
-    fn endless_template_is_rendered_once_in_a_compilation() {
+    fn endless_template_is_given_up_after_three_hosts() {
         let source = TemplateSource {
             name: "t",
-            text: "{% for a in range(n) %}{% for b in range(n) %}{% for c in range(n) %}{{ 'x' * 9999 }}{% endfor %}{% endfor %}{% endfor %}",
+            text: "{% for a in range(n) %}{% for b in range(n) %}{% for c in range(n) \
+                 %}{{ 'x' * 9999 }}{% endfor %}{% endfor %}{% endfor %}",
             includes: &[],
         };
         let render = |n: u32| render_cached(&source, &[("n", n.into())]);
         stopping_endless_templates(|| {
             assert!(matches!(render(999), Err(TemplateError::TooLarge { .. })));
-            assert!(matches!(render(0), Err(TemplateError::TooLarge { .. })));
+            assert_eq!(render(0).unwrap(), Content::text(""));
+            assert!(render(998).is_err() && render(997).is_err());
+            assert!(matches!(render(1), Err(TemplateError::TooLarge { .. })));
         });
-        assert_eq!(render(0).unwrap(), Content::text(""));
+        assert!(render(1).is_ok());
     }
 }
