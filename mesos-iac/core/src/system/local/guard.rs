@@ -117,7 +117,7 @@ pub(super) fn remove_revert_unit(files: &Files) -> Result<()> {
 fn revert_unit_text(program: &str) -> String {
     // At boot, the revert must run before the firewall, network and SSH services start. Otherwise they would load the
     // unconfirmed configuration, which could block access to the host. `Before=sysinit.target` is not enough, because
-    // these services may start earlier than that target.
+    // these services may start earlier than that target. If `local-fs.target` fails, `/` may still be read-only.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(
@@ -127,7 +127,7 @@ Description=Reverts an unconfirmed run of mesos-iac
 DefaultDependencies=no
 ConditionPathExists=/var/lib/mesos-iac/undo/armed.json
 RequiresMountsFor=/var/lib/mesos-iac /etc {program}
-After=local-fs.target
+After=local-fs.target systemd-remount-fs.service
 Before={services} sysinit.target shutdown.target
 Conflicts=shutdown.target
 
