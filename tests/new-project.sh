@@ -58,6 +58,7 @@ without_warnings cargo run --quiet -- apply --sandbox target/sandbox
 
 echo '== agents'
 block 'use mesos_iac::kinds::support' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
+echo 'use lab as _;' >>src/main.rs
 mkdir src/bin
 block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
 sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
@@ -66,11 +67,16 @@ cargo add --quiet serde@1 --features derive
 without_warnings run_block 'cargo install' guide/custom-kinds
 grep -q '"site.hosts-entry":1' "$place/output"
 without_warnings target/installed/bin/lab check
-without_warnings run_block 'RUSTFLAGS="-C target-feature=+crt-static" cargo install --locked --path' reference/agents
+# To save time, build the static agent without optimization.
+XDG_CACHE_HOME=$place/cache CARGO_PROFILE_AGENT_OPT_LEVEL=0 CARGO_PROFILE_AGENT_LTO=off CARGO_PROFILE_AGENT_CODEGEN_UNITS=16 \
+    without_warnings target/installed/bin/lab build-agent
+static_agent=$(sed -n 's/^built the agent for [^:]*: //p' "$place/output")
+[[ $(readelf --program-headers "$static_agent") != *INTERP* ]]
+"$static_agent" kinds | grep -q site.hosts-entry
 # Each executable contains digests of the library sources that it was built from, and the program `lab` rejects an agent
 # whose digests differ from its own. Check that building an agent with other features does not change them.
 digests=$(source_digests target/installed/bin/lab)
-for agent in target/agent/bin/mesos-iac-agent target/installed/bin/lab-agent; do
+for agent in "$static_agent" target/installed/bin/lab-agent; do
     diff <(echo "$digests") <(source_digests "$agent")
 done
 

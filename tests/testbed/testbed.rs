@@ -54,6 +54,7 @@ impl Testbed {
         let seconds = env::var("MESOS_IAC_TESTBED_TIMEOUT").map_or(Ok(120), |text| text.parse());
         let seconds = seconds.map_err(|_| "invalid MESOS_IAC_TESTBED_TIMEOUT: expected a number of seconds")?;
         let lab = Lab::new(self.directory.join("labs").join(name))?.boot_timeout(Duration::from_secs(seconds));
+        let lab = lab.durable(env::var_os("MESOS_IAC_TESTBED_DURABLE").is_some());
         let namespace = lab.namespace_file();
         Ok(lab.single_subnet(&HostName::new(
             &namespace.file_name().unwrap_or_default().to_string_lossy(),

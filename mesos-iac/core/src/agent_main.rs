@@ -1,7 +1,7 @@
 //! Entry point of the agent. The agent is either the standalone `mesos-iac-agent` or a user's cluster program. Both act
 //! as the agent if their first argument is an agent command, such as `agent` or `guard`.
 
-use crate::agent::{Machinery, revert_at_boot, revert_unless_confirmed, serve};
+use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
 use crate::state::STATE_DIRECTORY;
 use crate::system::local::{LocalSystem, disable_core_dumps};
@@ -118,6 +118,9 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
     }
     match first.to_str()? {
         "agent" => Some(without_core_dumps(|| {
+            if std::env::var_os(TRACE_VARIABLE).is_some() {
+                crate::system::local::trace::enable();
+            }
             serve(std::io::stdin(), std::io::stdout(), &LocalMachine);
             ExitCode::SUCCESS
         })),

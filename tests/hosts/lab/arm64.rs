@@ -7,7 +7,6 @@ use crate::program::Program;
 use crate::support::repository;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 
 const HOST: &str = "login";
 
@@ -33,31 +32,32 @@ fn tools_directory() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("arm64")
 }
 
-fn agent() -> &'static Path {
-    static AGENT: OnceLock<PathBuf> = OnceLock::new();
-    AGENT.get_or_init(|| {
-        let mut install = Command::new(repository().join("tests/hosts/lab/arm64-tools.sh"));
-        let installed = install
-            .arg(tools_directory())
-            .stderr(Stdio::inherit())
-            .output()
-            .unwrap();
-        assert!(installed.status.success(), "cannot install the tools for arm64");
-        // Build the agent without optimization to save time.
-        builds::build(
-            builds::cargo("agent-arm64")
-                .arg("--target-dir")
-                .arg(tools_directory())
-                .env("RUSTC", String::from_utf8(installed.stdout).unwrap())
-                .env("CARGO_PROFILE_AGENT_OPT_LEVEL", "0")
-                .env("CARGO_PROFILE_AGENT_LTO", "off")
-                .env("CARGO_PROFILE_AGENT_CODEGEN_UNITS", "16"),
-        )
-    })
+/// Returns the cache directory of the cluster program, in which `build-agent` stores the agent.
+fn cache() -> String {
+    tools_directory().join("cache").display().to_string()
 }
 
 pub(super) fn build_agent() {
-    agent();
+    let mut install = Command::new(repository().join("tests/hosts/lab/arm64-tools.sh"));
+    let installed = install
+        .arg(tools_directory())
+        .stderr(Stdio::inherit())
+        .output()
+        .unwrap();
+    assert!(installed.status.success(), "cannot install the tools for arm64");
+    // Build the agent without optimization to save time.
+    let built = Command::new(builds::clusters())
+        .args(["build-agent", "--arch", "aarch64"])
+        .current_dir(repository())
+        .env("CLUSTER", "ordinary")
+        .env("XDG_CACHE_HOME", cache())
+        .env("RUSTC", String::from_utf8(installed.stdout).unwrap())
+        .env("CARGO_PROFILE_AGENT_OPT_LEVEL", "0")
+        .env("CARGO_PROFILE_AGENT_LTO", "off")
+        .env("CARGO_PROFILE_AGENT_CODEGEN_UNITS", "16")
+        .output()
+        .unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
 }
 
 pub(super) fn agent_applies_a_definition_under_qemu(bed: &Bed) {
@@ -66,7 +66,7 @@ pub(super) fn agent_applies_a_definition_under_qemu(bed: &Bed) {
     bed.run_on(HOST, EMULATE_ARM64);
 
     // The definition declares no architecture, so the cluster program must ask the host for it to choose an agent. The
-    // native agent is listed first, so that simply taking the first agent fails the test.
+    // native agent is the preferred one, so that simply taking the first agent fails the test.
     let native_only = Program::cluster(bed, "ordinary")
         .with_options([
             "--inputs",
@@ -76,12 +76,12 @@ pub(super) fn agent_applies_a_definition_under_qemu(bed: &Bed) {
             "--format",
             "json",
         ])
-        .with_options(["--agent", builds::clusters().to_str().unwrap()])
         .limit(&[HOST]);
     native_only
         .run(&["plan"], 4)
-        .assert_output_contains("no mesos-iac agent for aarch64");
-    let program = native_only.with_agent(agent());
+        .assert_output_contains("no mesos-iac agent for aarch64")
+        .assert_output_contains("`build-agent --arch aarch64`");
+    let program = native_only.with_env_var("XDG_CACHE_HOME", &cache());
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("agent_uploaded");

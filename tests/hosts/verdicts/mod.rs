@@ -38,6 +38,7 @@ pub(crate) fn groups() -> Vec<Group> {
         });
         groups.push(match *name {
             "files" => group.quick_tests(&["plan_hides_secret_of_earlier_run"]),
+            "services" => group.quick_tests(&["independent_services_start_together"]),
             _ => group,
         });
     }

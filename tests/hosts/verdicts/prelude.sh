@@ -12,6 +12,16 @@ pg() { runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1 -d "${2:-postgres}" 
 
 my() { mysql -NBe "$1"; }
 
+# usage: scripts PREPARATION SERVICE...
+scripts() {
+    preparation=$1
+    shift
+    for name; do
+        echo "$preparation" >"/srv/$name.pre"
+        echo 'exec sleep infinity' >"/srv/$name.main"
+    done
+}
+
 # usage: wheel NAME VERSION [METADATA-LINE...]
 wheel() {
     packages python3-venv

@@ -1,12 +1,15 @@
 #!/bin/bash
-# Measures how long `apply` takes for the reference workload, compared with only connecting to the same hosts. Creates
-# the hosts and removes them afterwards. Must run as root, after `tests/images/install.sh`.
+# Measures how long `apply` takes for the reference workload, compared with the floor: the shell script of floor.sh,
+# which does only the unavoidable work. Creates the hosts and removes them afterwards. Must run as root, after
+# `tests/images/install.sh`.
 #
 # usage: bench.sh [FIGURE [GROUP...]]
 #
 # FIGURE selects the measurement:
 #
-#   ten       on ten hosts: first runs, runs after an edit of the definition, and runs that change nothing (default)
+#   ten       on ten hosts: first runs, runs after an edit of the definition, and runs that change nothing (default).
+#             Also with a round trip of 50 ms, and on one host with ten services or after another program's writes
+#   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
 #             debug build and no separate agent
@@ -17,11 +20,12 @@ set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../../.."
 readonly FIGURE=${1:-ten} SOURCE=$HERE/reference_workload.rs
-# Number of times that a first run and an edit are measured. Each first run needs a reset of the hosts.
-readonly FIRST_RUNS=3 EDITS=7
+# Number of times that a first run, an edit and a run without changes are measured.
+readonly FIRST_RUNS=5 EDITS=7 IDLE_RUNS=15
+export MESOS_IAC_TESTBED_DURABLE=1
 
 case $FIGURE in
-    ten | edit) HOSTS=(bench-0-{0..9}) ;;
+    ten | peers | edit) HOSTS=(bench-0-{0..9}) ;;
     kinds) HOSTS=(bench-files bench-kinds) ;;
     hundred)
         HOSTS=(bench-2-{0..99})
@@ -42,15 +46,19 @@ executable_of() {
     "$@" --quiet --message-format json-render-diagnostics | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -n 1
 }
 
-# Arguments: LABEL STATUS COMMAND...
+# Arguments: CASE TOOL STATUS COMMAND...
 measure() {
-    testbed controller "$FLEET" time "$SCRATCH/samples" "$@"
+    testbed controller "$FLEET" time "$SCRATCH/samples" "$1|$2" "${@:3}"
 }
 
-# Like `measure`, but waits first, because systemd allows a service only five starts in ten seconds.
-measure_restart() {
-    sleep 2.5
-    measure "$@"
+# Runs a script on the hosts, without measuring it.
+on_hosts() {
+    testbed controller "$FLEET" ssh "$ADDRESSES" "$1"
+}
+
+# Arguments: CASE ARGUMENT...
+measure_floor() {
+    measure "$1" floor 0 "$FLEET" ssh "$ADDRESSES" "$("$HERE/floor.sh" "${@:2}")"
 }
 
 build_optimized() {
@@ -61,40 +69,108 @@ build_optimized() {
     APPLY=("$PROGRAM" apply "${OPTIONS[@]}")
 }
 
-reset_but_keep_agent() {
-    testbed reset "${HOSTS[@]}"
-    # `plan` uploads the agent and changes nothing else.
-    testbed controller "$PROGRAM" plan "${OPTIONS[@]}" >/dev/null
+# Removes the workload and the state. Arguments: conditions for `find` that limit the files of the state.
+undo() {
+    on_hosts "find /var/lib/mesos-iac -mindepth 1 -maxdepth 1 $* -exec rm -r {} + 2>/dev/null; $("$HERE/floor.sh" undo)"
+    sync
 }
 
-compare() {
-    testbed controller "${APPLY[@]}" >/dev/null
-    testbed controller "$FLEET" compare "$SCRATCH/samples" "$ADDRESSES" "${APPLY[@]}"
+# Arguments: CASE OPTION...
+measure_first_runs() {
+    for ((run = 1; run <= FIRST_RUNS; run++)); do
+        undo ! -name agents
+        measure_floor "$1" first
+        undo
+        measure "$1" 'with upload, not watched' 0 "${APPLY[@]}" "${@:2}" --set watch=false
+        undo ! -name agents
+        measure "$1" 'not watched' 0 "${APPLY[@]}" "${@:2}" --set watch=false
+        undo ! -name agents
+        measure "$1" watched 0 "${APPLY[@]}" "${@:2}"
+    done
+}
+
+# Arguments: CASE OPTION...
+measure_edits() {
+    for ((run = 1; run <= EDITS; run++)); do
+        # systemd allows a service only five starts in ten seconds.
+        on_hosts "systemctl reset-failed 'mesos-slave*'"
+        measure_floor "$1" edit "1$run"
+        sync
+        measure "$1" 'not watched' 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=2$run" --set watch=false
+        measure "$1" watched 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=3$run"
+    done
+}
+
+# Arguments: CASE COMMAND...
+measure_idle_runs() {
+    quietly testbed controller "${@:2}"
+    for ((run = 1; run <= IDLE_RUNS; run++)); do
+        measure_floor "$1" nothing
+        measure "$1" mesos-iac 0 "${@:2}" --detailed-exitcode
+    done
+}
+
+# Reaches the hosts through a proxy on loopback that delays each direction by 25 ms. The proxy ends by itself.
+measure_with_delay() (
+    sed s/198.18.0./127.0.0./g "$SCRATCH/inputs.toml" >"$SCRATCH/delayed.toml"
+    sed s/198.18.0./127.0.0./g "$MESOS_IAC_TESTBED_KNOWN_HOSTS" >"$SCRATCH/known_hosts"
+    "$TESTBED" controller "$FLEET" delay 25 "$ADDRESSES" </dev/null &
+    trap "kill $!" EXIT
+    sleep 1
+    ADDRESSES=${ADDRESSES//198.18.0./127.0.0.} MESOS_IAC_TESTBED_KNOWN_HOSTS=$SCRATCH/known_hosts
+    measure_idle_runs 'nothing to do, round trip of 50 ms' "$PROGRAM" apply --inputs "$SCRATCH/delayed.toml" \
+        --known-hosts "$SCRATCH/known_hosts" "${OPTIONS[@]:4}"
+)
+
+measure_after_foreign_writes() {
+    local case='one host: edit, not watched' edit=("${APPLY[@]}" --limit "${HOSTS[0]}" --detailed-exitcode --set watch=false)
+    for ((run = 1; run <= EDITS; run++)); do
+        sync
+        measure "$case" quiet 2 "${edit[@]}" --set "rev=4$run"
+        on_hosts 'dd if=/dev/zero of=/var/tmp/foreign bs=1M count=1024 status=none'
+        measure "$case" 'after 1 GB of another program' 2 "${edit[@]}" --set "rev=5$run"
+        on_hosts 'rm /var/tmp/foreign'
+    done
 }
 
 figure_ten() {
     build_optimized
-    for ((run = 1; run <= FIRST_RUNS; run++)); do
-        if ((run > 1)); then testbed reset "${HOSTS[@]}"; fi
-        measure 'first run, with upload of the agent' 0 "${APPLY[@]}"
-        reset_but_keep_agent
-        measure 'first run' 0 "${APPLY[@]}"
-        reset_but_keep_agent
-        measure 'first run, service not watched' 0 "${APPLY[@]}" --set watch=false
+    on_hosts 'systemctl stop cron'
+    # This also stores the compressed agent, as `build-agent` does.
+    quietly testbed controller "${APPLY[@]}"
+    measure_first_runs 'first run'
+    measure_edits edit
+    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    measure_with_delay
+    ADDRESSES=${ADDRESSES%%,*}
+    measure_after_foreign_writes
+    export SERVICES=10
+    measure_first_runs 'ten services on one host: first run' --limit "${HOSTS[0]}" --set services=10
+    measure_edits 'ten services on one host: edit' --limit "${HOSTS[0]}" --set services=10
+    "$FLEET" report "$SCRATCH/samples"
+}
+
+figure_peers() {
+    local peer
+    build_optimized
+    "$HERE/peers/run.sh" install "$SCRATCH/venv"
+    on_hosts 'apt-get install -y -qq --no-install-recommends python3 >/dev/null 2>&1'
+    quietly testbed controller "${APPLY[@]}"
+    measure_edits edit
+    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    for peer in ansible pyinfra; do
+        quietly testbed controller "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 6
+        measure edit $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
+        on_hosts 'grep -qx rev=7 /etc/mesos-slave/flag49 && systemctl --quiet is-active mesos-slave'
+        measure 'nothing to do' $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
     done
-    for ((run = 1; run <= EDITS; run++)); do
-        measure_restart 'edited definition' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=1$run"
-        measure_restart 'edited definition, service not watched' 2 "${APPLY[@]}" --detailed-exitcode --set "rev=2$run" \
-            --set watch=false
-        measure_restart 'B with `systemctl restart`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl restart mesos-slave'
-        measure 'B with `systemctl daemon-reload`' 0 "$FLEET" ssh "$ADDRESSES" 'systemctl daemon-reload'
-    done
-    compare
+    "$FLEET" report "$SCRATCH/samples"
 }
 
 figure_hundred() {
     build_optimized
-    compare
+    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    "$FLEET" report "$SCRATCH/samples"
 }
 
 # Arguments: HOST GROUP
@@ -125,7 +201,7 @@ figure_kinds() {
     quietly testbed exec bench-kinds -- bash -c "$(cat "$HERE/bench-kinds-host.sh")"
     first_run bench-files files
     files=("${RUN[@]}")
-    printf '%-44s %7s %7s %7s %7s\n' 'seconds for a second run; limit: 1.5 x files' min median max 'x files'
+    printf '%-64s %7s %7s %7s %7s\n' 'seconds for a second run; limit: 1.5 x files' min median max 'x files'
     for group in "${groups[@]}"; do
         if [[ $group == firewalld ]]; then
             quietly testbed exec bench-kinds -- sh -c \

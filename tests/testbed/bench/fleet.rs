@@ -1,14 +1,14 @@
 //! Benchmark of runs on test hosts. `bench.sh` creates the hosts and starts this program in their network.
 //!
-//! The benchmark compares an `apply` of the reference workload with a baseline, which only logs in to the same hosts
-//! with libssh2 and runs `true`. Both are timed from process start to exit. Each result is the `apply` duration divided
-//! by the baseline duration. Two more baselines run `systemctl` instead of `true`, to show how much time is spent in
-//! systemd.
+//! The benchmark compares an `apply` of the reference workload with the floor, which logs in to the same hosts with
+//! libssh2 and runs the script of `floor.sh`. Both are timed from process start to exit.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
     reason = "benchmarks print their results"
 )]
+
+mod delay;
 
 use mesos_iac::transport::{Method, Session, SshOptions, Target, run_on_ssh_thread};
 use std::error::Error;
@@ -18,20 +18,16 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of times that `compare_with_baseline` measures each command: the baseline, and an `apply` that changes
-/// nothing.
-const ROUNDS: usize = 15;
-
 /// Number of times that the subcommand `ratio` measures each of its two commands.
 const RATIO_ROUNDS: usize = 9;
 
 const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench/bench.sh, which creates the hosts
 
   time SAMPLES LABEL STATUS COMMAND…   run COMMAND, which must end with STATUS, and add its duration to the file SAMPLES
-  compare SAMPLES HOSTS COMMAND…       compare COMMAND, an `apply`, with the baseline for HOSTS (addresses separated by
-                                       commas), and print the results with those in SAMPLES
+  report SAMPLES                       print the samples, whose labels are CASE|TOOL, with the ratio to each case's first tool
+  delay MILLISECONDS HOSTS             forward port 22 of 127.0.0.N to that of each 198.18.0.N in HOSTS, with a delay
   ratio LABEL BASELINE… -- COMMAND…    run both commands in turn, and print the ratio of their medians
-  ssh HOSTS SCRIPT                     connect to HOSTS, log in and run SCRIPT
+  ssh HOSTS SCRIPT                     connect to HOSTS (addresses separated by commas), log in and run SCRIPT
 MESOS_IAC_TESTBED_KEY and MESOS_IAC_TESTBED_KNOWN_HOSTS contain the paths of the SSH key and the known hosts.";
 
 fn main() -> ExitCode {
@@ -40,7 +36,8 @@ fn main() -> ExitCode {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
         ["time", samples, label, status, command @ ..] => record_duration(Path::new(samples), label, status, command),
-        ["compare", samples, hosts, command @ ..] => compare_with_baseline(Path::new(samples), hosts, command),
+        ["report", samples] => print_report(Path::new(samples)),
+        ["delay", milliseconds, hosts] => delay::serve(milliseconds, hosts),
         ["ratio", label, commands @ ..] => print_ratio(label, commands),
         ["ssh", hosts, script] => run_on_hosts(hosts, script),
         _ => Err(USAGE.into()),
@@ -89,40 +86,16 @@ fn record_duration(samples: &Path, label: &str, status: &str, command: &[&str]) 
     Ok(())
 }
 
-fn compare_with_baseline(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
-    let own = std::env::current_exe()?;
-    let baseline = [
-        own.to_str().ok_or("fleet: the path of the program is not UTF-8")?,
-        "ssh",
-        hosts,
-        "true",
-    ];
-    let unchanged = [apply, &["--detailed-exitcode"]].concat();
-    let (mut unchanged_runs, mut baselines) = (Vec::new(), Vec::new());
-    // Run both commands once to warm the disk cache.
-    time_command(&unchanged, 0)?;
-    time_command(&baseline, 0)?;
-    for _ in 0..ROUNDS {
-        unchanged_runs.push(time_command(&unchanged, 0)?);
-        baselines.push(time_command(&baseline, 0)?);
-    }
-    let baselines = Row::new("B: connect, log in, `true`", baselines);
+fn print_report(samples: &Path) -> Result<()> {
+    let rows = read_rows(samples)?;
     println!(
-        "{:44} {:>7} {:>7} {:>7} {:>7}",
-        "seconds, whole processes", "min", "median", "max", "x B"
+        "{:64} {:>7} {:>7} {:>7} {:>7}",
+        "seconds, whole processes", "min", "median", "max", "ratio"
     );
-    baselines.print(&baselines);
-    let unchanged_runs = Row::new("A: nothing to do", unchanged_runs);
-    unchanged_runs.print(&baselines);
-    for row in read_rows(samples)? {
-        row.print(&baselines);
+    for row in &rows {
+        let has_same_case = |other: &&Row| other.label.split('|').next() == row.label.split('|').next();
+        row.print(rows.iter().find(has_same_case).unwrap_or(row));
     }
-    println!(
-        "fleet: nothing to do: {:.2} x the baseline (A {:.2} s, B {:.2} s, medians of {ROUNDS})",
-        unchanged_runs.median() / baselines.median(),
-        unchanged_runs.median(),
-        baselines.median()
-    );
     Ok(())
 }
 
@@ -176,7 +149,7 @@ impl Row {
             self.sample_at(self.samples.len().saturating_sub(1)),
         );
         println!(
-            "{:44} {least:7.3} {median:7.3} {most:7.3} {:7.2}",
+            "{:64} {least:7.3} {median:7.3} {most:7.3} {:7.2}",
             self.label,
             median / baseline.median()
         );

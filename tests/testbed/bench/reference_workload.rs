@@ -22,6 +22,9 @@ struct WorkloadAttributes {
     /// If true (the default), `apply` checks that the service keeps running after it starts.
     #[attr(default = true)]
     watch: bool,
+    /// Number of services. Each restarts when a flag file changes.
+    #[attr(default = 1)]
+    services: u32,
 }
 
 /// Template for one of the fifty flag files of the Mesos slave.
@@ -72,15 +75,22 @@ impl Declares for Slave {
                 ),
             );
         }
-        let unit = cx.add(
-            file("/etc/systemd/system/mesos-slave.service")
-                .content(template!("mesos-slave.service.j2", WorkloadAttributes)),
-        );
-        let mut slave = service("mesos-slave").enabled().running();
-        if !cx.get(WorkloadAttributes::WATCH)? {
-            slave = slave.watch_for(Duration::ZERO);
+        for number in 0..cx.get(WorkloadAttributes::SERVICES)? {
+            let name = if number == 0 {
+                "mesos-slave".to_owned()
+            } else {
+                format!("mesos-slave-{number}")
+            };
+            let unit = cx.add(
+                file(format!("/etc/systemd/system/{name}.service"))
+                    .content(template!("mesos-slave.service.j2", WorkloadAttributes)),
+            );
+            let mut slave = service(name).enabled().running();
+            if !cx.get(WorkloadAttributes::WATCH)? {
+                slave = slave.watch_for(Duration::ZERO);
+            }
+            cx.add(slave.restart_on((flags.clone(), unit)));
         }
-        cx.add(slave.restart_on((flags, unit)));
         cx.add(file("/etc/cron.d/bridge").content("* * * * * root /bin/true\n"));
         Ok(())
     }

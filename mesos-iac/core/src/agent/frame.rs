@@ -13,6 +13,9 @@ const MAX_BLOB_BYTES: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 /// Size of a frame header in bytes. The header contains the length and the type of the frame.
 const HEADER_SIZE: usize = 5;
 
+/// Type of a frame with compressed JSON. Only the controller sends such frames.
+const DEFLATED_JSON: u8 = b'D';
+
 /// A unit of data that the controller and the agent exchange. Each frame starts with a header: a four-byte big-endian
 /// length, followed by a one-byte type.
 #[derive(Clone, PartialEq, Eq)]
@@ -99,6 +102,24 @@ pub fn decode_header(header: [u8; HEADER_SIZE]) -> Result<(bool, usize), FrameEr
     Ok((frame_type == b'J', length))
 }
 
+/// Compresses the JSON in encoded frames. A request that exceeds the first window of TCP costs further round trips.
+#[cfg(feature = "controller")]
+pub(crate) fn deflate_frames(mut frames: &[u8]) -> Result<Vec<u8>, FrameError> {
+    const MIN_BYTES: usize = 4096;
+    let mut encoded = Vec::new();
+    while let Some(frame) = Frame::read(&mut frames)? {
+        match frame {
+            Frame::Json(json) if json.len() >= MIN_BYTES => {
+                let mut deflated = encode(&Frame::Json(miniz_oxide::deflate::compress_to_vec(&json, 1)))?;
+                deflated[4] = DEFLATED_JSON;
+                encoded.extend(deflated);
+            }
+            frame => encoded.extend(encode(&frame)?),
+        }
+    }
+    Ok(encoded)
+}
+
 impl Frame {
     /// Reads the next frame. Returns `None` at the end of the stream.
     ///
@@ -109,8 +130,11 @@ impl Frame {
         if read_fully(stream, &mut header)? == 0 {
             return Ok(None);
         }
-        let (is_json, length) = decode_header(header)?;
-        // Do not allocate `length` bytes in advance, because an invalid header could claim a huge length. Let the
+        let is_deflated = header[4] == DEFLATED_JSON;
+        if is_deflated {
+            header[4] = b'J';
+        }
+        let (is_json, length) = decode_header(header)?; // Do not allocate `length` bytes in advance, because an invalid header could claim a huge length. Let the
         // buffer grow as the bytes arrive.
         let mut bytes = Vec::new();
         stream
@@ -119,6 +143,10 @@ impl Frame {
             .map_err(|e| FrameError::Io(e.to_string()))?;
         if bytes.len() < length {
             return Err(FrameError::Truncated);
+        }
+        if is_deflated {
+            bytes = miniz_oxide::inflate::decompress_to_vec_with_limit(&bytes, MOST_JSON)
+                .map_err(|error| FrameError::Io(error.to_string()))?;
         }
         Ok(Some(if is_json { Self::Json(bytes) } else { Self::Blob(bytes) }))
     }
@@ -175,5 +203,19 @@ mod tests {
         assert_eq!(Frame::read(&mut &b"Linux zk1 6.1"[..]), Err(FrameError::Sort(b'x')));
         assert_eq!(Frame::read(&mut &b"\0\0\0"[..]), Err(FrameError::Truncated));
         assert_eq!(Frame::read(&mut &b"\0\0\0\x09J{}"[..]), Err(FrameError::Truncated));
+    }
+
+    #[test]
+    #[cfg(feature = "controller")]
+    fn deflated_frames_are_read_as_they_were() {
+        let frames = [
+            Frame::Blob(vec![1; 5000]),
+            Frame::Json(vec![b' '; 50_000]),
+            Frame::Json(b"{}".to_vec()),
+        ];
+        let deflated = deflate_frames(&frames.each_ref().map(|frame| encode(frame).unwrap()).concat()).unwrap();
+        assert!(deflated.len() < 6000);
+        let mut stream = deflated.as_slice();
+        assert_eq!([(); 3].map(|()| Frame::read(&mut stream).unwrap().unwrap()), frames);
     }
 }

@@ -24,3 +24,9 @@ pub use protocol::{
 pub use serve::{Machinery, serve};
 #[cfg(any(feature = "controller", feature = "testing"))]
 pub(crate) use work::{RunContext, execute_run};
+
+/// Environment variable that makes the agent report its commands and times. Older agents ignore it.
+pub(crate) const TRACE_VARIABLE: &str = "MESOS_IAC_TRACE";
+
+#[cfg(feature = "controller")]
+pub(crate) use frame::deflate_frames;

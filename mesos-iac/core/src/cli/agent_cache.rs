@@ -20,6 +20,8 @@ pub(super) struct AgentExecutable {
     pub(super) program: AgentProgram,
     /// True if the agent and this program were built from the same mesos-iac sources.
     pub(super) has_same_sources: bool,
+    /// True if the cache has not seen this agent before. The hosts then probably lack it too.
+    pub(super) is_new: bool,
 }
 
 /// A cache directory with one record per agent path. Errors in accessing the cache are ignored, because the digest can
@@ -49,6 +51,16 @@ impl AgentCache {
 
     /// Opens an agent executable. Reads the whole file only if the cache has no valid record for it.
     pub(super) fn open_agent(&self, path: &Path) -> Result<AgentExecutable, ProgramError> {
+        let mut agent = self.read_agent(path)?;
+        agent.program.has_same_sources = agent.has_same_sources;
+        agent.program.cache = self
+            .directory
+            .as_ref()
+            .map(|directory| directory.with_file_name("compressed-agents-1"));
+        Ok(agent)
+    }
+
+    fn read_agent(&self, path: &Path) -> Result<AgentExecutable, ProgramError> {
         let unreadable = |error| ProgramError::unreadable(path, &error);
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.cache_key(&file));
@@ -61,6 +73,7 @@ impl AgentCache {
                 return Ok(AgentExecutable {
                     program,
                     has_same_sources: record.has_same_sources,
+                    is_new: false,
                 });
             }
             file.rewind().map_err(unreadable)?;
@@ -82,6 +95,10 @@ impl AgentCache {
         Ok(AgentExecutable {
             program,
             has_same_sources,
+            is_new: self
+                .directory
+                .as_ref()
+                .is_some_and(|directory| fs::create_dir_all(directory).is_ok()),
         })
     }
 

@@ -4,6 +4,7 @@
 //! cluster definition.
 
 use super::agent_cache::{AgentCache, AgentExecutable};
+use super::built_agents::{BuiltAgents, native_architecture};
 use super::environment::Environment;
 use super::error::CliError;
 use super::session::Session;
@@ -24,37 +25,62 @@ const UNFINISHED_COPY_MARKER: &str = "new-";
 /// Age after which an unfinished copy is assumed to have been left behind by a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
-/// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for a standalone
-/// `mesos-iac-agent` that supports all `kinds` and was built from the same sources as this program. Without such an
-/// agent, this program itself is uploaded.
+/// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for standalone
+/// agents that support all `kinds` and were built from the same sources as this program. Without such an agent for the
+/// architecture of this machine, this program itself is uploaded.
 pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
     kinds: &BTreeSet<&str>,
 ) -> Result<AgentPrograms, CliError> {
-    let cache = AgentCache::new(session.terminal.environment.cache_directory());
-    if !named.is_empty() {
-        let agents = named.iter().map(|path| cache.open_agent(path));
-        let agents = agents.collect::<Result<Vec<_>, _>>()?;
-        for agent in agents.iter().filter(|agent| !agent.has_same_sources) {
+    let user_cache = session.terminal.environment.cache_directory();
+    let cache = AgentCache::new(user_cache.clone());
+    let mut agents = Vec::new();
+    if named.is_empty() {
+        let built = user_cache.map(|directory| BuiltAgents::new(&directory).find(kinds));
+        agents.extend(built.iter().flatten().filter_map(|path| cache.open_agent(path).ok()));
+        agents.retain(|agent| agent.has_same_sources);
+        let is_native = |agent: &AgentExecutable| agent.program.elf().arch.0 == native_architecture();
+        if !agents.iter().any(is_native) {
+            agents.push(native_agent(session, &cache, kinds)?);
+        }
+        agents.sort_by_key(|agent| !is_native(agent));
+    }
+    for path in named {
+        let agent = cache.open_agent(path)?;
+        if !agent.has_same_sources {
             warn_about_source_mismatch(&agent.program, "it may ignore settings and lack fixes");
         }
-        return Ok(AgentPrograms::new(agents.into_iter().map(|agent| agent.program)));
+        agents.push(agent);
     }
+    let is_new = agents.first().is_some_and(|agent| agent.is_new);
+    let programs = AgentPrograms::new(agents.into_iter().map(|agent| agent.program));
+    if is_new {
+        programs.start_compression();
+    }
+    Ok(programs)
+}
+
+/// Returns an agent for the architecture of this machine: a standalone one if possible, or else this program.
+fn native_agent(
+    session: &Session<'_>,
+    cache: &AgentCache,
+    kinds: &BTreeSet<&str>,
+) -> Result<AgentExecutable, CliError> {
     let own_path = std::env::current_exe()?;
     for path in find_agents_with_kinds(&own_path, kinds) {
         let agent = cache.open_agent(&path)?;
         if is_up_to_date(&agent, &own_path) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
-            return Ok(AgentPrograms::new([agent.program]));
+            return Ok(agent);
         }
     }
     // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
     // opened, for example because another build has just removed it.
     let copy = ensure_stripped_copy(&own_path, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
-    let agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?.program;
-    tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
-    Ok(AgentPrograms::new([agent]))
+    let agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?;
+    tracing::debug!(agent = %agent.program.path().display(), "using this program as the agent");
+    Ok(agent)
 }
 
 /// Returns whether `agent` was built from the same sources as this program (`own_path`). If not, prints a warning, but

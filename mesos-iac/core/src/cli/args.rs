@@ -45,7 +45,7 @@ pub(super) struct GlobalArguments {
     /// Output format
     #[arg(long, value_enum, default_value_t, global = true)]
     pub(super) format: Format,
-    /// Show more detail; -vv adds debug logs
+    /// Show more detail; -vv adds the commands that run on hosts, times, and debug logs
     #[arg(short, long, action = clap::ArgAction::Count, global = true)]
     pub(super) verbose: u8,
 }
@@ -105,6 +105,8 @@ pub(super) enum Command {
     Terminate(commands::TerminateArguments),
     /// Show SSH host keys and add them to the known hosts
     Trust(commands::TrustArguments),
+    /// Build a static agent for hosts with another architecture or an older C library
+    BuildAgent(commands::BuildAgentArguments),
 }
 
 #[derive(Debug, Args)]
@@ -184,6 +186,7 @@ impl Command {
             | Self::Show(_)
             | Self::Mirror(_)
             | Self::Apply(_)
+            | Self::BuildAgent(_)
             | Self::Forget(_) => return self,
         };
         // Hosts can be selected with a positional argument or with `--limit`. clap rejects the combination, so `or`

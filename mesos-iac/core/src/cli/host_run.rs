@@ -14,7 +14,7 @@ use super::session::Session;
 use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{
-    FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, encode_requests, kinds_digest,
+    FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, deflate_frames, encode_requests, kinds_digest,
 };
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason};
@@ -47,8 +47,10 @@ struct AgentRequests {
 }
 
 impl AgentRequests {
-    fn encode(&self) -> Result<Vec<u8>, FrameError> {
-        Ok([self.opening.as_slice(), &encode_requests(&self.run)?].concat())
+    fn encode(&self, may_deflate: bool) -> Result<Vec<u8>, FrameError> {
+        let run = encode_requests(&self.run)?;
+        let run = if may_deflate { deflate_frames(&run)? } else { run };
+        Ok([self.opening.clone(), run].concat())
     }
 }
 
@@ -301,9 +303,11 @@ impl HostRun<'_> {
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };
+        // An agent of an earlier release cannot read compressed requests.
+        let may_deflate = options.agents.iter().all(|agent| agent.has_same_sources);
         let (mut tasks, mut queued_bytes) = (Vec::new(), 0);
         for host in participants {
-            tasks.push(self.build_ssh_task(host, &hosts.secrets, &mut queued_bytes)?);
+            tasks.push(self.build_ssh_task(host, &hosts.secrets, may_deflate, &mut queued_bytes)?);
         }
         raise_open_file_limit(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
@@ -321,12 +325,13 @@ impl HostRun<'_> {
         &self,
         participant: &Participant<'_>,
         secrets: &Secrets,
+        may_deflate: bool,
         queued_bytes: &mut usize,
     ) -> Result<QueuedTask, CliError> {
         let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
         let encode = |requests: &AgentRequests| {
             requests
-                .encode()
+                .encode(may_deflate)
                 .map_err(|error| encoding_error(participant.name(), &error))
         };
         let run = self.agent_requests(participant, secrets, self.request.mode)?;
@@ -356,9 +361,9 @@ impl HostRun<'_> {
         (task.requests, task.confirmation) = (Vec::new(), None);
         let complete = move |task: &mut HostTask| {
             // Both have been encoded before, so they cannot fail.
-            task.requests = run.encode().unwrap_or_default();
+            task.requests = run.encode(may_deflate).unwrap_or_default();
             task.confirmation = confirm.map(|(requests, within)| Confirmation {
-                requests: requests.encode().unwrap_or_default(),
+                requests: requests.encode(may_deflate).unwrap_or_default(),
                 within,
             });
         };

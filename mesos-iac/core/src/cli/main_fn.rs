@@ -265,6 +265,7 @@ fn run_built_in_command(
             &command.only.only,
         ),
         Command::Show(command) => commands::show(&terminal, &command.plan, command.language),
+        Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
         Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
         Command::Status(arguments) => inspect(define()?, arguments, View::Status),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),

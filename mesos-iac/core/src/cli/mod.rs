@@ -3,6 +3,7 @@
 mod agent_cache;
 mod agents;
 mod args;
+mod built_agents;
 mod commands;
 mod connection;
 mod continuation;

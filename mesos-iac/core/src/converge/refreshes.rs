@@ -4,7 +4,7 @@ use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
 use crate::model::{
     AfterFailure, Catalog, Diff, Entry, Error, LedgerRecord, OwedRefresh, RefreshAction, RefreshCause, Refreshed,
-    Subscription, SystemError, Timing,
+    Subscription, System, SystemError, Timing,
 };
 use crate::plan::call_kind_catching_panics;
 use crate::words::ResourceId;
@@ -61,6 +61,22 @@ impl<'c> Subscribers<'c> {
     }
 }
 
+/// A refresh whose start is in the journal.
+pub(super) struct StartedRefresh<'c> {
+    entry: &'c Entry,
+    pending: OwedRefresh,
+    /// The targets of the refreshes that this one has made pending.
+    caused: Vec<ResourceId>,
+}
+
+impl StartedRefresh<'_> {
+    pub(super) fn execute(&self, system: &dyn System) -> Result<Refreshed, Error> {
+        call_kind_catching_panics("refresh", || {
+            self.entry.resource.behavior().refresh(system, self.pending.action)
+        })
+    }
+}
+
 impl<'c> Run<'c, '_> {
     /// Returns the resource's pending refresh if the change described by `diff` has made that refresh unnecessary. For
     /// example, a service that was just started needs no restart.
@@ -102,29 +118,33 @@ impl<'c> Run<'c, '_> {
 
     /// Performs the pending refresh of a resource, if the refresh has the given `timing` and is not blocked.
     pub(super) fn refresh_if_pending(&mut self, entry: &'c Entry, timing: Timing) {
-        let Some(mut pending) = self
+        if let Some(refresh) = self.begin_refresh(entry, timing) {
+            let result = refresh.execute(self.system);
+            self.end_refresh(refresh, result);
+        }
+    }
+
+    /// Records the start of the entry's pending refresh. Reports a refresh that cannot run, and returns `None` for it.
+    pub(super) fn begin_refresh(&mut self, entry: &'c Entry, timing: Timing) -> Option<StartedRefresh<'c>> {
+        let mut pending = self
             .store
             .ledger()
             .owed
             .get(&entry.id)
-            .filter(|pending| pending.timing == timing)
-            .cloned()
-        else {
-            return;
-        };
+            .filter(|pending| pending.timing == timing)?
+            .clone();
         pending.action = pending.action_for(entry);
         let is_recovered = self.recovered.contains(&entry.id);
         if !self.is_refresh_selected(entry, &pending) {
-            return self.emit(refresh_finished_event(
+            self.emit(refresh_finished_event(
                 &entry.id,
                 &pending,
                 is_recovered,
                 RefreshOutcome::NotSelected,
             ));
+            return None;
         }
-        let Some(entry) = self.resolve_refresh_target(entry, &pending) else {
-            return;
-        };
+        let entry = self.resolve_refresh_target(entry, &pending)?;
         let outcome = if self.options.control.is_stopped() {
             RefreshOutcome::NotReached
         } else if self.is_refresh_excluded_by_plan(entry, pending.action) {
@@ -151,31 +171,39 @@ impl<'c> Run<'c, '_> {
                 }
             }
             self.set_phase(&format!("{} {}", pending.action, entry.id));
-            let behavior = entry.resource.behavior();
-            let system = self.system;
-            let refresh = || call_kind_catching_panics("refresh", || behavior.refresh(system, pending.action));
-            let (result, caused) = match preparation {
-                Ok(caused) => (self.call_with_retries(entry, refresh), caused),
-                Err(reason) => (Err(Error::message(reason)), Vec::new()),
-            };
-            match result {
-                Ok(Refreshed::Done) => return self.finish_refresh(entry, &pending, RefreshOutcome::Done),
-                Ok(Refreshed::Needless) => {
-                    self.cancel_refreshes(&entry.id, &caused);
-                    return self.finish_refresh(entry, &pending, RefreshOutcome::Satisfied);
-                }
-                Err(Error::System(error @ SystemError::Unknowable { .. })) => {
-                    self.cancel_refreshes(&entry.id, &caused);
-                    return self.finish_refresh(entry, &pending, RefreshOutcome::Unknown(error.to_string()));
-                }
-                Err(error) => {
+            match preparation {
+                Ok(caused) => return Some(StartedRefresh { entry, pending, caused }),
+                Err(reason) => {
                     self.failed.insert(&entry.id, &entry.id);
-                    RefreshOutcome::Failed(error.to_string())
+                    RefreshOutcome::Failed(reason)
                 }
             }
         };
-        // The refresh failed or did not run. Report that, and leave the refresh pending for the next run.
+        // The refresh stays pending for the next run.
         self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
+        None
+    }
+
+    /// Retries a refresh if its first attempt has failed, and reports the result. A failed refresh stays pending.
+    pub(super) fn end_refresh(&mut self, refresh: StartedRefresh<'c>, first: Result<Refreshed, Error>) {
+        let system = self.system;
+        let result = self.retry_call(refresh.entry, first, || refresh.execute(system));
+        let StartedRefresh { entry, pending, caused } = refresh;
+        let outcome = match result {
+            Ok(Refreshed::Done) => return self.finish_refresh(entry, &pending, RefreshOutcome::Done),
+            Ok(Refreshed::Needless) => RefreshOutcome::Satisfied,
+            Err(Error::System(error @ SystemError::Unknowable { .. })) => RefreshOutcome::Unknown(error.to_string()),
+            Err(error) => {
+                self.failed.insert(&entry.id, &entry.id);
+                let (is_recovered, outcome) = (
+                    self.recovered.contains(&entry.id),
+                    RefreshOutcome::Failed(error.to_string()),
+                );
+                return self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
+            }
+        };
+        self.cancel_refreshes(&entry.id, &caused);
+        self.finish_refresh(entry, &pending, outcome);
     }
 
     /// Records in the journal that `entry` is about to be refreshed. If that refresh triggers refreshes of other

@@ -86,7 +86,16 @@ impl<'c> Run<'c, '_> {
 
     /// Calls `refresh`, and retries it after a failure as configured for the resource.
     pub(super) fn call_with_retries<T>(&mut self, entry: &'c Entry, refresh: impl Fn() -> Result<T>) -> Result<T> {
-        let mut result = refresh();
+        self.retry_call(entry, refresh(), refresh)
+    }
+
+    /// Like [`Self::call_with_retries`], but starts with the result of the first call.
+    pub(super) fn retry_call<T>(
+        &mut self,
+        entry: &'c Entry,
+        mut result: Result<T>,
+        refresh: impl Fn() -> Result<T>,
+    ) -> Result<T> {
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &result else { break };
             if !self.wait_before_retry(entry, attempt, error) {

@@ -11,7 +11,7 @@ use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
 use crate::model::run::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
-use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, Timing, short_role_name};
+use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, short_role_name};
 use crate::plan::{Planned, call_kind_catching_panics, plan_orphan};
 use crate::state::UnfinishedRoles;
 use crate::system::PlanningSystem;
@@ -424,20 +424,22 @@ impl<'c> Run<'c, '_> {
         if is_last && !self.prune_needs_turn(catalog) {
             self.finish_catalog(catalog);
         }
-        for (index, entry) in catalog.entries.iter().enumerate() {
-            let pending = self.store.ledger().owed.get(&entry.id);
+        let finished = catalog
+            .entries
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| self.schedule.is_finished(*index));
+        let finished: Vec<&Entry> = finished.map(|(_, entry)| entry).collect();
+        self.refresh_delayed(&finished, |run, entry| {
+            let pending = run.store.ledger().owed.get(&entry.id);
             let awaits_end = pending.is_some_and(|pending| pending.after_failure == AfterFailure::Hold)
                 && !is_last
-                && self.turns.gate.owning_roles(entry).is_empty();
-            if !self.schedule.is_finished(index) || awaits_end {
-                continue;
+                && run.turns.gate.owning_roles(entry).is_empty();
+            if !awaits_end {
+                run.values.refreshed_early.insert(&entry.id);
             }
-            match entry.is_anchor() {
-                true => self.propagate_failure(entry),
-                false => self.refresh_if_pending(entry, Timing::Delayed),
-            }
-            self.values.refreshed_early.insert(&entry.id);
-        }
+            !awaits_end
+        });
     }
 
     fn find_failure_in_role(&self, role: usize) -> Option<&'c ResourceId> {

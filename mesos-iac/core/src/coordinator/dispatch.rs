@@ -168,11 +168,13 @@ impl Coordinator {
             //   without a `--parallel` slot.
             // - `Detach`, `Suspended` and `TestConnection`: the host is rebooting or confirming its changes. It must
             //   still count as working, or it would lose its turn in the rolling update.
+            // - `Trace` is only for the log.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach
             | HostMessage::Suspended(_)
-            | HostMessage::TestConnection => {}
+            | HostMessage::TestConnection
+            | HostMessage::Trace(_) => {}
         }
     }
 

@@ -30,8 +30,12 @@ pub(super) const IS_ROOT_MARKER: &[u8] = b"mesos-iac is root\n";
 /// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted
 /// `noexec`. The test `-s` skips a file whose content was lost in a power failure.
 pub(super) fn agent_start_script(digest: &str) -> String {
+    let trace = match tracing::enabled!(tracing::Level::DEBUG) {
+        true => format!("export {}=1; ", crate::agent::TRACE_VARIABLE),
+        false => String::new(),
+    };
     format!(
-        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
+        "{trace}for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
                  \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )

@@ -320,6 +320,7 @@ impl Listener for HostRun<'_> {
             HostMessage::Detach => self.relay.detach_agent(self.index),
             HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
             HostMessage::TestConnection => self.test_request.notify_one(),
+            HostMessage::Trace(line) => tracing::debug!("{}: {}", self.task.host, crate::words::visible(&line)),
             message => self
                 .relay
                 .update_coordinator(|coordinator| coordinator.receive(self.index, message)),
@@ -336,7 +337,9 @@ impl<'a> HostRun<'a> {
     async fn execute(&mut self) -> Result<HostResult, HostError> {
         self.options.stop.check_not_stopped()?;
         let mut program = self.options.agents.choose(self.task.arch.as_ref())?;
+        let started = Instant::now();
         let mut login = self.access.log_in(self.task, self.options, false).await?;
+        let (login_time, mut upload_time) = (started.elapsed(), Duration::ZERO);
         let mut requests = Cow::Borrowed(self.task.requests.as_slice());
         let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
@@ -350,7 +353,7 @@ impl<'a> HostRun<'a> {
             match self.run_agent(channel, &program, &requests).await? {
                 AgentOutcome::Damaged(error) if is_uploaded => return Err(error),
                 AgentOutcome::Damaged(error) => {
-                    self.upload_agent(&login, &program).await.map_err(|_| error)?;
+                    upload_time += self.upload_agent(&login, &program).await.map_err(|_| error)?;
                     is_uploaded = true;
                 }
                 AgentOutcome::Finished(result) => {
@@ -361,6 +364,13 @@ impl<'a> HostRun<'a> {
                         continue;
                     }
                     login.close().await;
+                    tracing::debug!(
+                        "{}: time: login {} ms, upload {} ms, run {} ms",
+                        self.task.host,
+                        login_time.as_millis(),
+                        upload_time.as_millis(),
+                        started.elapsed().saturating_sub(login_time + upload_time).as_millis()
+                    );
                     if let Some(confirmation) = self
                         .task
                         .confirmation
@@ -384,7 +394,7 @@ impl<'a> HostRun<'a> {
                     // is the right agent for that architecture, upload it. Otherwise, switch to `suitable` and try it
                     // without an upload first, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
-                        self.upload_agent(&login, &suitable).await?;
+                        upload_time += self.upload_agent(&login, &suitable).await?;
                         is_uploaded = true;
                     }
                     (program, has_switched) = (suitable, true);
@@ -545,7 +555,8 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<(), HostError> {
+    async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<Duration, HostError> {
+        let started = Instant::now();
         let uncompressed = Arc::clone(program);
         let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
             .await
@@ -563,7 +574,7 @@ impl<'a> HostRun<'a> {
                 bytes: compressed.len() as u64,
             },
         );
-        Ok(())
+        Ok(started.elapsed())
     }
 }
 
@@ -653,7 +664,8 @@ async fn diagnose_start_failure(
     {
         let path = program.path().display();
         Some(format!(
-            "use a static mesos-iac agent, see docs/reference/agents.md: {path} needs a newer C library than the host has"
+            "run this program with `build-agent` to build a static mesos-iac agent: {path} needs a newer C library \
+             than the host has"
         ))
     } else {
         None

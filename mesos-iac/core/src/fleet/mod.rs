@@ -7,6 +7,7 @@
 mod access;
 mod adhoc;
 mod bootstrap;
+mod compressed_agents;
 mod confirmation;
 mod conversation;
 mod elf;

@@ -1,3 +1,4 @@
+use super::compressed_agents;
 use super::elf::{Elf, ElfError};
 use crate::model::{Arch, Sha256Digest};
 use flate2::Compression;
@@ -22,6 +23,10 @@ pub struct AgentProgram {
     digest: String,
     elf: Elf,
     compressed: OnceLock<Result<Arc<[u8]>, String>>,
+    /// Directory that keeps compressed agents between runs.
+    pub(crate) cache: Option<PathBuf>,
+    /// True if the agent is known to be built from the same library sources as this program.
+    pub(crate) has_same_sources: bool,
 }
 
 /// An error that occurs while finding an agent for a host.
@@ -66,7 +71,7 @@ impl ProgramError {
     pub fn hint(&self) -> String {
         match self {
             Self::NoneFor { arch, .. } => {
-                format!("build `mesos-iac-agent` for {arch} and add it with `--agent FILE`")
+                format!("run this program with `build-agent --arch {arch}`, and repeat the command without `--agent`")
             }
             Self::Unreadable { .. } | Self::NotElf { .. } => {
                 "select another agent with `--agent FILE`, or omit the option to upload this program".into()
@@ -114,6 +119,8 @@ impl AgentProgram {
             digest: digest.to_string(),
             elf,
             compressed: OnceLock::new(),
+            cache: None,
+            has_same_sources: false,
         })
     }
 
@@ -160,10 +167,23 @@ impl AgentProgram {
     pub fn compressed(&self) -> Result<Arc<[u8]>, String> {
         self.compressed
             .get_or_init(|| {
-                self.compress()
+                self.load_or_compress()
                     .map_err(|error| ProgramError::unreadable(&self.path, &error).to_string())
             })
             .clone()
+    }
+
+    fn load_or_compress(&self) -> io::Result<Arc<[u8]>> {
+        let Some(directory) = &self.cache else {
+            return self.compress();
+        };
+        if let Some(compressed) = compressed_agents::load(directory, &self.digest) {
+            return Ok(compressed);
+        }
+        let compressed = self.compress()?;
+        // Without a stored copy, the next upload only takes longer.
+        compressed_agents::store(directory, &self.digest, &compressed).ok();
+        Ok(compressed)
     }
 
     fn compress(&self) -> io::Result<Arc<[u8]>> {
@@ -232,5 +252,12 @@ impl AgentPrograms {
     /// Returns all agents.
     pub fn iter(&self) -> impl Iterator<Item = &AgentProgram> {
         self.by_arch.values().map(|program| &**program)
+    }
+
+    /// Starts to compress the preferred agent in the background, so that it is ready when a host lacks it.
+    pub(crate) fn start_compression(&self) {
+        if let Some(program) = self.preferred.clone() {
+            std::thread::spawn(move || program.compressed());
+        }
     }
 }

@@ -76,6 +76,8 @@ pub struct Lab {
     root_cgroup: Cgroup,
     pub(super) network: Network,
     pub(super) boot_timeout: Duration,
+    /// True if `fsync` on a new host reaches the disk.
+    pub(super) is_durable: bool,
 }
 
 impl Lab {
@@ -96,6 +98,7 @@ impl Lab {
             directory,
             root_cgroup: Cgroup::root()?,
             boot_timeout: Duration::from_secs(120),
+            is_durable: false,
         })
     }
 
@@ -113,6 +116,14 @@ impl Lab {
     #[must_use]
     pub fn boot_timeout(mut self, limit: Duration) -> Self {
         self.boot_timeout = limit;
+        self
+    }
+
+    /// Lets `fsync` on new hosts reach the disk, for benchmarks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn durable(mut self, is_durable: bool) -> Self {
+        self.is_durable = is_durable;
         self
     }
 

@@ -14,6 +14,7 @@ mod databases;
 mod files;
 mod network;
 pub(crate) mod prunable;
+mod services;
 mod software;
 
 use mesos_iac::prelude::*;
@@ -54,6 +55,7 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("access", access::STORIES),
     ("files", files::STORIES),
     ("network", network::STORIES),
+    ("services", services::STORIES),
 ];
 
 /// Returns the definition that is in force at a step.

@@ -2,6 +2,7 @@
 //! holds the compiled definition.
 
 mod apply;
+mod build_agent;
 mod check;
 mod deploy;
 mod explain;
@@ -23,6 +24,7 @@ mod show;
 mod trust;
 
 pub(super) use apply::{ApplyArguments, apply};
+pub(super) use build_agent::{BuildAgentArguments, build_agent};
 pub(super) use check::{CheckArguments, check, print_compile_errors};
 pub(super) use deploy::{DeployArguments, deploy};
 pub(super) use explain::{ExplainArguments, explain, explain_attribute};

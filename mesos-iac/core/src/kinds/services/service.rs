@@ -156,13 +156,34 @@ impl Service {
         self.running
     }
 
+    /// Returns whether a change stops and masks nothing, so that it cannot free a port for another service.
+    pub(crate) fn only_starts(&self, diff: &Diff) -> bool {
+        let is_harmless = |property: &str| property == "enabled" || property == "running" && self.running == Some(true);
+        diff.changes.iter().all(|change| is_harmless(&change.property))
+    }
+
+    /// Splits a change into the action that enables or disables the unit, and the rest.
+    pub(crate) fn split_link_change(&self, diff: &Diff) -> Option<(UnitAction, Diff)> {
+        let enables = self.enabled.filter(|_| diff.has("enabled") && !diff.has("masked"))?;
+        let mut rest = diff.clone();
+        rest.changes.retain(|change| change.property != "enabled");
+        Some((
+            if enables {
+                UnitAction::Enable
+            } else {
+                UnitAction::Disable
+            },
+            rest,
+        ))
+    }
+
     fn requires_unit_to_exist(&self) -> bool {
         self.enabled == Some(true) || self.running == Some(true)
     }
 
     /// Returns the unit's real name, resolving any alias. `systemctl disable` removes aliases, so a command that runs
     /// after it would not find the unit by its alias.
-    fn real_name(&self, system: &dyn ReadSystem) -> Result<String> {
+    pub(crate) fn real_name(&self, system: &dyn ReadSystem) -> Result<String> {
         let details = system.unit_details(&self.unit())?;
         Ok(details.map_or_else(|| self.unit(), |details| details.name))
     }

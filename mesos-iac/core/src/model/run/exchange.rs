@@ -99,6 +99,8 @@ pub(crate) enum HostMessage {
     /// The controller must open a new connection to this host, and answer with
     /// [`CoordinatorMessage::ConnectionTested`].
     TestConnection,
+    /// A line for the debug log of the controller.
+    Trace(String),
 }
 
 /// The saved state of a run that is suspended for a reboot. The state contains observed values, which may be secret, so

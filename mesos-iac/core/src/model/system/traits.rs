@@ -856,6 +856,26 @@ pub trait System: ReadSystem {
         self.control_unit(name, action)
     }
 
+    /// Returns the pairs of indices of the units that must not start at the same time, with the lower index first.
+    /// Returns `None` if the system starts units only one at a time.
+    #[doc(hidden)]
+    fn related_units(&self, _units: &[String]) -> Option<Vec<(usize, usize)>> {
+        None
+    }
+
+    /// Enables and disables units with one reload of the service manager. Returns `false` if the caller must repeat
+    /// the changes one at a time.
+    #[doc(hidden)]
+    fn change_unit_links(&self, _changes: &[(String, UnitAction)]) -> bool {
+        false
+    }
+
+    /// Runs tasks that each start, restart or reload a unit, if possible at the same time.
+    #[doc(hidden)]
+    fn control_units_together(&self, tasks: Vec<Box<dyn FnOnce() + Send + '_>>) {
+        tasks.into_iter().for_each(|task| task());
+    }
+
     /// Makes the service manager reload its unit files.
     ///
     /// # Errors

@@ -1,6 +1,8 @@
 //! A subset of the D-Bus message format. Encodes calls whose arguments are strings or unit properties, and decodes
 //! responses that hold a single value.
 
+use std::collections::BTreeMap;
+
 /// A decoded D-Bus value, such as the value of a property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Value {
@@ -9,6 +11,8 @@ pub(super) enum Value {
     Number(u32),
     /// A list of strings. A list of pairs is flattened.
     Texts(Vec<String>),
+    /// Properties by name.
+    Properties(BTreeMap<String, Self>),
     /// A value of another type.
     Other,
 }
@@ -252,6 +256,16 @@ pub(super) fn decode(message: &[u8]) -> Option<Message> {
     Some(Message::Answer(Answer { to: to?, outcome }))
 }
 
+/// Returns the alignment of a type, which for a number is also its size.
+const fn alignment_of(code: u8) -> usize {
+    match code {
+        b'n' | b'q' => 2,
+        b'a' | b'b' | b'h' | b'i' | b'o' | b's' | b'u' => 4,
+        b'(' | b'{' | b'd' | b't' | b'x' => 8,
+        _ => 1,
+    }
+}
+
 struct Reader<'a> {
     bytes: &'a [u8],
     position: usize,
@@ -328,12 +342,59 @@ impl<'a> Reader<'a> {
         (self.position == end).then_some(texts)
     }
 
+    /// Reads the response to `GetAll`. Leaves out the properties of other types than those of [`Value`].
+    fn read_properties(&mut self) -> Option<BTreeMap<String, Value>> {
+        let length = usize::try_from(self.read_number()?).ok()?;
+        self.skip_padding(8);
+        let end = self.position.checked_add(length)?;
+        let mut properties = BTreeMap::new();
+        while self.position < end {
+            self.skip_padding(8);
+            let (name, signature) = (self.read_text()?, self.read_signature()?);
+            if ["s", "o", "b", "u", "as", "a(ss)", "(ss)"].contains(&signature.as_str()) {
+                properties.insert(name, self.read_value(&signature)?);
+            } else if self.skip_values(signature.as_bytes()).is_none() {
+                // The caller asks for each property if a value cannot be skipped.
+                return Some(BTreeMap::new());
+            }
+        }
+        Some(properties)
+    }
+
+    /// Skips the values of a signature. Returns `None` for a variant outside of an array.
+    fn skip_values(&mut self, signature: &[u8]) -> Option<()> {
+        let mut codes = signature.iter().copied().peekable();
+        while let Some(code) = codes.next() {
+            self.skip_padding(alignment_of(code));
+            match code {
+                b'(' | b')' => {}
+                b's' | b'o' => drop(self.read_text()?),
+                b'g' => drop(self.read_signature()?),
+                b'v' => return None,
+                b'a' => {
+                    let length = usize::try_from(self.read_number()?).ok()?;
+                    self.skip_padding(alignment_of(*codes.peek()?));
+                    self.take(length)?;
+                    // Skip the type of the elements.
+                    let mut depth = 0_i32;
+                    codes.find(|code| {
+                        depth += i32::from(b"({".contains(code)) - i32::from(b")}".contains(code));
+                        depth == 0 && *code != b'a'
+                    })?;
+                }
+                code => self.position += alignment_of(code),
+            }
+        }
+        Some(())
+    }
+
     fn read_value(&mut self, signature: &str) -> Option<Value> {
         match signature {
             "s" | "o" => self.read_text().map(Value::Text),
             "b" => self.read_number().map(|number| Value::Flag(number != 0)),
             "u" => self.read_number().map(Value::Number),
             "as" => self.read_texts(4).map(Value::Texts),
+            "a{sv}" => self.read_properties().map(Value::Properties),
             "a(ss)" => self.read_texts(8).map(Value::Texts),
             "(ss)" => {
                 self.skip_padding(8);
@@ -496,6 +557,29 @@ mod tests {
             damaged[index] ^= 0xff;
             // The result doesn't matter. Decoding must not panic or read out of bounds.
             let _read = (decode(&damaged), length_after_fixed_header(&damaged));
+        }
+    }
+
+    #[test]
+    fn properties_of_other_types_are_skipped() {
+        let mut body = Writer(Vec::new());
+        body.write_argument(&Argument::Properties(&[
+            ("Time", Property::Microseconds(5)),
+            ("Processes", Property::Numbers(&[1, 2, 3])),
+            ("Id", Property::Text("cron.service")),
+        ]));
+        let read = |bytes| {
+            Reader {
+                bytes,
+                position: 0,
+                is_little: true,
+            }
+            .read_properties()
+        };
+        let expected = BTreeMap::from([("Id".to_owned(), Value::Text("cron.service".to_owned()))]);
+        assert_eq!(read(&body.0), Some(expected.clone()));
+        for length in 0..body.0.len() {
+            assert_ne!(read(&body.0[..length]), Some(expected.clone()));
         }
     }
 }

@@ -18,6 +18,7 @@ use super::scope;
 use super::services_denied;
 use super::socket::send_to_socket;
 use super::systemd::{self, Systemd};
+use super::trace::{self, Activity};
 use super::unit_files;
 use super::verification_error::verification_error;
 use crate::model::{
@@ -502,7 +503,7 @@ impl System for LocalSystem {
 
     fn sync_commands(&self) -> Result<()> {
         match self.has_unflushed_commands.swap(false, Ordering::Relaxed) && self.root().place().is_none() {
-            true => super::flush::flush_local_file_systems(),
+            true => trace::measure(Activity::Flush, super::flush::flush_local_file_systems),
             false => Ok(()),
         }
     }
@@ -577,6 +578,7 @@ impl System for LocalSystem {
 
     fn install_packages_with(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         self.require_running("install packages")?;
+        self.has_unflushed_commands.store(true, Ordering::Relaxed);
         self.package_manager().install_in_groups(packages, options)
     }
 
@@ -586,6 +588,7 @@ impl System for LocalSystem {
 
     fn remove_packages_with(&self, names: &[String], options: &PackageOptions) -> Result<()> {
         self.require_running("remove packages")?;
+        self.has_unflushed_commands.store(true, Ordering::Relaxed);
         self.package_manager().remove(names, options)
     }
 
@@ -596,6 +599,7 @@ impl System for LocalSystem {
 
     fn maintain_packages(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
         self.require_running("change packages")?;
+        self.has_unflushed_commands.store(true, Ordering::Relaxed);
         self.package_manager().maintain(maintenance)
     }
 
@@ -629,6 +633,21 @@ impl System for LocalSystem {
     fn control_and_watch_unit(&self, name: &str, action: UnitAction, time: Duration) -> Result<()> {
         self.require_running(&format!("{} {name}", action.verb()))?;
         self.systemd.control(self.root(), name, action, Some(time))
+    }
+
+    fn related_units(&self, units: &[String]) -> Option<Vec<(usize, usize)>> {
+        self.root()
+            .place()
+            .is_none()
+            .then(|| self.systemd.related_units(units).ok())?
+    }
+
+    fn change_unit_links(&self, changes: &[(String, UnitAction)]) -> bool {
+        self.root().place().is_none() && self.systemd.change_links(changes).is_ok()
+    }
+
+    fn control_units_together(&self, tasks: Vec<Box<dyn FnOnce() + Send + '_>>) {
+        self.systemd.jobs.run_together(tasks);
     }
 
     fn load_new_unit(&self, name: &str) -> bool {

@@ -5,16 +5,19 @@ use super::bus::Connection;
 use super::bus_message::{Argument, MethodCall, Value};
 use super::convert::command;
 use super::errors::reason;
+use super::freshness::RecentAnswers;
 use super::idle::ContextSwitchSnapshot;
 use super::process::Call;
 use super::root::Root;
+use super::trace::{self, Activity};
 use super::unit_files::sysv_is_enabled;
+use super::unit_jobs::UnitJobs;
 use super::unit_sources::UnitFilesDigest;
-use crate::model::{Ended, Output, SystemError, UnitAction, UnitState};
+use crate::model::{Ended, Output, SystemError, UnitAction, UnitDetails, UnitState};
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -25,7 +28,7 @@ type Replies = Vec<std::result::Result<Value, (String, String)>>;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time limit for starting or stopping a unit. The unit's own timeout, 90 seconds by default, usually expires first.
-const CONTROL_TIMEOUT: Duration = Duration::from_secs(900);
+pub(super) const CONTROL_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Number of lines from a unit's journal to include in an error message.
 const JOURNAL_LINES: u8 = 10;
@@ -41,9 +44,12 @@ const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 /// the service counts as idle, which can end the watch early.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Interval at which a watch asks systemd, which counts the failures in between.
+const QUERY_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
 /// these lines.
-const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status"];
+pub(super) const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status"];
 
 /// State of a failed service that systemd will start again.
 const AUTO_RESTART_STATE: &str = "auto-restart";
@@ -57,6 +63,12 @@ pub(super) const SERVICE_INTERFACE: &str = "org.freedesktop.systemd1.Service";
 #[derive(Debug, Default)]
 pub(super) struct Systemd {
     connection: Mutex<Option<Connection>>,
+    pub(super) jobs: UnitJobs,
+    pub(super) known_details: RecentAnswers<UnitDetails>,
+    /// All properties of units that systemd does not keep in memory.
+    unloaded_units: RecentAnswers<Option<Arc<Value>>>,
+    /// Has an answer if systemd has loaded the current unit files.
+    scans: RecentAnswers<()>,
 }
 
 impl Systemd {
@@ -64,7 +76,6 @@ impl Systemd {
     /// necessary.
     pub(super) fn unit_state(&self, root: &Root, name: &str) -> Result<UnitState> {
         check_name(name)?;
-        let path = unit_object_path(name);
         let names = [
             "LoadState",
             "ActiveState",
@@ -73,8 +84,7 @@ impl Systemd {
             "NeedDaemonReload",
             "SourcePath",
         ];
-        let [load, active, sub_state, file_state, needs_reload, source] =
-            self.required_properties(name, &path, names)?;
+        let [load, active, sub_state, file_state, needs_reload, source] = self.required_properties(name, names)?;
         let text = |value: Value| {
             if let Value::Text(text) = value {
                 text
@@ -155,7 +165,12 @@ impl Systemd {
         }
         words.extend(["--", name]);
         let command = command(words)?;
-        let output = Call::new(&command, CONTROL_TIMEOUT).run()?;
+        let output = if (is_start || action == UnitAction::Reload) && self.jobs.has_tasks() {
+            self.jobs.submit(verb, name, || self.disconnect())?
+        } else {
+            self.disconnect();
+            Call::new(&command, CONTROL_TIMEOUT).run()?
+        };
         if output.ended == Ended::Exit(0) {
             if changes_links {
                 self.reload()?;
@@ -187,14 +202,13 @@ impl Systemd {
 
     /// Briefly watches a service that was just started, and returns an error if it fails.
     fn watch_for_failure(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
-        let path = unit_object_path(name);
         let properties = [
             (UNIT_INTERFACE, "ActiveState"),
             (UNIT_INTERFACE, "SubState"),
             (SERVICE_INTERFACE, "NRestarts"),
         ];
         let [service_type, cgroup, first_count] = self.optional_properties(
-            &path,
+            name,
             ["Type", "ControlGroup", "NRestarts"].map(|name| (SERVICE_INTERFACE, name)),
         )?;
         let default = match service_type {
@@ -212,12 +226,16 @@ impl Systemd {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,
         };
-        let mut previous = None;
+        // Before version 235, systemd counts no restarts. A failure then shows only for a moment.
+        let interval = if matches!(first_count, Value::Number(_)) {
+            QUERY_INTERVAL
+        } else {
+            POLL_INTERVAL
+        };
+        let mut is_idle = false;
         loop {
-            let snapshot = cgroup.as_deref().and_then(ContextSwitchSnapshot::of_cgroup);
-            let is_idle = snapshot.is_some() && snapshot == previous;
-            previous = snapshot;
-            let [active, sub_state, count] = self.optional_properties(&path, properties)?;
+            let is_over = is_idle || started.elapsed() >= limit;
+            let [active, sub_state, count] = self.optional_properties(name, properties)?;
             let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART_STATE));
             if active == Value::Text("failed".to_owned()) || is_waiting || count != first_count {
                 let journal = journal_entries(name, Some(since), 3);
@@ -227,28 +245,61 @@ impl Systemd {
                     reason.replace('\n', "; ")
                 )));
             }
-            if active != Value::Text("active".to_owned()) || is_idle || started.elapsed() >= limit {
+            if active != Value::Text("active".to_owned()) || is_over {
                 return Ok(());
             }
-            sleep(POLL_INTERVAL);
+            let pause = interval.min(limit.saturating_sub(started.elapsed()));
+            is_idle = trace::measure(Activity::Watch, || sleep_until_idle(cgroup.as_deref(), pause));
         }
     }
 
     /// Reloads systemd if any unit file has changed since the last reload. The caller sets `is_outdated` if systemd
     /// itself has reported a changed unit file, which forces the reload.
     pub(super) fn reload_if_changed(&self, is_outdated: bool) -> Result<()> {
-        match is_outdated || !UnitFilesDigest::current().is_loaded() {
-            true => self.reload(),
-            false => Ok(()),
+        if is_outdated {
+            return self.reload();
         }
+        self.scans
+            .get_or_ask("", || match UnitFilesDigest::current().is_loaded() {
+                true => Ok(()),
+                false => self.reload(),
+            })
+    }
+
+    /// Enables and disables units, and then reloads systemd once.
+    pub(super) fn change_links(&self, changes: &[(String, UnitAction)]) -> Result<()> {
+        changes.iter().try_for_each(|(unit, _)| check_name(unit))?;
+        self.disconnect();
+        for action in [UnitAction::Disable, UnitAction::Enable] {
+            let mut units = changes
+                .iter()
+                .filter(|change| change.1 == action)
+                .map(|(unit, _)| unit.as_str())
+                .peekable();
+            if units.peek().is_some() {
+                let words = [
+                    "systemctl",
+                    "--no-ask-password",
+                    "--quiet",
+                    action.verb(),
+                    "--no-reload",
+                    "--",
+                ];
+                Call::new(&command(words.into_iter().chain(units))?, CONTROL_TIMEOUT).run_checked()?;
+            }
+        }
+        self.reload()
+    }
+
+    /// Closes the connection. Otherwise, systemd would send a signal for each change of a unit.
+    fn disconnect(&self) {
+        *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// Reloads all unit files.
     pub(super) fn reload(&self) -> Result<()> {
         require_systemd()?;
-        // During a reload, systemd sends D-Bus signals about every unit to each connected client. Disconnect first to
-        // avoid receiving them.
-        *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        self.disconnect();
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitFilesDigest::current();
         Call::new(&command, CONTROL_TIMEOUT).run_checked()?;
@@ -256,11 +307,11 @@ impl Systemd {
         Ok(())
     }
 
-    fn required_properties<const N: usize>(&self, unit: &str, path: &str, names: [&str; N]) -> Result<[Value; N]> {
+    fn required_properties<const N: usize>(&self, unit: &str, names: [&str; N]) -> Result<[Value; N]> {
         let mut values = names.map(|_| Value::Other);
         for (value, reply) in values
             .iter_mut()
-            .zip(self.request_properties(path, names.map(|name| (UNIT_INTERFACE, name)))?)
+            .zip(self.request_properties(unit, names.map(|name| (UNIT_INTERFACE, name)))?)
         {
             *value = reply
                 .map_err(|(_, text)| SystemError::Other(format!("cannot read the state of the unit {unit}: {text}")))?;
@@ -271,18 +322,33 @@ impl Systemd {
     /// Returns the named properties of a unit. Unsupported properties are returned as [`Value::Other`].
     pub(super) fn optional_properties<const N: usize>(
         &self,
-        path: &str,
+        unit: &str,
         names: [(&str, &str); N],
     ) -> Result<[Value; N]> {
         let mut values = names.map(|_| Value::Other);
-        for (value, reply) in values.iter_mut().zip(self.request_properties(path, names)?) {
+        for (value, reply) in values.iter_mut().zip(self.request_properties(unit, names)?) {
             *value = reply.unwrap_or(Value::Other);
         }
         Ok(values)
     }
 
     /// Requests properties of the D-Bus object at `path`. `names` holds the interface and name of each property.
-    fn request_properties<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<Replies> {
+    fn request_properties<const N: usize>(&self, unit: &str, names: [(&str, &str); N]) -> Result<Replies> {
+        let path = &unit_object_path(unit);
+        // systemd reads the files of an unused unit again for each call, so ask for all its properties at once.
+        if self.call_manager("GetUnit", unit)?.is_none()
+            && let Some(all) = self
+                .unloaded_units
+                .get_or_ask(unit, || self.request_all_properties(path))?
+            && let Value::Properties(all) = &*all
+        {
+            let value = |(interface, name): (&str, &str)| {
+                let is_own = interface == UNIT_INTERFACE
+                    || interface.rsplit('.').next().map(str::to_lowercase).as_deref() == unit.rsplit('.').next();
+                Ok(all.get(name).filter(|_| is_own).cloned().unwrap_or(Value::Other))
+            };
+            return Ok(names.into_iter().map(value).collect());
+        }
         let arguments = names.map(|(interface, name)| [Argument::Text(interface), Argument::Text(name)]);
         let calls = arguments.each_ref().map(|arguments| MethodCall {
             destination: SYSTEMD_BUS_NAME,
@@ -292,6 +358,21 @@ impl Systemd {
             arguments,
         });
         self.send_calls(&calls)
+    }
+
+    /// Returns the properties of all interfaces of an object, or `None` if they cannot be read in one call.
+    fn request_all_properties(&self, path: &str) -> Result<Option<Arc<Value>>> {
+        let call = MethodCall {
+            destination: SYSTEMD_BUS_NAME,
+            path,
+            interface: PROPERTIES_INTERFACE,
+            member: "GetAll",
+            arguments: &[Argument::Text("")],
+        };
+        let all = self.send_calls(&[call])?.pop().and_then(std::result::Result::ok);
+        Ok(all
+            .filter(|all| matches!(all, Value::Properties(all) if all.contains_key("LoadState")))
+            .map(Arc::new))
     }
 
     /// Asks systemd for the state of a unit file, such as `enabled`. Reading the `UnitFileState` property is not
@@ -318,6 +399,10 @@ impl Systemd {
     }
 
     pub(super) fn send_calls(&self, calls: &[MethodCall<'_>]) -> Result<Replies> {
+        trace::measure(Activity::SystemdQuery, || self.connect_and_call(calls))
+    }
+
+    fn connect_and_call(&self, calls: &[MethodCall<'_>]) -> Result<Replies> {
         let failed = |error: io::Error| SystemError::Other(format!("cannot query systemd: {}", reason(&error)));
         let mut held = self.connection.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(connection) = held.as_mut() {
@@ -341,6 +426,24 @@ impl Systemd {
         drop(held);
         Ok(replies)
     }
+}
+
+/// Sleeps for `time`. Returns `true` earlier if the service in `cgroup` has become idle.
+fn sleep_until_idle(cgroup: Option<&str>, time: Duration) -> bool {
+    let Some(cgroup) = cgroup else {
+        sleep(time);
+        return false;
+    };
+    let (started, mut previous) = (Instant::now(), ContextSwitchSnapshot::of_cgroup(cgroup));
+    while started.elapsed() < time {
+        sleep(POLL_INTERVAL);
+        let snapshot = ContextSwitchSnapshot::of_cgroup(cgroup);
+        if snapshot.is_some() && snapshot == previous {
+            return true;
+        }
+        previous = snapshot;
+    }
+    false
 }
 
 fn was_closed(error: &io::Error) -> bool {

@@ -1,7 +1,7 @@
 //! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
-use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, unit_object_path};
+use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
 use crate::model::{SystemError, UnitDetails, UnitSettings};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
@@ -33,15 +33,18 @@ impl Systemd {
         if !has_install_links || !matches!(self.call_manager("GetUnit", name), Ok(None)) {
             return false;
         }
-        let loaded = self.optional_properties(&unit_object_path(name), [(UNIT_INTERFACE, "FragmentPath")]);
+        let loaded = self.optional_properties(name, [(UNIT_INTERFACE, "FragmentPath")]);
         loaded.is_ok_and(|[fragment]| into_text(fragment) == file)
     }
 
     /// Returns the properties of an existing unit.
     pub(super) fn details(&self, name: &str) -> Result<UnitDetails> {
-        let path = unit_object_path(name);
+        self.known_details.get_or_ask(name, || self.read_details(name))
+    }
+
+    fn read_details(&self, name: &str) -> Result<UnitDetails> {
         let values = self.optional_properties(
-            &path,
+            name,
             [
                 (UNIT_INTERFACE, "Id"),
                 (UNIT_INTERFACE, "LoadState"),
@@ -136,7 +139,7 @@ fn into_text(value: Value) -> String {
     }
 }
 
-fn into_texts(value: Value) -> Vec<String> {
+pub(super) fn into_texts(value: Value) -> Vec<String> {
     match value {
         Value::Texts(texts) => texts,
         _ => Vec::new(),

@@ -1,0 +1,96 @@
+//! Stores the agents of `build-agent` in the user's cache, where later runs find them.
+
+use crate::agent_main::source_digests;
+use crate::model::{Sha256Digest, registry};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// The architectures as `uname -m` prints them, each with its Rust target and its name in Debian's toolchains.
+pub(super) const ARCHITECTURES: [(&str, &str, &str); 4] = [
+    ("x86_64", "x86_64-unknown-linux-gnu", "x86_64-linux-gnu"),
+    ("aarch64", "aarch64-unknown-linux-gnu", "aarch64-linux-gnu"),
+    ("riscv64", "riscv64gc-unknown-linux-gnu", "riscv64-linux-gnu"),
+    ("ppc64le", "powerpc64le-unknown-linux-gnu", "powerpc64le-linux-gnu"),
+];
+
+pub(super) fn native_architecture() -> &'static str {
+    match std::env::consts::ARCH {
+        "powerpc64" => "ppc64le",
+        other => other,
+    }
+}
+
+/// The description of a stored agent.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Contents {
+    pub(super) kinds: BTreeSet<String>,
+    /// The source files of the crates with custom kinds, with their digests.
+    pub(super) sources: BTreeMap<PathBuf, Sha256Digest>,
+}
+
+/// The directory of the agents that fit this program.
+pub(super) struct BuiltAgents(PathBuf);
+
+impl BuiltAgents {
+    pub(super) fn new(user_cache: &Path) -> Self {
+        let mut libraries = source_digests();
+        libraries.sort_unstable();
+        // Two projects can have different kinds with equal names, so each program with custom kinds has its own agents.
+        let has_custom_kinds = crate::agent_main::agent_code_digest().is_none();
+        let program = std::env::current_exe().ok().filter(|_| has_custom_kinds);
+        let key = Sha256Digest::of(format!("{libraries:?}{:?}{program:?}", registry::kinds()).as_bytes());
+        Self(user_cache.join(format!("mesos-iac/agents-1/{:.16}", key.to_string())))
+    }
+
+    /// Returns the paths of the agents that have all `kinds`, and whose custom kinds have not been edited since.
+    pub(super) fn find(&self, kinds: &BTreeSet<&str>) -> Vec<PathBuf> {
+        let is_usable = |agent: &PathBuf| {
+            let description = fs::read(agent.with_extension("json")).unwrap_or_default();
+            let is_unchanged = |(path, digest): (&PathBuf, &Sha256Digest)| {
+                fs::read(path).is_ok_and(|text| Sha256Digest::of(&text) == *digest)
+            };
+            serde_json::from_slice(&description).is_ok_and(|contents: Contents| {
+                kinds.iter().all(|kind| contents.kinds.contains(*kind)) && contents.sources.iter().all(is_unchanged)
+            })
+        };
+        ARCHITECTURES
+            .iter()
+            .map(|(name, ..)| self.0.join(name))
+            .filter(is_usable)
+            .collect()
+    }
+
+    /// Copies an executable to the directory, and returns the path of the copy.
+    pub(super) fn store(&self, architecture: &str, executable: &Path, contents: &Contents) -> io::Result<PathBuf> {
+        let agent = self.0.join(architecture);
+        let temporary = agent.with_extension(std::process::id().to_string());
+        fs::create_dir_all(&self.0)?;
+        fs::copy(executable, &temporary)?;
+        fs::rename(temporary, &agent)?;
+        fs::write(agent.with_extension("json"), serde_json::to_vec(contents)?)?;
+        Ok(agent)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn agent_needs_all_kinds_and_unchanged_sources() {
+        let cache = tempfile::tempdir().unwrap();
+        let (agents, source) = (BuiltAgents::new(cache.path()), cache.path().join("lib.rs"));
+        fs::write(&source, "old").unwrap();
+        let contents = Contents {
+            kinds: ["site.own".to_owned()].into(),
+            sources: [(source.clone(), Sha256Digest::of(b"old"))].into(),
+        };
+        let agent = agents.store("aarch64", &source, &contents).unwrap();
+        assert_eq!(agents.find(&["site.own"].into()), [agent]);
+        assert!(agents.find(&["site.other"].into()).is_empty());
+        fs::write(&source, "new").unwrap();
+        assert!(agents.find(&["site.own"].into()).is_empty());
+    }
+}

@@ -1,0 +1,227 @@
+//! Starts and refreshes independent services at the same time, so that one period of watching serves all of them.
+
+use super::executor::{Change, Run};
+use crate::kinds::Service;
+use crate::model::{AfterFailure, Diff, Entry, System, Timing};
+use crate::plan::call_kind_catching_panics;
+use crate::words::ResourceId;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Instant;
+
+/// Limit on the services that start at the same time. Each has a thread.
+const MAX_TOGETHER: usize = 64;
+
+/// Assigns items to rounds. The rounds run one after the other, and the items of a round run at the same time.
+struct Rounds<T> {
+    items: BTreeMap<usize, Vec<T>>,
+    /// The first round after the latest item that runs alone.
+    first_open: usize,
+}
+
+impl<T> Rounds<T> {
+    const fn new() -> Self {
+        Self {
+            items: BTreeMap::new(),
+            first_open: 0,
+        }
+    }
+
+    /// Adds an item to the first possible round from `earliest` on, and returns that round. An item that `is_alone`
+    /// keeps its position among all items.
+    fn add(&mut self, item: T, earliest: usize, is_alone: bool) -> usize {
+        let round = match self.items.last_key_value() {
+            Some((last, _)) if is_alone => last + 1,
+            _ => earliest.max(self.first_open),
+        };
+        if is_alone {
+            self.first_open = round + 1;
+        }
+        self.items.entry(round).or_default().push(item);
+        round
+    }
+}
+
+/// Returns, for each service, the indices of the earlier services that systemd connects with it. Returns `None` if
+/// the services must run one at a time.
+fn find_predecessors(entries: &[&Entry], system: &dyn System) -> Option<Vec<Vec<usize>>> {
+    let units = entries.iter().map(|entry| entry.as_kind().map(Service::unit));
+    let units = units.collect::<Option<Vec<_>>>().filter(|units| units.len() > 1)?;
+    let mut predecessors = vec![Vec::new(); units.len()];
+    for (earlier, later) in system.related_units(&units)? {
+        predecessors.get_mut(later)?.push(earlier);
+    }
+    Some(predecessors)
+}
+
+/// Calls `work` for all items at the same time, and returns each item with its result.
+fn run_together<T: Send, R: Send>(
+    system: &dyn System,
+    mut items: Vec<T>,
+    work: impl Fn(&mut T) -> R + Sync,
+) -> Vec<(T, R)> {
+    let mut results: Vec<Option<R>> = items.iter().map(|_| None).collect();
+    for (items, results) in items.chunks_mut(MAX_TOGETHER).zip(results.chunks_mut(MAX_TOGETHER)) {
+        let work = &work;
+        let tasks = items
+            .iter_mut()
+            .zip(results)
+            .map(|(item, result)| Box::new(move || *result = Some(work(item))) as Box<dyn FnOnce() + Send>);
+        match tasks.len() {
+            1 => tasks.for_each(|task| task()),
+            _ => system.control_units_together(tasks.collect()),
+        }
+    }
+    items.into_iter().zip(results.into_iter().flatten()).collect()
+}
+
+impl<'c> Run<'c, '_> {
+    /// Applies the changes of services that do not depend on each other in the catalog.
+    pub(super) fn change_services(&mut self, changes: Vec<Change<'c>>) {
+        let system = self.system;
+        let entries: Vec<&Entry> = changes.iter().map(|change| change.entry).collect();
+        // With `--fail-fast`, no change may begin after one has failed.
+        let may_combine = !self.options.fail_fast && !self.options.control.is_stopped();
+        let Some(predecessors) = may_combine.then(|| find_predecessors(&entries, system)).flatten() else {
+            return changes.into_iter().for_each(|change| self.apply_one_change(change));
+        };
+        let changes = self.journal_changes(changes);
+        let remaining = change_links(&changes, system);
+        let (mut rounds, mut next_round) = (Rounds::new(), HashMap::new());
+        for (change, diff) in changes.into_iter().zip(remaining) {
+            let entry = change.entry;
+            let index = entries
+                .iter()
+                .position(|other| other.id == entry.id)
+                .unwrap_or_default();
+            let earliest = predecessors[index]
+                .iter()
+                .filter_map(|earlier| next_round.get(earlier))
+                .copied()
+                .max();
+            let is_alone = !entry
+                .as_kind::<Service>()
+                .is_some_and(|service| service.only_starts(&diff));
+            next_round.insert(index, rounds.add((change, diff), earliest.unwrap_or(0), is_alone) + 1);
+        }
+        for round in rounds.items.into_values() {
+            for (change, _) in &round {
+                self.set_phase(&change.entry.id.to_string());
+            }
+            let results = run_together(system, round, |(change, diff)| {
+                let started = Instant::now();
+                let result =
+                    call_kind_catching_panics("apply", || change.entry.resource.behavior().apply(system, diff));
+                change.elapsed += started.elapsed();
+                result
+            });
+            for ((change, _), result) in results {
+                self.retry_and_finish(change, result);
+            }
+        }
+    }
+
+    /// Performs the delayed refreshes of `entries`, which are in catalog order. Asks `is_due` just before each entry.
+    pub(super) fn refresh_delayed(&mut self, entries: &[&'c Entry], is_due: impl Fn(&mut Self, &'c Entry) -> bool) {
+        for round in self.rounds_of_refreshes(entries) {
+            let mut started = Vec::new();
+            for entry in round {
+                match is_due(self, entry) {
+                    // A refresh of an earlier round may have failed. Block the refreshes that depend on this anchor.
+                    true if entry.is_anchor() => self.propagate_failure(entry),
+                    true => started.extend(self.begin_refresh(entry, Timing::Delayed)),
+                    false => {}
+                }
+            }
+            let system = self.system;
+            for (refresh, result) in run_together(system, started, |refresh| refresh.execute(system)) {
+                self.end_refresh(refresh, result);
+            }
+        }
+    }
+
+    /// Groups entries so that each refresh comes after those of its direct and indirect dependencies.
+    fn rounds_of_refreshes(&self, entries: &[&'c Entry]) -> Vec<Vec<&'c Entry>> {
+        let pending = &self.store.ledger().owed;
+        let mut targets: HashSet<&ResourceId> = pending.keys().collect();
+        // A refresh can trigger further refreshes.
+        for entry in entries {
+            if entry
+                .refresh_on
+                .iter()
+                .any(|subscription| targets.contains(&subscription.on))
+            {
+                targets.insert(&entry.id);
+            }
+        }
+        let can_combine = |entry: &&Entry| {
+            let policies = entry.refresh_on.iter().map(|subscription| subscription.after_failure);
+            let mut policies = policies.chain(pending.get(&entry.id).map(|refresh| refresh.after_failure));
+            targets.contains(&entry.id)
+                && entry.as_kind::<Service>().is_some()
+                && !entry.depends_on_observed_values()
+                && !policies.any(|policy| policy == AfterFailure::Hold)
+        };
+        let services: Vec<&Entry> = entries.iter().copied().filter(can_combine).collect();
+        let Some(predecessors) = find_predecessors(&services, self.system) else {
+            return entries.iter().map(|entry| vec![*entry]).collect();
+        };
+        let predecessors: HashMap<&ResourceId, Vec<usize>> =
+            services.iter().map(|entry| &entry.id).zip(predecessors).collect();
+        let (mut rounds, mut next_round) = (Rounds::new(), HashMap::new());
+        for &entry in entries {
+            let related = predecessors.get(&entry.id);
+            let earlier = entry
+                .after
+                .iter()
+                .map(|edge| &edge.on)
+                .chain(entry.refresh_on.iter().map(|subscription| &subscription.on))
+                .chain(related.into_iter().flatten().map(|index| &services[*index].id));
+            let earliest = earlier.filter_map(|id| next_round.get(id)).copied().max();
+            let is_target = targets.contains(&entry.id);
+            let round = rounds.add(entry, earliest.unwrap_or(0), is_target && related.is_none());
+            next_round.insert(&entry.id, round + usize::from(is_target));
+        }
+        rounds.items.into_values().collect()
+    }
+}
+
+/// Enables and disables all units with one reload. Returns the rest of each change.
+fn change_links(changes: &[Change<'_>], system: &dyn System) -> Vec<Diff> {
+    let mut links = Vec::new();
+    let mut split = |change: &Change<'_>| {
+        let service = change.entry.as_kind::<Service>()?;
+        let (action, rest) = service.split_link_change(&change.diff)?;
+        links.push((service.real_name(system).ok()?, action));
+        Some(rest)
+    };
+    let remaining = changes
+        .iter()
+        .map(|change| split(change).unwrap_or_else(|| change.diff.clone()))
+        .collect();
+    match links.is_empty() || system.change_unit_links(&links) {
+        true => remaining,
+        // Each service repeats its own change, and so reports its own error.
+        false => changes.iter().map(|change| change.diff.clone()).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn item_that_runs_alone_keeps_its_position() {
+        let mut rounds = Rounds::new();
+        for (item, earliest, is_alone) in [
+            ('a', 0, false),
+            ('b', 1, false),
+            ('c', 0, false),
+            ('d', 0, true),
+            ('e', 0, false),
+        ] {
+            rounds.add(item, earliest, is_alone);
+        }
+        let rounds: Vec<String> = rounds.items.into_values().map(String::from_iter).collect();
+        assert_eq!(rounds, ["ac", "b", "d", "e"]);
+    }
+}
