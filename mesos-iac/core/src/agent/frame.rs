@@ -134,7 +134,8 @@ impl Frame {
         if is_deflated {
             header[4] = b'J';
         }
-        let (is_json, length) = decode_header(header)?; // Do not allocate `length` bytes in advance, because an invalid header could claim a huge length. Let the
+        let (is_json, length) = decode_header(header)?;
+        // Do not allocate `length` bytes in advance, because an invalid header could claim a huge length. Let the
         // buffer grow as the bytes arrive.
         let mut bytes = Vec::new();
         stream

@@ -40,6 +40,9 @@ pub(super) fn select_agents(
         let built = user_cache.map(|directory| BuiltAgents::new(&directory).find(kinds));
         agents.extend(built.iter().flatten().filter_map(|path| cache.open_agent(path).ok()));
         agents.retain(|agent| agent.has_same_sources);
+        for agent in &agents {
+            tracing::debug!(agent = %agent.program.path().display(), "found an agent of `build-agent`");
+        }
         let is_native = |agent: &AgentExecutable| agent.program.elf().arch.0 == native_architecture();
         if !agents.iter().any(is_native) {
             agents.push(native_agent(session, &cache, kinds)?);

@@ -1,10 +1,12 @@
 //! Stores the agents of `build-agent` in the user's cache, where later runs find them.
 
+use super::environment::Environment;
 use crate::agent_main::source_digests;
 use crate::model::{Sha256Digest, registry};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use std::{fs, io};
 
 /// The architectures as `uname -m` prints them, each with its Rust target and its name in Debian's toolchains.
@@ -22,12 +24,17 @@ pub(super) fn native_architecture() -> &'static str {
     }
 }
 
+pub(super) fn modification_time(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).ok()?.modified().ok()
+}
+
 /// The description of a stored agent.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Contents {
     pub(super) kinds: BTreeSet<String>,
-    /// The source files of the crates with custom kinds, with their digests.
-    pub(super) sources: BTreeMap<PathBuf, Sha256Digest>,
+    /// With custom kinds, the files that the build has read, with their modification times. A digest would miss a file
+    /// that was restored after the cluster program was built from another version.
+    pub(super) sources: BTreeMap<PathBuf, SystemTime>,
 }
 
 /// The directory of the agents that fit this program.
@@ -45,15 +52,29 @@ impl BuiltAgents {
     }
 
     /// Returns the paths of the agents that have all `kinds`, and whose custom kinds have not been edited since.
+    /// Prints a warning for an edited one.
     pub(super) fn find(&self, kinds: &BTreeSet<&str>) -> Vec<PathBuf> {
         let is_usable = |agent: &PathBuf| {
             let description = fs::read(agent.with_extension("json")).unwrap_or_default();
-            let is_unchanged = |(path, digest): (&PathBuf, &Sha256Digest)| {
-                fs::read(path).is_ok_and(|text| Sha256Digest::of(&text) == *digest)
+            let Ok(Contents {
+                kinds: included,
+                sources,
+            }) = serde_json::from_slice(&description)
+            else {
+                return false;
             };
-            serde_json::from_slice(&description).is_ok_and(|contents: Contents| {
-                kinds.iter().all(|kind| contents.kinds.contains(*kind)) && contents.sources.iter().all(is_unchanged)
-            })
+            let edited = sources
+                .iter()
+                .find(|(path, time)| modification_time(path) != Some(**time));
+            if let Some((path, _)) = edited {
+                let architecture = agent.file_name().unwrap_or_default().display();
+                Environment::print_to_stderr(&format!(
+                    "warning: the agent for {architecture} is not used, because {} has changed; \
+                     run `build-agent --arch {architecture}` again\n",
+                    path.display()
+                ));
+            }
+            edited.is_none() && kinds.iter().all(|kind| included.contains(*kind))
         };
         ARCHITECTURES
             .iter()
@@ -85,12 +106,15 @@ mod tests {
         fs::write(&source, "old").unwrap();
         let contents = Contents {
             kinds: ["site.own".to_owned()].into(),
-            sources: [(source.clone(), Sha256Digest::of(b"old"))].into(),
+            sources: [(source.clone(), modification_time(&source).unwrap())].into(),
         };
         let agent = agents.store("aarch64", &source, &contents).unwrap();
         assert_eq!(agents.find(&["site.own"].into()), [agent]);
         assert!(agents.find(&["site.other"].into()).is_empty());
-        fs::write(&source, "new").unwrap();
+        fs::File::open(&source)
+            .unwrap()
+            .set_modified(SystemTime::UNIX_EPOCH)
+            .unwrap();
         assert!(agents.find(&["site.own"].into()).is_empty());
     }
 }

@@ -98,7 +98,7 @@ impl Environment {
         let log = tracing_subscriber::fmt()
             .with_env_filter(filter)
             .with_writer(std::io::stderr)
-            .with_ansi(!self.no_color);
+            .with_ansi(!self.no_color && std::io::stderr().is_terminal());
         // Initialization fails if a test has already installed a logger. In that case, keep the existing logger.
         let _already = log.without_time().try_init();
     }

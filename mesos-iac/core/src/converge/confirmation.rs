@@ -54,6 +54,7 @@ impl Run<'_, '_> {
         self.set_phase("confirming the turn");
         // Confirming the turn deletes the saved copies of the old files, so flush the new files to disk first.
         // Otherwise a power failure could lose both versions.
+        self.system.sync_commands()?;
         self.system.sync()?;
         self.exchange
             .test_connection()

@@ -84,9 +84,9 @@ impl<'c> Run<'c, '_> {
         results
     }
 
-    /// Calls `refresh`, and retries it after a failure as configured for the resource.
-    pub(super) fn call_with_retries<T>(&mut self, entry: &'c Entry, refresh: impl Fn() -> Result<T>) -> Result<T> {
-        self.retry_call(entry, refresh(), refresh)
+    /// Calls `call`, and retries it after a failure as configured for the resource.
+    pub(super) fn call_with_retries<T>(&mut self, entry: &'c Entry, call: impl Fn() -> Result<T>) -> Result<T> {
+        self.retry_call(entry, call(), call)
     }
 
     /// Like [`Self::call_with_retries`], but starts with the result of the first call.
@@ -94,14 +94,14 @@ impl<'c> Run<'c, '_> {
         &mut self,
         entry: &'c Entry,
         mut result: Result<T>,
-        refresh: impl Fn() -> Result<T>,
+        call: impl Fn() -> Result<T>,
     ) -> Result<T> {
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &result else { break };
             if !self.wait_before_retry(entry, attempt, error) {
                 break;
             }
-            result = refresh();
+            result = call();
         }
         result
     }

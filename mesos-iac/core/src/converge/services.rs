@@ -1,8 +1,9 @@
 //! Starts and refreshes independent services at the same time, so that one period of watching serves all of them.
 
+use super::event::Outcome;
 use super::executor::{Change, Run};
 use crate::kinds::Service;
-use crate::model::{AfterFailure, Diff, Entry, System, Timing};
+use crate::model::{AfterFailure, Diff, Entry, System, Timing, UnitAction};
 use crate::plan::call_kind_catching_panics;
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -41,14 +42,19 @@ impl<T> Rounds<T> {
     }
 }
 
-/// Returns, for each service, the indices of the earlier services that systemd connects with it. Returns `None` if
+/// Returns, for each service, the earlier services that systemd connects with it. Returns `None` if
 /// the services must run one at a time.
-fn find_predecessors(entries: &[&Entry], system: &dyn System) -> Option<Vec<Vec<usize>>> {
+fn find_predecessors<'c>(
+    entries: &[&'c Entry],
+    system: &dyn System,
+) -> Option<HashMap<&'c ResourceId, Vec<&'c ResourceId>>> {
     let units = entries.iter().map(|entry| entry.as_kind().map(Service::unit));
     let units = units.collect::<Option<Vec<_>>>().filter(|units| units.len() > 1)?;
-    let mut predecessors = vec![Vec::new(); units.len()];
+    let mut predecessors: HashMap<_, _> = entries.iter().map(|entry| (&entry.id, Vec::new())).collect();
     for (earlier, later) in system.related_units(&units)? {
-        predecessors.get_mut(later)?.push(earlier);
+        predecessors
+            .get_mut(&entries.get(later)?.id)?
+            .push(&entries.get(earlier)?.id);
     }
     Some(predecessors)
 }
@@ -89,21 +95,30 @@ impl<'c> Run<'c, '_> {
         let (mut rounds, mut next_round) = (Rounds::new(), HashMap::new());
         for (change, diff) in changes.into_iter().zip(remaining) {
             let entry = change.entry;
-            let index = entries
-                .iter()
-                .position(|other| other.id == entry.id)
-                .unwrap_or_default();
-            let earliest = predecessors[index]
-                .iter()
+
+            let earliest = predecessors
+                .get(&entry.id)
+                .into_iter()
+                .flatten()
                 .filter_map(|earlier| next_round.get(earlier))
                 .copied()
                 .max();
             let is_alone = !entry
                 .as_kind::<Service>()
                 .is_some_and(|service| service.only_starts(&diff));
-            next_round.insert(index, rounds.add((change, diff), earliest.unwrap_or(0), is_alone) + 1);
+            next_round.insert(
+                &entry.id,
+                rounds.add((change, diff), earliest.unwrap_or(0), is_alone) + 1,
+            );
         }
         for round in rounds.items.into_values() {
+            if self.options.control.is_stopped() {
+                // The journal keeps these changes, because their units may be enabled already.
+                for (change, _) in round {
+                    self.finish_resource(change.index, change.entry, Outcome::NotReached, change.elapsed);
+                }
+                continue;
+            }
             for (change, _) in &round {
                 self.set_phase(&change.entry.id.to_string());
             }
@@ -121,15 +136,24 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Performs the delayed refreshes of `entries`, which are in catalog order. Asks `is_due` just before each entry.
-    pub(super) fn refresh_delayed(&mut self, entries: &[&'c Entry], is_due: impl Fn(&mut Self, &'c Entry) -> bool) {
+    /// Returns the entries that were due.
+    pub(super) fn refresh_delayed(
+        &mut self,
+        entries: &[&'c Entry],
+        is_due: impl Fn(&Self, &'c Entry) -> bool,
+    ) -> Vec<&'c ResourceId> {
+        let mut due = Vec::new();
         for round in self.rounds_of_refreshes(entries) {
             let mut started = Vec::new();
             for entry in round {
-                match is_due(self, entry) {
+                if !is_due(self, entry) {
+                    continue;
+                }
+                due.push(&entry.id);
+                match entry.is_anchor() {
                     // A refresh of an earlier round may have failed. Block the refreshes that depend on this anchor.
-                    true if entry.is_anchor() => self.propagate_failure(entry),
-                    true => started.extend(self.begin_refresh(entry, Timing::Delayed)),
-                    false => {}
+                    true => self.propagate_failure(entry),
+                    false => started.extend(self.begin_refresh(entry, Timing::Delayed)),
                 }
             }
             let system = self.system;
@@ -137,6 +161,7 @@ impl<'c> Run<'c, '_> {
                 self.end_refresh(refresh, result);
             }
         }
+        due
     }
 
     /// Groups entries so that each refresh comes after those of its direct and indirect dependencies.
@@ -156,7 +181,8 @@ impl<'c> Run<'c, '_> {
         let can_combine = |entry: &&Entry| {
             let policies = entry.refresh_on.iter().map(|subscription| subscription.after_failure);
             let mut policies = policies.chain(pending.get(&entry.id).map(|refresh| refresh.after_failure));
-            targets.contains(&entry.id)
+            !self.options.fail_fast
+                && targets.contains(&entry.id)
                 && entry.as_kind::<Service>().is_some()
                 && !entry.depends_on_observed_values()
                 && !policies.any(|policy| policy == AfterFailure::Hold)
@@ -165,8 +191,7 @@ impl<'c> Run<'c, '_> {
         let Some(predecessors) = find_predecessors(&services, self.system) else {
             return entries.iter().map(|entry| vec![*entry]).collect();
         };
-        let predecessors: HashMap<&ResourceId, Vec<usize>> =
-            services.iter().map(|entry| &entry.id).zip(predecessors).collect();
+
         let (mut rounds, mut next_round) = (Rounds::new(), HashMap::new());
         for &entry in entries {
             let related = predecessors.get(&entry.id);
@@ -175,7 +200,7 @@ impl<'c> Run<'c, '_> {
                 .iter()
                 .map(|edge| &edge.on)
                 .chain(entry.refresh_on.iter().map(|subscription| &subscription.on))
-                .chain(related.into_iter().flatten().map(|index| &services[*index].id));
+                .chain(related.into_iter().flatten().copied());
             let earliest = earlier.filter_map(|id| next_round.get(id)).copied().max();
             let is_target = targets.contains(&entry.id);
             let round = rounds.add(entry, earliest.unwrap_or(0), is_target && related.is_none());
@@ -191,7 +216,9 @@ fn change_links(changes: &[Change<'_>], system: &dyn System) -> Vec<Diff> {
     let mut split = |change: &Change<'_>| {
         let service = change.entry.as_kind::<Service>()?;
         let (action, rest) = service.split_link_change(&change.diff)?;
-        links.push((service.real_name(system).ok()?, action));
+        let name = service.real_name(system).ok()?;
+        // Disabling removes an alias, so the rest of the change could not find the unit.
+        (action == UnitAction::Enable || name == service.unit()).then(|| links.push((name, action)))?;
         Some(rest)
     };
     let remaining = changes

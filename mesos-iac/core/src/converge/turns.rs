@@ -430,16 +430,14 @@ impl<'c> Run<'c, '_> {
             .enumerate()
             .filter(|(index, _)| self.schedule.is_finished(*index));
         let finished: Vec<&Entry> = finished.map(|(_, entry)| entry).collect();
-        self.refresh_delayed(&finished, |run, entry| {
+        let due = self.refresh_delayed(&finished, |run, entry| {
             let pending = run.store.ledger().owed.get(&entry.id);
             let awaits_end = pending.is_some_and(|pending| pending.after_failure == AfterFailure::Hold)
                 && !is_last
                 && run.turns.gate.owning_roles(entry).is_empty();
-            if !awaits_end {
-                run.values.refreshed_early.insert(&entry.id);
-            }
             !awaits_end
         });
+        self.values.refreshed_early.extend(due);
     }
 
     fn find_failure_in_role(&self, role: usize) -> Option<&'c ResourceId> {

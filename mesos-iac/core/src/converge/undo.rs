@@ -179,7 +179,7 @@ pub fn undo_log(
     let is_whole = undone.is_whole && unreadable.is_empty();
     // Flush the restored files to disk before deleting their saved copies. Otherwise a power failure could lose both
     // the files and the copies.
-    let synced = system.sync();
+    let synced = system.sync_commands().and_then(|()| system.sync());
     let closed = match (is_whole, &synced) {
         (true, Ok(())) => restore_ledger(ledger).and_then(|()| log.disarm()).map(|()| None),
         // Everything was restored, but the flush failed, and another revert would not fix that. `give_up` closes the

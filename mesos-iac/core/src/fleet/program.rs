@@ -70,6 +70,9 @@ impl ProgramError {
     #[must_use]
     pub fn hint(&self) -> String {
         match self {
+            Self::NoneFor { arch, .. } if !["x86_64", "aarch64", "riscv64", "ppc64le"].contains(&arch.0.as_str()) => {
+                "hosts must have the architecture x86_64, aarch64, riscv64 or ppc64le".into()
+            }
             Self::NoneFor { arch, .. } => {
                 format!("run this program with `build-agent --arch {arch}`, and repeat the command without `--agent`")
             }

@@ -31,7 +31,10 @@ fn chains(cx: &mut Cx<'_>, revision: u32) {
     let between = cx.add(file("/srv/between").content("").after(first));
     let second = scripted(cx, "app", revision, "").after(between);
     cx.add(second);
-    for (name, relation) in [("link", "Before=network.target"), ("client", "After=network.target")] {
+    for (name, relation) in [
+        ("link", "Before=network-pre.target"),
+        ("client", "After=network.target"),
+    ] {
         let service = scripted(cx, name, revision, relation);
         cx.add(service);
     }
@@ -76,12 +79,28 @@ pub(super) const STORIES: &[Story] = &[
             ),
             Define(|cx| independent(cx, "good dying refusing", 2)),
             Run("apply", 4, "dying.service failed right after its start"),
-            Run("pending", 0, "service[refusing]"),
+            Run("plan", 0, "service[refusing]"),
             Lacks("service[good]"),
             Run("apply", 4, "bad setting"),
             Sh("test $(grep -c good /run/starts) = 1; scripts : dying refusing"),
             Apply,
             Sh("test $(systemctl is-active good dying refusing | grep -cx active) = 3"),
+        ],
+    ),
+    (
+        "crash_counts_while_another_service_starts",
+        &[
+            Sh("scripts 'sleep 3' slow; scripts : flaky
+                echo 'mkdir /run/crashed && sleep 0.1 && exit 1; exec sleep infinity' >/srv/flaky.main"),
+            Define(|cx| {
+                independent(cx, "slow", 1);
+                let flaky = scripted(cx, "flaky", 1, "[Service]\nRestart=always");
+                cx.add(flaky);
+                cx.add(file("/etc/systemd/system/bad.timer").content("[Timer]\nOnCalendar=daily\n"));
+                cx.add(service("bad.timer").running());
+            }),
+            Run("apply", 4, "flaky.service failed right after its start"),
+            Lacks("FAILED   service[slow]"),
         ],
     ),
     (

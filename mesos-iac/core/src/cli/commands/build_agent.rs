@@ -3,11 +3,11 @@
 
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
-use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, native_architecture};
+use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, modification_time, native_architecture};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
-use crate::model::{Sha256Digest, registry};
+use crate::model::registry;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -152,6 +152,10 @@ fn tool(variable: &str, name: &str) -> Command {
     Command::new(std::env::var_os(variable).unwrap_or_else(|| name.into()))
 }
 
+fn is_own_library(name: &str) -> bool {
+    matches!(name, "mesos_iac" | "mesos_iac_core")
+}
+
 fn cargo() -> Command {
     tool("CARGO", "cargo")
 }
@@ -196,15 +200,14 @@ fn prepare_cross_build(build: &mut Command, target: &str, toolchain: &str) -> Re
     Ok(())
 }
 
-/// Returns the digests of the Rust files below a directory.
-fn source_files(directory: &Path) -> BTreeMap<PathBuf, Sha256Digest> {
-    let pattern = format!("{}/**/*.rs", glob::Pattern::escape(&directory.to_string_lossy()));
-    let files = glob::glob(&pattern).into_iter().flatten().flatten();
-    // A cluster program in the same package is no part of the agent.
-    let files = files.filter(|file| *file != directory.join("main.rs") && !file.starts_with(directory.join("bin")));
-    files
-        .filter_map(|file| Some((file.clone(), Sha256Digest::of(&fs::read(file).ok()?))))
-        .collect()
+/// Returns the files that Cargo lists in the file of dependencies beside an executable.
+fn source_files(executable: &Path) -> Result<Vec<PathBuf>, CliError> {
+    let rule = fs::read_to_string(executable.with_extension("d"))?.replace("\\ ", "\0");
+    Ok(rule
+        .split_whitespace()
+        .skip(1)
+        .map(|path| path.replace('\0', " ").into())
+        .collect())
 }
 
 pub(in crate::cli) fn build_agent(
@@ -222,9 +225,13 @@ pub(in crate::cli) fn build_agent(
         .ok_or_else(|| CliError::usage("missing cache directory").with_hint("set HOME or XDG_CACHE_HOME"))?;
     let project = Project::read()?;
     let crates = registry::crates_of_kinds();
+    let with_commands =
+        inventory::iter::<crate::AgentCommand>().filter_map(|command| command.module.split("::").next());
     let libraries: BTreeMap<&str, &Package> = crates
         .values()
-        .filter_map(|name| Some((*name, project.library(name)?)))
+        .copied()
+        .chain(with_commands)
+        .filter_map(|name| Some((name, project.library(name)?)))
         .collect();
     if !libraries.contains_key("mesos_iac_core") {
         let error = CliError::usage(format!(
@@ -239,17 +246,6 @@ pub(in crate::cli) fn build_agent(
     }
     let directory = project.target_directory.join("mesos-iac-agent");
     project.write_crate(&directory, &libraries)?;
-    let custom = libraries
-        .iter()
-        .filter(|(name, _)| !matches!(**name, "mesos_iac" | "mesos_iac_core"));
-    let mut sources: BTreeMap<_, _> = custom
-        .flat_map(|(_, package)| source_files(&package.directory().join("src")))
-        .collect();
-    // The lock file changes with the version of a library from a registry.
-    let lock_file = project.workspace_root.join("Cargo.lock");
-    if !sources.is_empty() {
-        sources.insert(lock_file.clone(), Sha256Digest::of(&fs::read(lock_file)?));
-    }
     build
         .args(["build", "--profile", "agent", "--target", target, "--manifest-path"])
         .arg(directory.join("Cargo.toml"));
@@ -279,6 +275,17 @@ pub(in crate::cli) fn build_agent(
             omitted.join(", ")
         ));
     }
+    let mut files = Vec::new();
+    if !libraries.keys().all(|name| is_own_library(name)) {
+        files = source_files(&executable)?;
+        files.retain(|file| !file.starts_with(&directory));
+        // The lock file changes with the version of a library from a registry.
+        files.push(project.workspace_root.join("Cargo.lock"));
+    }
+    let sources = files
+        .into_iter()
+        .filter_map(|file| Some((file.clone(), modification_time(&file)?)))
+        .collect();
     let path = BuiltAgents::new(&cache).store(architecture, &executable, &Contents { kinds, sources })?;
     match terminal.format {
         Format::Json => writeln!(
@@ -304,7 +311,7 @@ fn list_kinds(
 ) -> Result<BTreeSet<String>, CliError> {
     let agent = crate::fleet::AgentProgram::read(executable)?;
     let is_included = |(kind, name): &(&&str, &&str)| {
-        libraries.contains_key(**name) && (matches!(**name, "mesos_iac" | "mesos_iac_core") || agent.contains(kind))
+        libraries.contains_key(**name) && (is_own_library(name) || agent.contains(kind))
     };
     Ok(crates
         .iter()

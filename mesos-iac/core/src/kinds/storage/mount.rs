@@ -656,9 +656,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED_PROPERTY) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // After writing to a file system, the run keeps one of its directories open to flush the writes later.
-                // An open directory makes `umount` fail, so call `sync`, which flushes the writes and closes these
-                // directories.
+                // The run keeps changed files open to flush them later. An open file makes `umount` fail, so call `sync`,
+                // which flushes and closes them.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }

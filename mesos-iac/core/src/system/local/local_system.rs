@@ -227,6 +227,17 @@ impl LocalSystem {
         call.run()
     }
 
+    /// Adds the directories in which `systemctl` changes links to the next flush.
+    fn mark_unit_links_unflushed(&self) -> Result<()> {
+        let top = path("/etc/systemd/system")?;
+        let names = self.list(&top)?.unwrap_or_default();
+        let has_links = |name: &&String| matches!(name.rsplit_once('.'), Some((_, "wants" | "requires" | "upholds")));
+        for name in names.iter().filter(has_links) {
+            self.files.mark_path_unflushed(&join(&top, name)?, false)?;
+        }
+        self.files.mark_path_unflushed(&top, false)
+    }
+
     fn is_file(&self, path: &AbsPath) -> Result<bool> {
         let entry = self.files.entry(&self.root().resolve(path)?)?;
         Ok(entry.is_some_and(|entry| entry.kind == PathKind::File))
@@ -627,7 +638,11 @@ impl System for LocalSystem {
 
     fn control_unit(&self, name: &str, action: UnitAction) -> Result<()> {
         self.require_running(&format!("{} {name}", action.verb()))?;
-        self.systemd.control(self.root(), name, action, None)
+        self.systemd.control(self.root(), name, action, None)?;
+        match systemd::changes_links(action) {
+            true => self.mark_unit_links_unflushed(),
+            false => Ok(()),
+        }
     }
 
     fn control_and_watch_unit(&self, name: &str, action: UnitAction, time: Duration) -> Result<()> {
@@ -643,7 +658,9 @@ impl System for LocalSystem {
     }
 
     fn change_unit_links(&self, changes: &[(String, UnitAction)]) -> bool {
-        self.root().place().is_none() && self.systemd.change_links(changes).is_ok()
+        self.root().place().is_none()
+            && self.systemd.change_links(changes).is_ok()
+            && self.mark_unit_links_unflushed().is_ok()
     }
 
     fn control_units_together(&self, tasks: Vec<Box<dyn FnOnce() + Send + '_>>) {
@@ -782,8 +799,7 @@ fn read_own_program() -> Result<Vec<u8>> {
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(
-            "{length} bytes exceed the limit of {mebibytes} MiB; build `mesos-iac-agent` and pass it with `--agent \
-            FILE`"
+            "{length} bytes exceed the limit of {mebibytes} MiB; run the cluster program with `build-agent`"
         )));
     }
     std::fs::read(PROGRAM).map_err(|error| fail(error.to_string()))

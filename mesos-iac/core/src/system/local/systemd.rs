@@ -141,10 +141,7 @@ impl Systemd {
             // is fixed now. So reset the failure count first.
             self.call_manager("ResetFailedUnit", name)?;
         }
-        let changes_links = matches!(
-            action,
-            UnitAction::Enable | UnitAction::Reenable | UnitAction::Disable | UnitAction::Mask | UnitAction::Unmask
-        );
+        let changes_links = changes_links(action);
         let since = SystemTime::now();
         let verb = match action {
             // The service has failed, and systemd will restart it after a delay. `start` would wait for that delay, so
@@ -226,6 +223,11 @@ impl Systemd {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,
         };
+        // A service can fail and restart while the job of another service still runs. Its start has reset the count.
+        let first_count = match first_count {
+            Value::Number(_) if self.jobs.has_tasks() => Value::Number(0),
+            count => count,
+        };
         // Before version 235, systemd counts no restarts. A failure then shows only for a moment.
         let interval = if matches!(first_count, Value::Number(_)) {
             QUERY_INTERVAL
@@ -270,23 +272,18 @@ impl Systemd {
     pub(super) fn change_links(&self, changes: &[(String, UnitAction)]) -> Result<()> {
         changes.iter().try_for_each(|(unit, _)| check_name(unit))?;
         self.disconnect();
-        for action in [UnitAction::Disable, UnitAction::Enable] {
-            let mut units = changes
-                .iter()
-                .filter(|change| change.1 == action)
-                .map(|(unit, _)| unit.as_str())
-                .peekable();
-            if units.peek().is_some() {
-                let words = [
-                    "systemctl",
-                    "--no-ask-password",
-                    "--quiet",
-                    action.verb(),
-                    "--no-reload",
-                    "--",
-                ];
-                Call::new(&command(words.into_iter().chain(units))?, CONTROL_TIMEOUT).run_checked()?;
-            }
+        // Keep the order, because `Also=` lets one change affect the unit of another.
+        for equal in changes.chunk_by(|a, b| a.1 == b.1) {
+            let words = [
+                "systemctl",
+                "--no-ask-password",
+                "--quiet",
+                equal[0].1.verb(),
+                "--no-reload",
+                "--",
+            ];
+            let units = equal.iter().map(|(unit, _)| unit.as_str());
+            Call::new(&command(words.into_iter().chain(units))?, CONTROL_TIMEOUT).run_checked()?;
         }
         self.reload()
     }
@@ -332,7 +329,7 @@ impl Systemd {
         Ok(values)
     }
 
-    /// Requests properties of the D-Bus object at `path`. `names` holds the interface and name of each property.
+    /// Requests properties of a unit. `names` holds the interface and name of each property.
     fn request_properties<const N: usize>(&self, unit: &str, names: [(&str, &str); N]) -> Result<Replies> {
         let path = &unit_object_path(unit);
         // systemd reads the files of an unused unit again for each call, so ask for all its properties at once.
@@ -426,6 +423,13 @@ impl Systemd {
         drop(held);
         Ok(replies)
     }
+}
+
+pub(super) const fn changes_links(action: UnitAction) -> bool {
+    matches!(
+        action,
+        UnitAction::Enable | UnitAction::Reenable | UnitAction::Disable | UnitAction::Mask | UnitAction::Unmask
+    )
 }
 
 /// Sleeps for `time`. Returns `true` earlier if the service in `cgroup` has become idle.

@@ -1,6 +1,6 @@
 //! Records the programs that a run starts and the time that it spends, for `-vv`.
 
-use crate::words::{CommandLine, shell};
+use crate::words::CommandLine;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -70,10 +70,8 @@ pub(crate) fn take_commands(redact: impl Fn(String) -> String) -> Vec<String> {
     let describe = |(command, result): (CommandLine, String)| {
         // Redact each word before it is quoted, because quoting changes a secret that contains a quote.
         let words = std::iter::once(command.program()).chain(command.arguments().iter().map(String::as_str));
-        let words: Vec<String> = words
-            .map(|word| shell::quote(&redact(word.to_owned())).to_string())
-            .collect();
-        format!("`{}`: {result}", words.join(" "))
+        let shown = CommandLine::new(words.map(|word| redact(word.to_owned()))).map(|command| command.to_string());
+        format!("`{}`: {result}", shown.unwrap_or_default())
     };
     let commands = with_trace(|trace| std::mem::take(&mut trace.commands));
     commands.into_iter().flatten().map(describe).collect()

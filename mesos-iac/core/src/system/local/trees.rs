@@ -253,7 +253,7 @@ impl Files {
                 Err(error) => Err(entry_error("set the owner and mode of", top, entry.name, error)),
             },
         )?;
-        Ok(())
+        self.mark_path_unflushed(top, true)
     }
 
     pub(super) fn remove_tree(&self, top: &AbsPath) -> Result<()> {
@@ -298,7 +298,8 @@ impl Files {
 
     pub(super) fn set_chattr_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
         let set = |opened| rustix::fs::ioctl_setflags(opened, IFlags::from_bits_retain(flags));
-        self.access_chattr_flags("set the attributes of", path, set)
+        self.access_chattr_flags("set the attributes of", path, set)?;
+        self.mark_path_unflushed(path, false)
     }
 }
 

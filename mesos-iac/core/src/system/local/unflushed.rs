@@ -27,7 +27,7 @@ pub(super) struct Unflushed {
     /// The changed files and directories, by device and inode. Has at least one on each changed file system.
     files: BTreeMap<(u64, u64), (AbsPath, OwnedFd)>,
     /// True if `files` lacks some changes.
-    is_incomplete: bool,
+    pub(super) is_incomplete: bool,
 }
 
 impl Unflushed {
@@ -53,8 +53,11 @@ impl Unflushed {
         }
         let files: Vec<_> = self.files.into_values().collect();
         // This advice starts the write-back without waiting, so that one commit of the journal covers all files.
+        // It also drops clean pages from the cache, so leave out large files, which gain nothing from it.
         for (_, file) in &files {
-            rustix::fs::fadvise(file, 0, None, Advice::DontNeed).ok();
+            if rustix::fs::fstat(file).is_ok_and(|stat| stat.st_size < 1 << 20) {
+                rustix::fs::fadvise(file, 0, None, Advice::DontNeed).ok();
+            }
         }
         if files.len() <= MANY_FILES {
             return flush_each(&files);

@@ -74,10 +74,12 @@ impl UnitJobs {
             }
             let mut by_verb = BTreeMap::<_, Vec<_>>::new();
             for (verb, unit) in std::mem::take(&mut state.waiting) {
-                by_verb.entry(verb).or_default().push(unit);
+                // The errors of `systemctl` name only services, so each other unit gets its own process.
+                let alone = (unit.rsplit('.').next() != Some("service")).then(|| unit.clone());
+                by_verb.entry((verb, alone)).or_default().push(unit);
             }
             prepare();
-            for (verb, mut units) in by_verb {
+            for ((verb, _), mut units) in by_verb {
                 units.sort();
                 let output = run_systemctl(verb, &units);
                 for unit in &units {

@@ -46,7 +46,8 @@ impl Systemd {
 
     fn relations(&self, unit: &str) -> Result<Relations, SystemError> {
         check_name(unit)?;
-        let [names, after, before, triggers] = self.unit_lists(unit, ["Names", "After", "Before", "TriggeredBy"])?;
+        let [names, after, mut before, triggers] =
+            self.unit_lists(unit, ["Names", "After", "Before", "TriggeredBy"])?;
         let started = self.unit_lists(unit, ["Requires", "Requisite", "Wants", "BindsTo", "Conflicts"])?;
         let (mut followers, mut unvisited) = (BTreeSet::new(), vec![unit.to_owned()]);
         while let Some(leader) = unvisited.pop().filter(|_| followers.len() <= MAX_FOLLOWERS) {
@@ -57,6 +58,23 @@ impl Systemd {
                     .flatten()
                     .filter(|follower| followers.insert(follower.clone())),
             );
+        }
+        // Follow targets, as from `network-pre.target` to `network.target`. All units come before the shutdown.
+        let is_passed = |name: &&String| {
+            name.rsplit('.').next() == Some("target")
+                && !["shutdown.target", "multi-user.target"].contains(&name.as_str())
+        };
+        let mut targets: Vec<String> = before.iter().filter(is_passed).cloned().collect();
+        while let Some(target) = targets.pop() {
+            let [later] = self.unit_lists(&target, ["Before"])?;
+            targets.extend(
+                later
+                    .iter()
+                    .filter(is_passed)
+                    .filter(|name| !before.contains(*name))
+                    .cloned(),
+            );
+            before.extend(later);
         }
         let is_socket = |name: &String| name.rsplit('.').next() == Some("socket");
         Ok(Relations {
