@@ -61,7 +61,7 @@ pub(super) fn record_command(command: &CommandLine, result: &dyn Display, time: 
     with_trace(|trace| {
         trace
             .commands
-            .push((command.clone(), format!("{result}, {} ms", time.as_millis())))
+            .push((command.clone(), format!("{result}, {} ms", time.as_millis())));
     });
 }
 
