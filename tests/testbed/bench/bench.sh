@@ -112,7 +112,7 @@ measure_idle_runs() {
 
 # Reaches the hosts through a proxy on loopback that delays each direction by 25 ms. The proxy ends by itself.
 measure_with_delay() (
-    sed s/198.18.0./127.0.0./g "$SCRATCH/inputs.toml" >"$SCRATCH/delayed.toml"
+    sed 's/address = "198.18.0./connect = "127.0.0./' "$SCRATCH/inputs.toml" >"$SCRATCH/delayed.toml"
     sed s/198.18.0./127.0.0./g "$MESOS_IAC_TESTBED_KNOWN_HOSTS" >"$SCRATCH/known_hosts"
     "$TESTBED" controller "$FLEET" delay 25 "$ADDRESSES" </dev/null &
     trap "kill $!" EXIT
@@ -147,7 +147,6 @@ figure_ten() {
     export SERVICES=10
     measure_first_runs 'ten services on one host: first run' --limit "${HOSTS[0]}" --set services=10
     measure_edits 'ten services on one host: edit' --limit "${HOSTS[0]}" --set services=10
-    "$FLEET" report "$SCRATCH/samples"
 }
 
 figure_peers() {
@@ -164,13 +163,11 @@ figure_peers() {
         on_hosts 'grep -qx rev=7 /etc/mesos-slave/flag49 && systemctl --quiet is-active mesos-slave'
         measure 'nothing to do' $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
     done
-    "$FLEET" report "$SCRATCH/samples"
 }
 
 figure_hundred() {
     build_optimized
     measure_idle_runs 'nothing to do' "${APPLY[@]}"
-    "$FLEET" report "$SCRATCH/samples"
 }
 
 # Arguments: HOST GROUP
@@ -236,6 +233,7 @@ figure_edit() {
 }
 
 clean_up() {
+    if [[ $FIGURE =~ ten|peers|hundred && -s $SCRATCH/samples ]]; then "$FLEET" report "$SCRATCH/samples"; fi
     if [[ -e $SCRATCH/source ]]; then cp "$SCRATCH/source" "$SOURCE"; fi
     testbed down "${HOSTS[@]}"
     rm -rf "$SCRATCH"
