@@ -75,9 +75,9 @@ pub(super) const STORIES: &[Story] = &[
             define![
                 user("sftp").create_home().home("/home/sftp"),
                 group("sftp"),
-                mount("/srv/view").source("/home/sftp").options("bind")
+                mount("/srv/sftp").source("/home/sftp").options("bind")
             ],
-            Run("plan", 0, "mount[/srv/view]"),
+            Run("plan", 0, "mount[/srv/sftp]"),
             Apply,
         ],
     ),
