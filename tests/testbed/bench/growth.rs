@@ -113,7 +113,10 @@ fn measure() {
 fn main() -> ExitCode {
     match std::env::args().nth(1).as_deref() {
         None | Some("--bench") => measure(),
-        Some("snapshots") => mesos_iac::assert_cluster_snapshot!("growth", cluster()),
+        // With the expression, `insta` would start `rustfmt` for each snapshot that it writes.
+        Some("snapshots") => insta::with_settings!({ omit_expression => true }, {
+            mesos_iac::assert_cluster_snapshot!("growth", cluster());
+        }),
         Some(_) => return mesos_iac::main(cluster),
     }
     ExitCode::SUCCESS

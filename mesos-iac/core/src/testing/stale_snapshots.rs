@@ -60,15 +60,12 @@ impl AssertionPlace {
     }
 
     fn snapshot_directory(&self, settings: &insta::Settings) -> Option<PathBuf> {
-        let configured = std::env::var_os("INSTA_WORKSPACE_ROOT").map(PathBuf::from);
-        let ancestors = Path::new(self.manifest_directory).ancestors().map(Path::to_owned);
-        let mut sources = configured.into_iter().chain(ancestors).map(|root| root.join(self.file));
-        Some(
-            sources
-                .find(|source| source.is_file())?
-                .parent()?
-                .join(settings.snapshot_path()),
-        )
+        let directory = Path::new(self.file).parent()?.join(settings.snapshot_path());
+        if let Some(root) = std::env::var_os("INSTA_WORKSPACE_ROOT") {
+            return Some(Path::new(&root).join(directory));
+        }
+        let mut roots = Path::new(self.manifest_directory).ancestors();
+        Some(roots.find(|root| root.join(self.file).is_file())?.join(directory))
     }
 }
 
