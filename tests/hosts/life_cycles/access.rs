@@ -175,7 +175,7 @@ fn schema_and_variable_life_cycles(host: &Host<'_>) {
         pruning: Pruning::Keeps("mysql-variable[max_connections]  no longer managed: it existed before"),
     }
     .verify(host);
-    host.assert_apply_fails("rounded-variable", "the difference remains");
+    host.assert_apply_fails("rounded-variable", "the server stores \"999424\" instead");
     host.apply("schema");
     host.sh(&pg("CREATE TABLE \"O'dd\".orders ()"));
     host.program("empty")

@@ -57,7 +57,7 @@ impl Seed {
             user["primary_group"] = json!(machine.user);
             user["no_user_group"] = json!(true);
         }
-        let config = json!({
+        let mut config = json!({
             "hostname": machine.name,
             "users": [user],
             "disable_root": !is_root,
@@ -65,6 +65,10 @@ impl Seed {
             "ssh_deletekeys": true,
             "ssh_keys": { "ed25519_private": self.private_key, "ed25519_public": self.public_key },
         });
+        if self.may_have_group(machine) {
+            // cloud-init does not create a primary group. It skips this one if the image has it.
+            config["groups"] = json!([machine.user]);
+        }
         // Write the configuration as JSON. JSON is valid YAML, and avoids YAML's ambiguous unquoted values, such as
         // `no`.
         format!("#cloud-config\n{config:#}\n")

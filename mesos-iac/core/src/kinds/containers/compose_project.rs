@@ -148,6 +148,37 @@ fn service_name(container: &Value) -> &str {
 impl Restart for ComposeProject {}
 
 impl ComposeProject {
+    /// Returns the services whose profiles are all disabled. Compose 1 lists them like the others.
+    fn services_of_other_profiles(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let call = self.prepare_compose_call(system, &["config"])?;
+        let file = call
+            .invocation
+            .directory
+            .as_ref()
+            .map(|directory| read_text(system, format!("{directory}/.env")));
+        let has_more_profiles = call.data.variables.contains_key("COMPOSE_PROFILES")
+            || file
+                .transpose()?
+                .flatten()
+                .is_some_and(|text| text.contains("COMPOSE_PROFILES"));
+        if call.invocation.command.program() != "docker-compose" || has_more_profiles {
+            return Ok(Vec::new());
+        }
+        let text = call.stdout_or_error(&system.capture_with(&call.invocation, &call.data, 16 << 20)?, system)?;
+        let config = mesos_iac_jinja::yaml::parse(&text).map_err(Error::message)?;
+        let is_enabled = |profile: &Value| self.inputs.profiles.iter().any(|name| profile == name);
+        let is_disabled = |service: &Value| {
+            service["profiles"]
+                .as_array()
+                .is_some_and(|profiles| !profiles.is_empty() && !profiles.iter().any(is_enabled))
+        };
+        let services = config["services"].as_object().into_iter().flatten();
+        Ok(services
+            .filter(|(_, service)| is_disabled(service))
+            .map(|(name, _)| name.clone())
+            .collect())
+    }
+
     fn list_project_objects(&self, system: &dyn ReadSystem, path: &str) -> Result<Vec<Value>> {
         let label = format!("com.docker.compose.project={}", self.name);
         self.engine.list(system, path, "label", &label)
@@ -262,7 +293,11 @@ impl ComposeProject {
         let enabled = self
             .prepare_compose_call(system, &["config", "--services"])?
             .query(system)?;
-        let is_enabled = |container: &Value| enabled.lines().any(|service| service == service_name(container));
+        let inactive = self.services_of_other_profiles(system)?;
+        let is_enabled = |container: &Value| {
+            let name = service_name(container);
+            enabled.lines().any(|service| service == name) && inactive.iter().all(|service| service != name)
+        };
         let (containers, disabled): (Vec<_>, Vec<_>) =
             self.list_service_containers(system)?.into_iter().partition(is_enabled);
         for container in disabled {
