@@ -103,12 +103,12 @@ without_warnings cargo check --quiet
 create packages
 packages=$place/packages
 cargo package --quiet --no-verify --allow-dirty --manifest-path "$repository/Cargo.toml" --target-dir "$packages" \
-    -p mesos-iac-macros -p mesos-iac-core -p mesos-iac
+    -p mesos-iac-jinja -p mesos-iac-macros -p mesos-iac-core -p mesos-iac
 for package in "$packages"/package/*.crate; do tar -xzf "$package" -C "$packages"; done
 sed -i 's|path = "[^"]*"|version = "0.1"|' Cargo.toml
 {
     echo '[patch.crates-io]'
-    for name in mesos-iac mesos-iac-core mesos-iac-macros; do
+    for name in mesos-iac mesos-iac-core mesos-iac-jinja mesos-iac-macros; do
         echo "$name = { path = \"$(echo "$packages/$name"-[0-9]*[0-9])\" }"
     done
 } >>Cargo.toml

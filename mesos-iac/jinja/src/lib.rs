@@ -1,0 +1,45 @@
+//! The Ansible dialect of mesos-iac's templates. This crate is an internal part of `mesos-iac`, without a stable API.
+//!
+//! minijinja runs the statements of a template, such as loops, macros and includes. Its expressions differ from
+//! Python's: lists cannot change, maps are sorted, and values are spelled and compared in other ways. [`translate`]
+//! therefore rewrites each operation as a call of a helper filter, and [`render`] provides these filters.
+//!
+//! A secret is a text that contains [`MARK`]. The helpers see every operation, and reject those that would inspect it.
+
+mod arguments;
+mod error;
+mod filters;
+mod functions;
+mod host_variables;
+mod jinja_tests;
+mod methods;
+mod operators;
+mod ordered_json;
+mod pattern;
+mod runtime;
+mod spelling;
+mod syntax;
+mod values;
+mod variables;
+pub mod yaml;
+mod yaml_scalars;
+
+pub use error::{Stop, SyntaxError};
+pub use filters::{filter_names, short_name};
+pub use host_variables::{FACT_NAMES, is_built_in_variable, is_host_variable};
+pub use jinja_tests::jinja_test_names;
+pub use methods::is_method;
+pub use ordered_json::{ORDER_FIELD, to_ordered_json};
+pub use pattern::compile_pattern;
+pub use runtime::{Context, CustomFilter, Program, apply_filter, call_method, perform_test, render};
+pub use syntax::{Include, Options, Translation, Usage, translate};
+pub use variables::{Answer, LazyVariables, parse_ordered_json};
+
+/// The character that encloses the placeholder of a secret. It is a Unicode noncharacter, so normal text lacks it.
+pub const MARK: char = '\u{10FFFF}';
+
+/// The size limit in bytes for each text in a template, and for the template's total output.
+pub const MAX_TEXT_BYTES: usize = 64 << 20;
+
+/// The maximum number of items in a list.
+pub const MAX_ITEMS: usize = 1_000_000;
