@@ -34,6 +34,11 @@ impl CallingCrate {
         &self.name
     }
 
+    /// Returns the path of the crate's `Cargo.toml`, if that file exists.
+    pub(crate) fn manifest(&self) -> Option<PathBuf> {
+        Some(self.manifest_dir.as_ref()?.join("Cargo.toml")).filter(|path| path.is_file())
+    }
+
     /// Returns the directories that may hold templates for the macro call at `call`, in search order.
     pub(crate) fn template_dirs(&self, call: Span) -> Vec<PathBuf> {
         let mut dirs = Vec::new();

@@ -1,4 +1,5 @@
 use super::generate_registration;
+use super::options::{Dialect, TemplateOptions};
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::BUILT_INS;
 use super::variables::Variable;
@@ -15,29 +16,44 @@ use syn::{Token, Type};
 struct CallArgs {
     template: TemplateArg,
     attributes: Vec<Type>,
+    options: TemplateOptions,
 }
 
 impl Parse for CallArgs {
     fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
         let template: TemplateArg = input.parse()?;
-        if input.is_empty() {
+        let missing_struct = || {
             let message = "missing attribute struct: add it after the template, as in `template!(\"file.j2\", Lab)`";
-            return Err(syn::Error::new(template.span(), message));
+            syn::Error::new(template.span(), message)
+        };
+        if input.is_empty() {
+            return Err(missing_struct());
         }
         input.parse::<Token![,]>()?;
-        let mut attributes = vec![input.parse()?];
-        while input.parse::<Option<Token![,]>>()?.is_some() && !input.is_empty() {
-            attributes.push(input.parse()?);
+        let (mut attributes, mut options) = (Vec::new(), TemplateOptions::default());
+        while !input.is_empty() {
+            if !options.parse_next(input)? {
+                attributes.push(input.parse()?);
+            }
+            if !input.is_empty() {
+                input.parse::<Token![,]>()?;
+            }
         }
-        Ok(Self { template, attributes })
+        if attributes.is_empty() {
+            return Err(missing_struct());
+        }
+        Ok(Self {
+            template,
+            attributes,
+            options,
+        })
     }
 }
 
 pub(crate) fn expand_call(input: TokenStream, calling_crate: &CallingCrate) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
     let loaded = errors.ok_or_record(syn::parse2::<CallArgs>(input)).and_then(|args| {
-        let dirs = calling_crate.template_dirs(args.template.span());
-        let loaded = load(&args.template, "inline", &dirs, &mut errors)?;
+        let loaded = load(&args.template, &args.options, "inline", calling_crate, &mut errors)?;
         Some((args, loaded))
     });
     match loaded {
@@ -47,13 +63,19 @@ pub(crate) fn expand_call(input: TokenStream, calling_crate: &CallingCrate) -> (
 }
 
 fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
-    let CallArgs { template, attributes } = args;
+    let CallArgs {
+        template, attributes, ..
+    } = args;
     let (source, span) = (&loaded.source, template.span());
-    let variables: Vec<&Variable> = loaded
+    let is_ansible = loaded.dialect == Dialect::Ansible;
+    let is_built_in = |variable: &&Variable| !is_ansible && BUILT_INS.contains(&variable.name.as_str());
+    // Released programs may have an attribute named `facts`, which therefore overrides the built-in variable.
+    let (facts, variables): (Vec<&Variable>, Vec<_>) = loaded
         .variables
         .iter()
-        .filter(|variable| !BUILT_INS.contains(&variable.name.as_str()))
-        .collect();
+        .filter(|variable| !is_built_in(variable))
+        .partition(|variable| !is_ansible && variable.name == "facts");
+    let has_optional_fields = is_ansible || !facts.is_empty();
     // This macro cannot see the fields of the attribute structs. For each template variable, it therefore generates a
     // compile-time assertion that exactly one struct has a field of that name.
     let structs: Vec<String> = attributes
@@ -77,7 +99,12 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
             };
         }
     });
-    let mut names: Vec<&str> = variables.iter().map(|variable| variable.name.as_str()).collect();
+    let mut names: Vec<&str> = variables
+        .iter()
+        .chain(&facts)
+        .map(|variable| variable.name.as_str())
+        .collect();
+    names.extend(loaded.optional_variables.iter().map(String::as_str));
     names.sort_unstable();
     names.dedup();
     let fields = attributes
@@ -88,13 +115,14 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
     let (host, field) = (create_ident_at("host", span), create_ident_at("field", span));
     let reads = attributes.iter().enumerate().map(|(index, one)| {
         let read = quote_spanned!(span=> <#one as ::mesos_iac::Attributes>::field(#host, #field));
-        match index + 1 == attributes.len() {
+        match index + 1 == attributes.len() && !has_optional_fields {
             true => read,
             false => quote!(if STRUCTS[#index].contains(&#field) { return #read; }),
         }
     });
+    let absent = has_optional_fields.then(|| quote!(::mesos_iac::__private::absent_field(#host, #field)));
     let used = quote!(&[#(#names),*]);
-    let available = if attributes.len() == 1 {
+    let available = if attributes.len() == 1 && !has_optional_fields {
         quote!(STRUCTS[0])
     } else {
         used.clone()
@@ -109,7 +137,7 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
             ::mesos_iac::AttributeTemplate {
                 source: SOURCE,
                 fields: #used,
-                field: |#host, #field| { #(#reads)* },
+                field: |#host, #field| { #(#reads)* #absent },
             }
         }
     }

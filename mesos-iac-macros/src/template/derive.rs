@@ -1,4 +1,5 @@
 use super::generate_registration;
+use super::options::{Dialect, TemplateOptions};
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::is_reserved;
 use crate::calling_crate::CallingCrate;
@@ -23,16 +24,15 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
         .collect();
     let has_valid_fields = errors.is_empty();
     let template = parse_template_attribute(&input, &mut errors);
-    let loaded = template.as_ref().and_then(|template| {
-        let dirs = calling_crate.template_dirs(template.span());
-        load(template, &input.ident.to_string(), &dirs, &mut errors)
-    });
-    let (Some(template), Some(loaded)) = (template, loaded) else {
+    let loaded = template
+        .as_ref()
+        .and_then(|(template, options)| load(template, options, &input.ident.to_string(), calling_crate, &mut errors));
+    let (Some((template, _)), Some(loaded)) = (template, loaded) else {
         return (generate_stub(&input), errors);
     };
     for ident in fields.iter().filter_map(|field| field.ident.as_ref()) {
         let name = ident.unraw().to_string();
-        if is_reserved(&name) {
+        if loaded.dialect == Dialect::Plain && is_reserved(&name) {
             errors.add(
                 ident,
                 format!("field name `{name}` is reserved in templates: rename the field"),
@@ -60,7 +60,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
     }
 }
 
-fn parse_template_attribute(input: &DeriveInput, errors: &mut Errors) -> Option<TemplateArg> {
+fn parse_template_attribute(input: &DeriveInput, errors: &mut Errors) -> Option<(TemplateArg, TemplateOptions)> {
     let mut attributes = attributes_named(&input.attrs, "template");
     let Some(attribute) = attributes.next() else {
         errors.add(
@@ -75,7 +75,11 @@ fn parse_template_attribute(input: &DeriveInput, errors: &mut Errors) -> Option<
             "duplicate `#[template(…)]`: a struct is the context of a single template",
         );
     }
-    errors.ok_or_record(attribute.parse_args())
+    errors.ok_or_record(attribute.parse_args_with(|input: syn::parse::ParseStream<'_>| {
+        let (template, mut options) = (input.parse()?, TemplateOptions::default());
+        while input.parse::<Option<syn::Token![,]>>()?.is_some() && options.parse_next(input)? {}
+        Ok((template, options))
+    }))
 }
 
 fn field_names(fields: &[&Field]) -> Vec<String> {
@@ -97,6 +101,12 @@ fn generate_impl(
     let names = field_names(fields);
     let values = fields.iter().zip(&names).map(|(field, name)| {
         let (this, member) = (create_ident_at("self", field.ty.span()), &field.ident);
+        if loaded.dialect == Dialect::Ansible {
+            return quote_spanned!(field.ty.span()=> (#name, {
+                let value = &#this.#member;
+                ::mesos_iac::__private::ansible_value(#name, value)?
+            }));
+        }
         quote_spanned!(field.ty.span()=> (#name, {
             let value = &#this.#member;
             ::mesos_iac::template_value(#name, value)?

@@ -1,9 +1,11 @@
 //! Detects unknown Jinja filters and tests at compile time. minijinja itself reports them only when it renders a
 //! template.
 
+use super::options::TemplateOptions;
 use super::scan::{Tag, Token, Word};
-use super::syntax::{OPTIONAL_FILTERS, environment};
+use super::syntax::environment;
 use crate::names::find_closest;
+use mesos_iac_jinja::{filter_names, jinja_test_names};
 use minijinja::{Environment, ErrorKind};
 
 /// Filter names to suggest for a misspelled filter. The list is not used for validation: minijinja determines whether a
@@ -22,22 +24,24 @@ const SUGGESTED_JINJA_TESTS: &str = "boolean defined divisibleby endingwith eq e
 const KEYWORDS: &str = "if elif else in not and or is for as import set with do call recursive";
 
 /// Returns the line number and an error message for each unknown Jinja filter or test in the tags.
-pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, String)> {
+pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>], options: &TemplateOptions) -> Vec<(usize, String)> {
     let environment = environment();
     let mut errors = Vec::new();
     for tag in tags {
         for (index, token) in tag.tokens.iter().enumerate() {
             if let Some(name) = filter_name_after(tag, index)
-                && !OPTIONAL_FILTERS.contains(&name.as_str())
+                && !options.has_filter(&name)
+                && !filter_names().any(|known| known == name)
                 && rendering_fails_with(&environment, &format!("{{{{ 0|{name} }}}}"), ErrorKind::UnknownFilter)
             {
-                let hint = typo_hint(&name, SUGGESTED_FILTERS);
+                let hint = typo_hint(&name, SUGGESTED_FILTERS, filter_names());
                 errors.push((token.line, format!("unknown filter `{name}`{hint}")));
             }
             if let Some(name) = jinja_test_name_after(tag, index)
+                && !jinja_test_names().any(|known| known == name)
                 && rendering_fails_with(&environment, &format!("{{{{ 0 is {name} }}}}"), ErrorKind::UnknownTest)
             {
-                let hint = typo_hint(&name, SUGGESTED_JINJA_TESTS);
+                let hint = typo_hint(&name, SUGGESTED_JINJA_TESTS, jinja_test_names());
                 errors.push((token.line, format!("unknown test `{name}`{hint}")));
             }
         }
@@ -45,8 +49,9 @@ pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, St
     errors
 }
 
-fn typo_hint(name: &str, known: &str) -> String {
-    find_closest(name, known.split_whitespace()).map_or_else(String::new, |known| format!(": did you mean `{known}`?"))
+fn typo_hint(name: &str, known: &'static str, more: impl Iterator<Item = &'static str>) -> String {
+    find_closest(name, known.split_whitespace().chain(more))
+        .map_or_else(String::new, |known| format!(": did you mean `{known}`?"))
 }
 
 /// Returns whether rendering `template` fails with an error of the given `kind`. Returns `false` for any other error.
@@ -112,7 +117,7 @@ mod tests {
     use super::*;
 
     fn error_messages(text: &str) -> Vec<String> {
-        find_unknown_filters_and_tests(&scan_tags(text))
+        find_unknown_filters_and_tests(&scan_tags(text), &TemplateOptions::default())
             .into_iter()
             .map(|(line, error)| format!("{line}: {error}"))
             .collect()
@@ -152,10 +157,7 @@ mod tests {
 
     #[test]
     fn suggests_only_names_that_exist() {
-        for filter in SUGGESTED_FILTERS
-            .split_whitespace()
-            .filter(|name| !OPTIONAL_FILTERS.contains(name))
-        {
+        for filter in SUGGESTED_FILTERS.split_whitespace() {
             assert_eq!(error_messages(&format!("{{{{ a|{filter} }}}}")), [""; 0]);
         }
         for test in SUGGESTED_JINJA_TESTS.split_whitespace() {

@@ -1,8 +1,10 @@
 //! `#[derive(Template)]` and `template!`. Both check templates at compile time and embed them in the program.
 
+mod ansible;
 mod call;
 mod derive;
 mod filters;
+mod options;
 mod scan;
 mod source;
 mod syntax;

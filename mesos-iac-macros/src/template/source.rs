@@ -1,14 +1,17 @@
 //! Loads a template and all templates that it includes, checks them and embeds them in the program.
 
-use super::filters;
+use super::options::{Dialect, TemplateOptions};
 use super::scan::{Tag, Word, scan_tags};
 use super::syntax::environment;
 use super::variables::{Variable, find_variables};
-use crate::calling_crate::display_path;
+use super::{ansible, filters};
+use crate::calling_crate::{CallingCrate, display_path};
 use crate::errors::Errors;
 use crate::names::join_quoted;
+use mesos_iac_jinja::{Include, Options, SyntaxError, Translation, translate};
 use proc_macro2::{Span, TokenStream};
 use quote::quote_spanned;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use syn::parse::{Parse, ParseStream};
@@ -56,19 +59,25 @@ pub(crate) struct LoadedTemplate {
     pub(crate) source: TokenStream,
     /// Variables that the template and its includes take from the context.
     pub(crate) variables: Vec<Variable>,
+    /// Further variables, which come from the context only if it has them.
+    pub(crate) optional_variables: BTreeSet<String>,
+    pub(crate) dialect: Dialect,
 }
 
 /// Loads and checks a template and all templates that it includes. Returns `None` if there were errors. An inline
 /// template has no file name, so error messages use `inline_name` instead.
 pub(crate) fn load(
     template: &TemplateArg,
+    options: &TemplateOptions,
     inline_name: &str,
-    dirs: &[PathBuf],
+    calling_crate: &CallingCrate,
     errors: &mut Errors,
 ) -> Option<LoadedTemplate> {
+    let dialect = errors.ok_or_record(options.dialect(calling_crate, template.span()))?;
     let mut loader = Loader {
         span: template.span(),
-        dirs,
+        dirs: calling_crate.template_dirs(template.span()),
+        options,
         files: Vec::new(),
         has_errors: false,
     };
@@ -91,18 +100,38 @@ pub(crate) fn load(
             text: text.value(),
         }),
     }
-    loader.check_templates_and_load_includes(errors);
+    let (variables, optional_variables) = match dialect {
+        Dialect::Plain => {
+            loader.check_templates_and_load_includes(errors);
+            let texts: Vec<_> = loader
+                .files
+                .iter()
+                .map(|file| (file.name.as_str(), file.text.as_str()))
+                .collect();
+            (find_variables(&texts), BTreeSet::new())
+        }
+        Dialect::Ansible => {
+            let translations = loader.translate_templates_and_load_includes(errors)?;
+            ansible::find_variables(
+                &Vec::from_iter(loader.files.iter().map(|file| file.name.as_str())),
+                &translations,
+            )
+        }
+    };
     if loader.has_errors {
         return None;
     }
-    let texts: Vec<_> = loader
-        .files
-        .iter()
-        .map(|file| (file.name.as_str(), file.text.as_str()))
-        .collect();
+    let mut source = loader.generate_template_source(template, dialect, errors)?;
+    // Cargo does not rebuild a crate when only the metadata in its manifest changes.
+    if let Some(manifest) = calling_crate.manifest() {
+        let manifest = generate_include_str(&manifest, loader.span, errors)?;
+        source = quote_spanned!(loader.span=> { let _ = #manifest; #source });
+    }
     Some(LoadedTemplate {
-        source: loader.generate_template_source(template, errors)?,
-        variables: find_variables(&texts),
+        source,
+        variables,
+        optional_variables,
+        dialect,
     })
 }
 
@@ -115,7 +144,8 @@ struct TemplateFile {
 
 struct Loader<'a> {
     span: Span,
-    dirs: &'a [PathBuf],
+    dirs: Vec<PathBuf>,
+    options: &'a TemplateOptions,
     /// The main template, followed by its includes in the order of their first use.
     files: Vec<TemplateFile>,
     has_errors: bool,
@@ -161,11 +191,11 @@ impl Loader<'_> {
                 continue;
             }
             let tags = scan_tags(&text);
-            for (line, error) in filters::find_unknown_filters_and_tests(&tags) {
+            for (line, error) in filters::find_unknown_filters_and_tests(&tags, self.options) {
                 self.record_error(format!("template `{name}`, line {line}: {error}"), errors);
             }
             for tag in &tags {
-                match Include::parse(tag) {
+                match parse_include(tag) {
                     Some(Ok(include)) => self.load_include(&name, &include, errors),
                     Some(Err(ComputedNameError { line, keyword })) => {
                         let message = format!(
@@ -178,6 +208,43 @@ impl Loader<'_> {
                 }
             }
         }
+    }
+
+    /// Translates and checks each loaded template in Ansible's dialect, and loads its includes recursively.
+    fn translate_templates_and_load_includes(&mut self, errors: &mut Errors) -> Option<Vec<Translation>> {
+        let main = self.files.first()?;
+        self.dirs = ansible::search_dirs(&self.dirs, main.path.as_deref());
+        let text = main.text.clone();
+        let header = Options::split_from(&text);
+        let mut translations = Vec::new();
+        while let Some(file) = self.files.get(translations.len()) {
+            let name = file.name.clone();
+            let translated = header
+                .clone()
+                .and_then(|(options, body, line)| match translations.is_empty() {
+                    true => translate(body, &options, line),
+                    false => translate(&file.text, &options, 1),
+                });
+            let translation = translated
+                .map_err(|SyntaxError { line, reason }| {
+                    self.record_error(format!("template `{name}`, line {line}: {reason}"), errors);
+                })
+                .ok()?;
+            translation
+                .includes
+                .iter()
+                .for_each(|include| self.load_include(&name, include, errors));
+            translations.push(translation);
+        }
+        for (index, translation) in translations.iter().enumerate() {
+            for (line, error) in ansible::find_unknown_names(translation, &translations, self.options) {
+                self.record_error(
+                    format!("template `{}`, line {line}: {error}", self.files[index].name),
+                    errors,
+                );
+            }
+        }
+        Some(translations)
     }
 
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
@@ -205,7 +272,12 @@ impl Loader<'_> {
     }
 
     /// Generates a `TemplateSource` expression that embeds the text of the main template and of its includes.
-    fn generate_template_source(&self, template: &TemplateArg, errors: &mut Errors) -> Option<TokenStream> {
+    fn generate_template_source(
+        &self,
+        template: &TemplateArg,
+        dialect: Dialect,
+        errors: &mut Errors,
+    ) -> Option<TokenStream> {
         let mut texts = Vec::new();
         for file in &self.files {
             let text = match (&file.path, template) {
@@ -219,7 +291,8 @@ impl Loader<'_> {
         let ((name, text), includes) = texts.split_first()?;
         let includes = includes
             .iter()
-            .map(|(name, text)| quote_spanned!(self.span=> (#name, #text)));
+            .map(|(name, text)| quote_spanned!(self.span=> (#name, #text)))
+            .chain(self.options.generate_entries(dialect, self.span));
         Some(quote_spanned! {self.span=>
             ::mesos_iac::TemplateSource {
                 name: #name,
@@ -248,15 +321,6 @@ fn generate_include_str(path: &Path, span: Span, errors: &mut Errors) -> Option<
     Some(quote_spanned!(span=> ::core::include_str!(#path)))
 }
 
-/// An `include`, `extends`, `import` or `from` tag.
-#[derive(Debug, PartialEq, Eq)]
-struct Include {
-    line: usize,
-    /// Names of the candidate templates. The first template that exists is used.
-    names: Vec<String>,
-    may_be_missing: bool,
-}
-
 /// Error for an include tag whose template name is an expression instead of a string literal.
 #[derive(Debug, PartialEq, Eq)]
 struct ComputedNameError<'t> {
@@ -264,47 +328,45 @@ struct ComputedNameError<'t> {
     keyword: &'t str,
 }
 
-impl Include {
-    /// Parses a tag that includes another template. Returns `None` for any other tag.
-    fn parse<'t>(tag: &Tag<'t>) -> Option<Result<Self, ComputedNameError<'t>>> {
-        let keyword = tag.keyword()?;
-        if !["include", "extends", "import", "from"].contains(&keyword) {
-            return None;
-        }
-        let line = tag.tokens.first()?.line;
-        let words: Vec<Word<'t>> = tag.tokens.iter().skip(1).map(|token| token.word).collect();
-        Some(Self::parse_names(line, &words).ok_or(ComputedNameError { line, keyword }))
+/// Parses a tag that includes another template. Returns `None` for any other tag.
+fn parse_include<'t>(tag: &Tag<'t>) -> Option<Result<Include, ComputedNameError<'t>>> {
+    let keyword = tag.keyword()?;
+    if !["include", "extends", "import", "from"].contains(&keyword) {
+        return None;
     }
+    let line = tag.tokens.first()?.line;
+    let words: Vec<Word<'t>> = tag.tokens.iter().skip(1).map(|token| token.word).collect();
+    Some(parse_names(line, &words).ok_or(ComputedNameError { line, keyword }))
+}
 
-    /// Parses the template names that follow the tag's keyword. Returns `None` if a name is not a plain string literal.
-    fn parse_names(line: usize, words: &[Word<'_>]) -> Option<Self> {
-        let (names, rest) = match words {
-            [Word::Text(name), rest @ ..] => (vec![*name], rest),
-            [Word::Symbol("["), rest @ ..] => {
-                let end = rest.iter().position(|word| *word == Word::Symbol("]"))?;
-                let list = rest[..end].strip_suffix(&[Word::Symbol(",")]).unwrap_or(&rest[..end]);
-                let mut names = Vec::new();
-                for item in list.split(|word| *word == Word::Symbol(",")) {
-                    let [Word::Text(name)] = item else { return None };
-                    names.push(*name);
-                }
-                (names, &rest[end + 1..])
+/// Parses the template names that follow the tag's keyword. Returns `None` if a name is not a plain string literal.
+fn parse_names(line: usize, words: &[Word<'_>]) -> Option<Include> {
+    let (names, rest) = match words {
+        [Word::Text(name), rest @ ..] => (vec![*name], rest),
+        [Word::Symbol("["), rest @ ..] => {
+            let end = rest.iter().position(|word| *word == Word::Symbol("]"))?;
+            let list = rest[..end].strip_suffix(&[Word::Symbol(",")]).unwrap_or(&rest[..end]);
+            let mut names = Vec::new();
+            for item in list.split(|word| *word == Word::Symbol(",")) {
+                let [Word::Text(name)] = item else { return None };
+                names.push(*name);
             }
-            _ => return None,
-        };
-        let is_complete = matches!(
-            rest.first(),
-            None | Some(Word::Name("ignore" | "as" | "import" | "with" | "without"))
-        );
-        if !is_complete || names.iter().any(|name| name.contains('\\')) {
-            return None;
+            (names, &rest[end + 1..])
         }
-        Some(Self {
-            line,
-            names: names.into_iter().map(ToOwned::to_owned).collect(),
-            may_be_missing: rest.contains(&Word::Name("ignore")),
-        })
+        _ => return None,
+    };
+    let is_complete = matches!(
+        rest.first(),
+        None | Some(Word::Name("ignore" | "as" | "import" | "with" | "without"))
+    );
+    if !is_complete || names.iter().any(|name| name.contains('\\')) {
+        return None;
     }
+    Some(Include {
+        line,
+        names: names.into_iter().map(ToOwned::to_owned).collect(),
+        may_be_missing: rest.contains(&Word::Name("ignore")),
+    })
 }
 
 #[cfg(test)]
@@ -312,10 +374,28 @@ mod tests {
     use super::*;
 
     fn load_inline(text: &str) -> (Option<LoadedTemplate>, Vec<String>) {
-        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/templates");
+        load_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests"), text)
+    }
+
+    /// Loads a template of a crate whose manifest selects a dialect.
+    fn load_with_dialect(dialect: &str, text: &str) -> (Option<LoadedTemplate>, Vec<String>) {
+        let directory = tempfile::tempdir().unwrap();
+        let manifest = format!("[package.metadata.mesos-iac]\ntemplate-dialect = {dialect:?}\n");
+        fs::write(directory.path().join("Cargo.toml"), manifest).unwrap();
+        load_in(directory.path(), text)
+    }
+
+    fn load_in(directory: &Path, text: &str) -> (Option<LoadedTemplate>, Vec<String>) {
+        let calling_crate = CallingCrate::for_test("shop", directory);
         let literal = LitStr::new(text, Span::call_site());
         let mut errors = Errors::default();
-        let loaded = load(&TemplateArg::Inline(literal), "inline", &[fixtures], &mut errors);
+        let loaded = load(
+            &TemplateArg::Inline(literal),
+            &TemplateOptions::default(),
+            "inline",
+            &calling_crate,
+            &mut errors,
+        );
         (loaded, errors.messages())
     }
 
@@ -452,7 +532,7 @@ mod tests {
                 names: names.iter().map(|name| (*name).to_owned()).collect(),
                 may_be_missing,
             };
-            assert_eq!(Include::parse(&scan_tags(text)[0]), Some(Ok(expected)), "{text}");
+            assert_eq!(parse_include(&scan_tags(text)[0]), Some(Ok(expected)), "{text}");
         }
     }
 
@@ -468,10 +548,43 @@ mod tests {
                 line: 1,
                 keyword: "include",
             };
-            assert_eq!(Include::parse(&scan_tags(text)[0]), Some(Err(expected)), "{text}");
+            assert_eq!(parse_include(&scan_tags(text)[0]), Some(Err(expected)), "{text}");
         }
         for text in ["{{ include }}", "{% if include %}", "{% included 'a' %}"] {
-            assert_eq!(Include::parse(&scan_tags(text)[0]), None, "{text}");
+            assert_eq!(parse_include(&scan_tags(text)[0]), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn manifest_selects_the_dialect() {
+        let loaded = load_with_dialect("ansible", "{{ a }}{{ b | d(1) }}{{ groups }}")
+            .0
+            .unwrap();
+        assert_eq!(loaded.dialect, Dialect::Ansible);
+        assert_eq!(
+            Vec::from_iter(loaded.variables.iter().map(|variable| &variable.name)),
+            ["a", "b"]
+        );
+        assert!(load_with_dialect("jinja", "").1[0].contains("invalid `template-dialect`"));
+    }
+
+    #[test]
+    fn dialect_names_unsupported_constructs() {
+        for (text, error) in [
+            (
+                "\n{{ a | to_jsn }}",
+                "line 2: unknown filter `to_jsn`: did you mean `to_json`?",
+            ),
+            ("{{ a | map('acme.b') }}", "unknown filter `acme.b`: write it in Rust"),
+            ("{{ a is vault_encrypted }}", "unknown test `vault_encrypted`"),
+            ("{{ a.encode() }}", "unknown method `encode`"),
+            ("{{ lookup('file', a) }}", "unsupported lookup `file`"),
+            ("{{ now() }}", "unsupported function `now`"),
+            ("{% include a %}", "include"),
+            ("#jinja2: autoescape: True\n", "invalid setting"),
+        ] {
+            let errors = load_with_dialect("ansible", text).1.concat();
+            assert!(errors.contains(error), "{text}: {errors}");
         }
     }
 }

@@ -16,10 +16,6 @@ pub(crate) fn environment() -> Environment<'static> {
     environment
 }
 
-/// Filters that exist only if minijinja has the features `json` and `urlencode`. The macros cannot detect which
-/// features `mesos-iac` is built with, so they always accept these filters.
-pub(crate) const OPTIONAL_FILTERS: [&str; 2] = ["tojson", "urlencode"];
-
 /// Variables that every `template!` can use in addition to the attributes. Must match `BUILT_INS` in `mesos-iac`.
 pub(crate) const BUILT_INS: [&str; 2] = ["host", "cluster"];
 

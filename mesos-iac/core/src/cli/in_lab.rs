@@ -74,6 +74,7 @@ impl Drop for LabRunGuard {
 /// starts can reach a real host.
 pub(super) fn redirect_command_to_lab(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
     let arguments = connection_arguments(command)?;
+    cluster.facts.is_verified = false;
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     let namespace = lab.namespace()?;
     let addresses = lab.reserve(&lab_members(cluster))?;

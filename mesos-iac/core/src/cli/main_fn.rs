@@ -277,7 +277,7 @@ fn run_built_in_command(
         ),
         Command::Apply(command) => commands::apply(terminal, define()?, &command),
         Command::Deploy(command) => commands::deploy(&compiled(define()?)?, &command),
-        Command::Facts(command) => commands::show_facts(&limited(define()?, &command.selection)?, &command),
+        Command::Facts(command) => commands::show_facts(terminal, define()?, &command),
         Command::Run(command) => commands::run(&limited(define()?, &command.selection)?, command),
         Command::Fetch(command) => commands::fetch(&limited(define()?, &command.selection)?, &command),
         Command::Lab(command) => commands::run_lab_command(&terminal, &define()?, command),

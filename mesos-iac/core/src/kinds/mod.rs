@@ -14,7 +14,7 @@ mod machine;
 mod packages;
 mod prelude;
 mod services;
-mod steps;
+pub(crate) mod steps;
 mod storage;
 pub mod support;
 mod tls;

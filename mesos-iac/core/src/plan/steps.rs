@@ -13,6 +13,11 @@ pub(super) fn plan_wait_or_recurring_command(
 ) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
+        (Step::EveryApply { .. }, Ok(Check::Change(_)), _)
+            if entry.resource.behavior().decides_change_when_applied() =>
+        {
+            Because::Unknowable("the command runs, and its output decides whether that is a change".to_owned())
+        }
         (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),
         (Step::Wait { timeout, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
             timeout: HumanDuration(timeout),

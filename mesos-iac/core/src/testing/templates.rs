@@ -8,7 +8,9 @@ use std::sync::Arc;
 /// as an unknown filter.
 ///
 /// A placeholder prints as `1`. A template can also read any field of a placeholder, or loop over it as a list or a map
-/// with one element.
+/// with one element. Ansible's filters and your own return it unchanged. For arithmetic, numbers are tried too.
+///
+/// Templates in Ansible's dialect are only counted. They check the types of values, so a placeholder would fail.
 ///
 /// Returns the number of templates. Only the branches that a template takes with the placeholder values are checked. To
 /// check another branch, render a cluster whose values lead to that branch.
@@ -18,15 +20,18 @@ use std::sync::Arc;
 pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
-    for template in &templates {
+    for template in templates.iter().filter(|template| !template.source.is_ansible()) {
         // Provide the built-in variables (`host` and `cluster`) even to templates that are not allowed to use them.
         // This hides no errors: if such a template used one, it would already fail to compile.
-        let render = |is_map| {
+        let render = |(is_map, levels)| {
             let names = template.fields.iter().chain(&BUILT_INS);
-            let values = names.map(|name| (*name, Value::from_object(PlaceholderValue { is_map })));
+            let values = names.map(|name| (*name, placeholder(is_map, levels)));
             render_values(&template.source, values.collect())
         };
-        if let Err(error) = render(false).or_else(|error| render(true).map_err(|_| error)) {
+        let other_shapes = [(true, MAX_LEVELS), (false, 0), (false, 1), (false, 2)];
+        if let Err(error) = render((false, MAX_LEVELS))
+            && other_shapes.into_iter().all(|shape| render(shape).is_err())
+        {
             failures.push(format!("{error} (declared at {})", template.at()));
         }
     }
@@ -37,11 +42,22 @@ pub fn render_every_template() -> Result<usize, String> {
     }
 }
 
+const MAX_LEVELS: u8 = 12;
+
+/// Returns a value whose fields and items are placeholders down to `levels`, and the number 1 below.
+fn placeholder(is_map: bool, levels: u8) -> Value {
+    levels.checked_sub(1).map_or_else(
+        || Value::from(1),
+        |levels| Value::from_object(PlaceholderValue { is_map, levels }),
+    )
+}
+
 /// A template value that can substitute for a variable of any type.
 #[derive(Debug, Clone, Copy)]
 struct PlaceholderValue {
     /// Filters such as `items` accept only maps, and others only lists.
     is_map: bool,
+    levels: u8,
 }
 
 impl Object for PlaceholderValue {
@@ -53,14 +69,14 @@ impl Object for PlaceholderValue {
         // Return another placeholder for index 0 and for any field name. The placeholder thus works both as a list with
         // one element and as a map that has every field.
         match key.as_usize() {
-            Some(0) | None => Some(Value::from_object(**self)),
+            Some(0) | None => Some(placeholder(self.is_map, self.levels)),
             Some(_) => None,
         }
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
         match self.is_map {
-            true => Enumerator::Values(vec![Value::from_object(**self)]),
+            true => Enumerator::Values(vec![placeholder(true, self.levels)]),
             false => Enumerator::Seq(1),
         }
     }

@@ -42,3 +42,7 @@ pub(crate) use system_names::{
     check_rpm_version, check_unit_name,
 };
 pub use value_ref::ValueRef;
+
+pub(crate) mod debian_version;
+mod mode_change;
+pub(crate) use mode_change::ModeChange;

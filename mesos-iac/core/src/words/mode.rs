@@ -97,6 +97,12 @@ impl FromStr for Mode {
 
     fn from_str(text: &str) -> Result<Self, ModeError> {
         let invalid = || ModeError(format!("{text:?}"));
+        if let Some(change) = super::ModeChange::parse(text) {
+            let advice = "a symbolic mode must set all of `u`, `g` and `o`; for others, use `recursive_permissions(…).change_mode(…)`";
+            return change
+                .absolute()
+                .ok_or_else(|| ModeError(format!("{text:?} ({advice})")));
+        }
         if text.len() < 3 || text.len() > 4 || !text.bytes().all(|b| b.is_ascii_digit()) {
             return Err(invalid());
         }

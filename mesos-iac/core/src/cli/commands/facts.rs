@@ -6,10 +6,15 @@ use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
-use crate::cli::session::Session;
+use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
+use crate::compile::Compiled;
+use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
-use crate::model::{CATALOG_FORMAT, Catalog, DeclaredFacts, Facts};
+use crate::lint::Findings;
+use crate::model::{
+    CATALOG_FORMAT, Catalog, Cluster, DeclaredFacts, FactValues, Facts, Kind as _, UsedFacts, registry,
+};
 use crate::transport::SshThreadError;
 use crate::words::{HostName, visible};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +34,25 @@ pub(in crate::cli) struct FactsArguments {
     /// Agent executable to upload instead of this program. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
     pub(in crate::cli) agent: Vec<PathBuf>,
+    /// Store the facts in the cluster's facts file, for use in the definition
+    #[arg(long)]
+    pub(in crate::cli) save: bool,
 }
 
 /// Runs `facts`: prints the facts that the hosts report, even if the definition declares different ones.
-pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArguments) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn show_facts(
+    terminal: OutputSettings<'_>,
+    cluster: Cluster,
+    arguments: &FactsArguments,
+) -> Result<ExitCode, CliError> {
+    // The definition is not compiled, because it may need the facts that this command saves.
+    let session = &Session {
+        cluster,
+        compiled: Compiled::empty(),
+        findings: Findings::default(),
+        terminal,
+    };
+    let stored = arguments.save.then(|| stored_facts(&session.cluster)).transpose()?;
     let FactsArguments {
         selection: selected,
         connection,
@@ -41,12 +61,11 @@ pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArgumen
     } = arguments;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     let mut names = Vec::new();
-    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
-        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
-        names.push(compiled.name().clone());
+    for host in selection::matching_hosts(&session.cluster, selected.limit.as_deref())? {
+        names.push(host.name().clone());
         hosts.push(host);
         tasks.push(HostTask {
-            requests: encode_facts_requests(&compiled.catalog)?,
+            requests: encode_facts_requests(session.cluster.name(), host.name(), arguments.save)?,
             ..host_task(host, connection)
         });
     }
@@ -57,12 +76,19 @@ pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArgumen
     let access = prepare_access(session.terminal.environment, connection, &hosts)?;
     let mut facts = BTreeMap::<HostName, Facts>::new();
     let mut failed = BTreeMap::<HostName, HostError>::new();
+    let mut saved = BTreeMap::<String, FactValues>::new();
     let (events, received) = channel();
     std::thread::scope(|scope| {
         let run = scope.spawn(move || run_hosts_with_access(tasks, &options, access, &events));
         for event in &received {
             match event {
                 FleetEvent::HostWelcomed { host, facts: received } => drop(facts.insert(host, received)),
+                FleetEvent::Host {
+                    host,
+                    event: Event::Noted(json),
+                } => {
+                    saved.extend(serde_json::from_str(&json).map(|values| (host.to_string(), values)));
+                }
                 FleetEvent::HostFinished {
                     host,
                     result: HostResult::Failed(error),
@@ -79,6 +105,9 @@ pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArgumen
         .filter_map(|host| Some(facts_row(host, facts.get(host)?)))
         .collect();
     table::write(&session.terminal, &rows)?;
+    if let Some(stored) = stored {
+        save_facts(&session.cluster, stored, saved)?;
+    }
     let mut verdict = Verdict::new();
     for (host, error) in &failed {
         let paint = session.terminal.environment.stderr_style();
@@ -101,20 +130,29 @@ pub(in crate::cli) fn show_facts(session: &Session<'_>, arguments: &FactsArgumen
 }
 
 /// Encodes the requests that ask a host for its facts. They contain an empty catalog, so the agent checks no resources.
-fn encode_facts_requests(of: &Catalog) -> Result<Vec<u8>, CliError> {
-    let catalog = Catalog {
+fn encode_facts_requests(cluster: &str, host: &HostName, wants_all: bool) -> Result<Vec<u8>, CliError> {
+    let mut catalog = Catalog {
         format: CATALOG_FORMAT,
-        cluster: of.cluster.clone(),
-        host: of.host.clone(),
+        cluster: cluster.to_owned(),
+        host: host.clone(),
         declared: DeclaredFacts::default(),
         entries: Vec::new(),
     };
+    let mut kinds = BTreeMap::new();
+    if wants_all {
+        UsedFacts::new(BTreeMap::new()).add_to(&mut catalog);
+        kinds.extend(
+            registry::kinds()
+                .get_key_value(UsedFacts::KIND)
+                .map(|(name, version)| ((*name).to_owned(), *version)),
+        );
+    }
     let requests = [
         Request::Hello(Hello {
             protocol: PROTOCOL,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            kinds_digest: kinds_digest([]),
-            kinds: BTreeMap::new(),
+            kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
+            kinds,
             declared: DeclaredFacts::default(),
         }),
         Request::Run {
@@ -123,8 +161,7 @@ fn encode_facts_requests(of: &Catalog) -> Result<Vec<u8>, CliError> {
             options: RunOptions::default(),
         },
     ];
-    encode_requests(&requests)
-        .map_err(|error| CliError::usage(format!("{}: cannot encode the request: {error}", of.host)))
+    encode_requests(&requests).map_err(|error| CliError::usage(format!("{host}: cannot encode the request: {error}")))
 }
 
 fn facts_row(host: &HostName, facts: &Facts) -> Row {
@@ -139,4 +176,47 @@ fn facts_row(host: &HostName, facts: &Facts) -> Row {
             Cell::List(facts.addresses.iter().map(ToString::to_string).collect()),
         ),
     ])
+}
+
+fn stored_facts(cluster: &Cluster) -> Result<BTreeMap<String, FactValues>, CliError> {
+    if !cluster.facts.is_verified {
+        return Err(
+            CliError::usage("`--save` would store the facts of the lab for the real hosts").with_hint("omit `--lab`"),
+        );
+    }
+    cluster
+        .facts
+        .hosts(cluster.name())
+        .cloned()
+        .map_err(|error| CliError::usage(error.to_string()))
+}
+
+/// Stores the `current` facts. Other hosts keep theirs, unless the definition lacks them.
+fn save_facts(
+    cluster: &Cluster,
+    stored: BTreeMap<String, FactValues>,
+    current: BTreeMap<String, FactValues>,
+) -> Result<(), CliError> {
+    if current.is_empty() {
+        return Ok(());
+    }
+    let (path, count) = (cluster.facts.path.display(), current.len());
+    let changed = current
+        .iter()
+        .filter(|(host, values)| stored.get(*host) != Some(values))
+        .count();
+    let declared: BTreeSet<&str> = cluster.hosts().iter().map(|host| host.name().as_str()).collect();
+    let all = stored
+        .into_iter()
+        .filter(|(host, _)| declared.contains(host.as_str()))
+        .chain(current)
+        .collect();
+    cluster
+        .facts
+        .write(cluster.name(), &all)
+        .map_err(|error| CliError::usage(format!("cannot write {path}: {error}")))?;
+    Environment::print_to_stderr(&format!(
+        "saved in {path}; hosts: {count} read, {changed} new or changed\n"
+    ));
+    Ok(())
 }

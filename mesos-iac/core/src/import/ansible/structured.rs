@@ -43,7 +43,29 @@ pub(super) fn require_map_entries(value: Data, subject: &str, at: &Location) -> 
     }
 }
 
+/// Returns whether a document is a list of plays or of tasks.
+fn is_playbook(root: &Data) -> bool {
+    let keys = [
+        "hosts",
+        "tasks",
+        "roles",
+        "import_playbook",
+        "ansible.builtin.import_playbook",
+        "when",
+        "notify",
+    ];
+    let is_play = |item: &Item| keys.iter().any(|key| item.value.get(key).is_some());
+    matches!(root, Data::List(items) if items.iter().any(is_play))
+}
+
 fn add_nested_inventory(builder: &mut InventoryBuilder, root: Item) -> Result<(), Problem> {
+    if is_playbook(&root.value) {
+        return Err(
+            error_at(&root.at, "cannot import a playbook: expected an inventory").hint(
+                "write plays and tasks as roles in Rust; see \"Coming from Ansible\" in docs/start/from-ansible.md",
+            ),
+        );
+    }
     if let Some(plugin) = root.value.get("plugin").filter(|plugin| plugin.value.text().is_some()) {
         return Err(error_at(&plugin.at, "cannot run an inventory plugin").hint(EXPORT_HINT));
     }

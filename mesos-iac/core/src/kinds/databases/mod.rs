@@ -13,6 +13,7 @@ mod postgres_user;
 mod sql;
 mod sql_password;
 mod sql_privileges;
+mod statements;
 
 pub use mysql_database::{MysqlDatabase, MysqlDatabaseBuilder, mysql_database};
 pub use mysql_privileges::{MysqlPrivileges, MysqlPrivilegesBuilder, mysql_privileges};
@@ -23,3 +24,4 @@ pub use postgres_extension::{PostgresExtension, PostgresExtensionBuilder, postgr
 pub use postgres_privileges::{PostgresPrivileges, PostgresPrivilegesBuilder, postgres_privileges};
 pub use postgres_schema::{PostgresSchema, PostgresSchemaBuilder, postgres_schema};
 pub use postgres_user::{PostgresUser, PostgresUserBuilder, postgres_user};
+pub use statements::{SqlStatements, SqlStatementsBuilder, mysql_statements, postgres_statements};

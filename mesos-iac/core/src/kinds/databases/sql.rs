@@ -69,6 +69,29 @@ pub(super) struct Client {
 }
 
 impl Client {
+    /// Returns a client for the user's own statements. They expect the server's defaults instead of the preamble.
+    pub(super) fn for_user(mut self, options: &[&str], timeout: Duration) -> Result<Self> {
+        let command = &self.invocation.command;
+        let words = [command.program()]
+            .into_iter()
+            .chain(command.arguments().iter().map(String::as_str));
+        self.invocation.command = CommandLine::new(words.chain(options.iter().copied()))?;
+        Ok(Self {
+            invocation: self.invocation.time_out(timeout),
+            preamble: "",
+            ..self
+        })
+    }
+
+    /// Runs a script as it is. Its last statement needs no semicolon.
+    pub(super) fn execute_script(&self, system: &dyn System, script: Vec<u8>) -> Result<()> {
+        let input = PrivateData {
+            input: Some(script),
+            ..PrivateData::default()
+        };
+        self.require_success(&system.run_with(&self.invocation, &input)?)
+    }
+
     /// Runs `sql` in a read-only session and returns the resulting rows.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
         let invocation = self.invocation.clone().time_out(QUERY_TIMEOUT);

@@ -2,7 +2,7 @@ use crate::kinds::files::exclusive::reject_shared_archive_directory;
 use crate::kinds::files::existing_entry::path_conflict;
 use crate::kinds::files::file::resolve_location;
 use crate::kinds::prelude::*;
-use crate::model::Unpack;
+use crate::model::{Unpack, archive_marker};
 
 /// A directory unpacked from an archive; see [`archive()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -12,7 +12,8 @@ use crate::model::Unpack;
 pub struct Archive {
     path: AbsPath,
     from: AbsPath,
-    sha256: Sha256Digest,
+    /// `None` accepts any content.
+    sha256: Option<Sha256Digest>,
     strip: u32,
     attributes: PathAttributes,
 }
@@ -62,6 +63,9 @@ pub struct ArchiveBuilder {
     /// such as `marathon-1.5.12/`.
     #[param(method = strip(directories))]
     strip: u32,
+    /// Accepts any content of the archive file, and unpacks it again whenever it changes.
+    #[param(method = without_digest)]
+    has_no_digest: bool,
     #[param(skip)]
     attributes: PathAttributes,
     deferred_error: DeferredError,
@@ -81,11 +85,16 @@ impl Declare for ArchiveBuilder {
         self.deferred_error.check()?;
         let path = AbsPath::new(&self.path)?;
         reject_shared_archive_directory(&path)?;
-        let (Some(from), Some(sha256)) = (self.from, self.sha256) else {
+        let (Some(from), sha256, true) = (
+            self.from,
+            self.sha256.clone(),
+            self.sha256.is_some() || self.has_no_digest,
+        ) else {
             return Err(Error::message(format!(
                 "incomplete archive {path}: `.from(…)` and `.sha256(…)` are required"
             )));
         };
+        reject_digest_conflict(path.as_str(), sha256.as_ref(), self.has_no_digest)?;
         if from.is_within(&path) {
             return Err(Error::message(format!(
                 "invalid archive {path}: unpacking replaces this directory, but the archive file {from} is inside it"
@@ -108,10 +117,10 @@ impl Archive {
         &self.path
     }
 
-    fn unpack_parameters(&self) -> Unpack<'_> {
+    fn unpack_parameters<'a>(&'a self, sha256: &'a Sha256Digest) -> Unpack<'a> {
         Unpack {
             archive: &self.from,
-            sha256: &self.sha256,
+            sha256,
             strip: self.strip,
             attributes: &self.attributes,
         }
@@ -129,7 +138,11 @@ impl Converge for Archive {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let desired = self.unpack_parameters().marker_text();
+        let sha256 = source_digest(self.sha256.as_ref(), &self.from, &self.path, system)?;
+        let desired = sha256.map_or_else(
+            || self.from.to_string(),
+            |sha256| self.unpack_parameters(&sha256).marker_text(),
+        );
         let shown = |text: &str| text.trim_end().replace('\n', ", ");
         let entry = system.entry(&self.path)?;
         match &entry {
@@ -137,7 +150,7 @@ impl Converge for Archive {
             Some(entry) if entry.kind != PathKind::Directory => {
                 return Err(path_conflict(&self.path, &entry.kind, "a directory").into());
             }
-            Some(_) => match system.read(&self.unpack_parameters().marker_in(&self.path)?)? {
+            Some(_) => match system.read(&archive_marker(&self.path)?)? {
                 Some(marker) if marker == desired.as_bytes() => {}
                 Some(marker) => diff.push("archive", shown(&String::from_utf8_lossy(&marker)), shown(&desired)),
                 None if system.list(&self.path)?.is_none_or(|names| names.is_empty()) => {
@@ -164,7 +177,8 @@ impl Converge for Archive {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if diff.has("archive") {
-            system.unpack(&self.path, &self.unpack_parameters())?;
+            let sha256 = require_source_digest(self.sha256.as_ref(), &self.from, system)?;
+            system.unpack(&self.path, &self.unpack_parameters(&sha256))?;
         } else {
             system.set_attributes(&self.path, &self.attributes)?;
         }
@@ -180,7 +194,7 @@ impl Converge for Archive {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        let marker = system.read(&self.unpack_parameters().marker_in(&self.path)?)?;
+        let marker = system.read(&archive_marker(&self.path)?)?;
         Ok(Some(marker.map_or_else(
             || "absent".to_owned(),
             |marker| String::from_utf8_lossy(&marker).into_owned(),
@@ -189,6 +203,10 @@ impl Converge for Archive {
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         resolve_location(system, &self.path, false)
+    }
+
+    fn inspects(&self) -> Option<&AbsPath> {
+        self.sha256.is_none().then_some(&self.from)
     }
 
     fn lasts(&self) -> bool {
@@ -205,6 +223,7 @@ impl Converge for Archive {
             .provide(Effect::Path(self.path.clone()))
             .read(Effect::Path(self.from.clone()))
             .read(Effect::Package("tar".to_owned()))
+            .read_if(unzip_package(&self.from))
             .read_if(self.attributes.owner.clone().map(Effect::User))
             .read_if(self.attributes.group.clone().map(Effect::Group))
     }
@@ -216,7 +235,7 @@ impl Converge for Archive {
 
 impl Simulation for Archive {
     fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
-        Some((&self.from, &self.sha256))
+        Some((&self.from, self.sha256.as_ref()?))
     }
 }
 
@@ -224,9 +243,10 @@ impl Verification for Archive {
     fn test_change(&self, system: &dyn ReadSystem, diff: &Diff, _: &RunContext<'_>) -> Result<()> {
         if diff.has("archive")
             && !system.is_simulated()
-            && let Some(actual) = system.digest(&self.from)?.filter(|actual| *actual != self.sha256)
+            && let Some(expected) = &self.sha256
+            && let Some(actual) = system.digest(&self.from)?.filter(|actual| actual != expected)
         {
-            let why = format!("its SHA-256 digest is {actual}; expected {}", self.sha256);
+            let why = format!("its SHA-256 digest is {actual}; expected {expected}");
             return Err(SystemError::Path {
                 action: "unpack".to_owned(),
                 path: self.from.clone(),
@@ -236,4 +256,50 @@ impl Verification for Archive {
         }
         Ok(())
     }
+}
+
+pub(super) fn reject_digest_conflict(name: &str, sha256: Option<&Sha256Digest>, has_no_digest: bool) -> Result<()> {
+    match sha256.is_some() && has_no_digest {
+        true => Err(Error::message(format!(
+            "invalid archive {name}: `.without_digest()` contradicts `.sha256(…)`"
+        ))),
+        false => Ok(()),
+    }
+}
+
+/// Returns the digest that `directory` must come from: the declared one, or that of the archive file. If that file was
+/// deleted after unpacking, the directory keeps its content.
+pub(super) fn source_digest(
+    declared: Option<&Sha256Digest>,
+    from: &AbsPath,
+    directory: &AbsPath,
+    system: &dyn ReadSystem,
+) -> Result<Option<Sha256Digest>> {
+    if declared.is_some() {
+        return Ok(declared.cloned());
+    }
+    if system.is_simulated() {
+        return Err(unknowable_error(format!("the content of {from}")));
+    }
+    match system.digest(from)? {
+        None => Ok(read_text(system, archive_marker(directory)?)?
+            .and_then(|marker| marker.split_whitespace().nth(1)?.parse().ok())),
+        digest => Ok(digest),
+    }
+}
+
+pub(super) fn require_source_digest(
+    declared: Option<&Sha256Digest>,
+    from: &AbsPath,
+    system: &dyn ReadSystem,
+) -> Result<Sha256Digest> {
+    let digest = declared.map_or_else(|| system.digest(from), |declared| Ok(Some(declared.clone())))?;
+    digest.ok_or_else(|| missing_error("archive file", from.as_str()))
+}
+
+pub(super) fn unzip_package(from: &AbsPath) -> Option<Effect> {
+    [".zip", ".jar", ".war"]
+        .iter()
+        .any(|suffix| from.as_str().ends_with(suffix))
+        .then(|| Effect::Package("unzip".to_owned()))
 }

@@ -1,7 +1,8 @@
+use super::archive::{reject_digest_conflict, require_source_digest, source_digest, unzip_package};
 use crate::kinds::files::existing_entry::create_parents;
 use crate::kinds::files::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within, tree_methods};
 use crate::kinds::prelude::*;
-use crate::model::Unpack;
+use crate::model::{Unpack, archive_marker};
 
 /// Directory in which archives are unpacked, each in its own subdirectory.
 const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";
@@ -14,7 +15,8 @@ const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";
 pub struct ArchiveFiles {
     name: String,
     from: AbsPath,
-    sha256: Sha256Digest,
+    /// `None` accepts any content.
+    sha256: Option<Sha256Digest>,
     to: AbsPath,
     strip: u32,
     only: Vec<String>,
@@ -67,6 +69,9 @@ pub struct ArchiveFilesBuilder {
     /// that `.strip(…)` removes. Resources that use the listed paths are applied after this resource.
     #[param(method = only(paths))]
     only: Vec<String>,
+    /// Accepts any content of the archive file, and unpacks it again whenever it changes.
+    #[param(method = without_digest)]
+    has_no_digest: bool,
     #[param(skip)]
     options: TreeOptions,
     deferred_error: DeferredError,
@@ -85,7 +90,9 @@ impl Declare for ArchiveFilesBuilder {
     fn build(self, _: &HostView<'_>) -> Result<ArchiveFiles> {
         self.deferred_error.check()?;
         let name = self.name;
-        let (Some(from), Some(sha256), Some(to)) = (self.from, self.sha256, self.to) else {
+        reject_digest_conflict(&name, self.sha256.as_ref(), self.has_no_digest)?;
+        let has_choice = self.sha256.is_some() || self.has_no_digest;
+        let (Some(from), sha256, Some(to), true) = (self.from, self.sha256, self.to, has_choice) else {
             return Err(Error::message(format!(
                 "incomplete archive {name}: `.from(…)`, `.sha256(…)` and `.to(…)` are required"
             )));
@@ -109,10 +116,10 @@ impl ArchiveFiles {
         Ok(AbsPath::new(CACHE_DIRECTORY)?.join(&self.name)?)
     }
 
-    const fn unpack_parameters(&self) -> Unpack<'_> {
+    const fn unpack_parameters<'a>(&'a self, sha256: &'a Sha256Digest) -> Unpack<'a> {
         Unpack {
             archive: &self.from,
-            sha256: &self.sha256,
+            sha256,
             strip: self.strip,
             attributes: &PathAttributes::UNMANAGED,
         }
@@ -120,7 +127,7 @@ impl ArchiveFiles {
 
     fn read_unpacked_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         let cache = self.cache_directory()?;
-        let marker = self.unpack_parameters().marker_in(&cache)?;
+        let marker = archive_marker(&cache)?;
         let mut items = tree::list_source_items(&cache, &self.options, system)?;
         let is_selected = |name: &str| {
             let is_related = |path: &String| is_within(name, path) || is_within(path, name);
@@ -165,8 +172,12 @@ impl Converge for ArchiveFiles {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let marker = system.read(&self.unpack_parameters().marker_in(&self.cache_directory()?)?)?;
-        let desired = self.unpack_parameters().marker_text();
+        let marker = system.read(&archive_marker(&self.cache_directory()?)?)?;
+        let sha256 = source_digest(self.sha256.as_ref(), &self.from, &self.cache_directory()?, system)?;
+        let desired = sha256.map_or_else(
+            || self.from.to_string(),
+            |sha256| self.unpack_parameters(&sha256).marker_text(),
+        );
         if marker.as_deref() == Some(desired.as_bytes()) {
             return Ok(self.read_unpacked_tree(system)?.compare(system)?.into());
         }
@@ -189,7 +200,8 @@ impl Converge for ArchiveFiles {
         }
         let cache = self.cache_directory()?;
         create_parents(&cache, &AbsPath::new(CACHE_DIRECTORY)?, system)?;
-        system.unpack(&cache, &self.unpack_parameters())?;
+        let sha256 = require_source_digest(self.sha256.as_ref(), &self.from, system)?;
+        system.unpack(&cache, &self.unpack_parameters(&sha256))?;
         let tree = self.read_unpacked_tree(system)?;
         tree.apply(&tree.compare(system)?, system)
     }
@@ -200,6 +212,10 @@ impl Converge for ArchiveFiles {
 
     fn requires(&self, diff: &Diff) -> Option<&AbsPath> {
         diff.has("archive").then_some(&self.from)
+    }
+
+    fn inspects(&self) -> Option<&AbsPath> {
+        self.sha256.is_none().then_some(&self.from)
     }
 
     fn lasts(&self) -> bool {
@@ -215,7 +231,11 @@ impl Converge for ArchiveFiles {
     }
 
     fn effects(&self) -> Effects {
-        let mut effects = self.options.effects().read(Effect::Package("tar".to_owned()));
+        let mut effects = self
+            .options
+            .effects()
+            .read(Effect::Package("tar".to_owned()))
+            .read_if(unzip_package(&self.from));
         effects.writes.extend(self.cache_directory().map(Effect::Path));
         let selected = self.only.iter().filter_map(|path| self.to.join(path).ok());
         effects.provides.extend(selected.map(Effect::Path));
@@ -231,6 +251,6 @@ impl Converge for ArchiveFiles {
 
 impl Simulation for ArchiveFiles {
     fn archive(&self) -> Option<(&AbsPath, &Sha256Digest)> {
-        Some((&self.from, &self.sha256))
+        Some((&self.from, self.sha256.as_ref()?))
     }
 }

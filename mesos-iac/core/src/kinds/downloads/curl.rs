@@ -42,7 +42,7 @@ pub(in crate::kinds) struct Request {
 
 /// The result of a request.
 pub(in crate::kinds) enum RequestOutcome {
-    Expected,
+    Expected(String),
     /// A response that differs from the expected one. `is_success` is true for a status of 200-299. `is_error` is true
     /// if the status is unexpected and is not 200-299, 404 or 410.
     Unexpected {
@@ -213,7 +213,7 @@ impl Request {
     pub(in crate::kinds) fn send_change(&self, system: &dyn System) -> Result<()> {
         let (invocation, data) = self.prepare_command(system)?;
         match self.evaluate_curl_output(&system.run_with(&invocation, &data)?, MAX_CHANGE_RESPONSE_BYTES, system)? {
-            RequestOutcome::Expected => Ok(()),
+            RequestOutcome::Expected(_) => Ok(()),
             RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
                 Err(self.mismatch_error(&description))
             }
@@ -324,7 +324,7 @@ impl Request {
             });
         }
         if self.text.as_ref().is_none_or(|text| body.contains(text)) {
-            return Ok(RequestOutcome::Expected);
+            return Ok(RequestOutcome::Expected(body.to_owned()));
         }
         Ok(RequestOutcome::Unexpected {
             description: format!("status {status} without the text"),

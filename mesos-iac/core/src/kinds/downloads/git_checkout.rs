@@ -1,3 +1,5 @@
+mod bare;
+
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
 use crate::kinds::prelude::*;
 use crate::words::url::Url;
@@ -42,10 +44,12 @@ enum Revision {
     Branch(String),
     Tag(String),
     Commit(String),
+    Reference(String),
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 struct Options {
     depth: Option<u32>,
     submodules: bool,
@@ -53,6 +57,14 @@ struct Options {
     clone_only: bool,
     ssh_key: Option<Content>,
     known_hosts: Option<AbsPath>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    accepts_new_host_key: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    verifies_signature: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    bare: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    git_directory: Option<AbsPath>,
 }
 
 /// The commit to check out, and the branch that points to it.
@@ -145,6 +157,37 @@ impl GitCheckoutBuilder {
     /// Clones the repository if the checkout is missing, but never updates an existing checkout.
     pub const fn clone_only(mut self) -> Self {
         self.options.clone_only = true;
+        self
+    }
+
+    /// Checks out any reference by its full name, such as `refs/pull/7/head`.
+    #[doc(alias = "refspec")]
+    pub fn reference(mut self, name: impl Into<String>) -> Self {
+        self.revisions.push(Revision::Reference(name.into()));
+        self
+    }
+
+    /// Trusts the SSH host key of a server on the first contact. A changed key is still rejected.
+    pub const fn accept_new_host_key(mut self) -> Self {
+        self.options.accepts_new_host_key = true;
+        self
+    }
+
+    /// Checks out a new commit only if `git verify-commit` accepts its signature, with the keys that Git's user trusts.
+    pub const fn verify_signature(mut self) -> Self {
+        self.options.verifies_signature = true;
+        self
+    }
+
+    /// Keeps a bare repository with all branches and tags. Branches that the server lacks stay.
+    pub const fn bare(mut self) -> Self {
+        self.options.bare = true;
+        self
+    }
+
+    /// Stores the repository of a new checkout in this directory instead of in `.git`.
+    pub fn separate_git_directory<D>(mut self, path: impl Text<D>) -> Self {
+        self.options.git_directory = self.tool.deferred_error.catch(AbsPath::new(path.as_text()));
         self
     }
 
@@ -251,6 +294,13 @@ impl GitCheckout {
         } else if key.is_some() {
             invocation = invocation.variable("GIT_SSH_COMMAND", "ssh -o BatchMode=yes");
         }
+        if self.options.accepts_new_host_key {
+            let ssh = invocation
+                .environment
+                .entry("GIT_SSH_COMMAND".to_owned())
+                .or_insert_with(|| "ssh -o BatchMode=yes".to_owned());
+            ssh.push_str(" -o StrictHostKeyChecking=accept-new");
+        }
         call.invocation = invocation
             .variable("GIT_CEILING_DIRECTORIES", parent.as_str())
             .variable("GIT_OPTIONAL_LOCKS", "0")
@@ -310,7 +360,7 @@ impl GitCheckout {
             Revision::DefaultBranch => "default branch".to_owned(),
             Revision::Branch(name) => format!("branch {name}"),
             Revision::Tag(name) => format!("tag {name}"),
-            Revision::Commit(id) => id.clone(),
+            Revision::Commit(name) | Revision::Reference(name) => name.clone(),
         }
     }
 
@@ -324,6 +374,7 @@ impl GitCheckout {
                 });
             }
             Revision::DefaultBranch => ("HEAD".to_owned(), None),
+            Revision::Reference(name) => (name.clone(), None),
             Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
             Revision::Tag(name) => (format!("refs/tags/{name}"), None),
         };
@@ -425,6 +476,7 @@ impl GitCheckout {
         let (source, copy) = match (&self.revision, &target.branch) {
             (_, Some(name)) => (format!("refs/heads/{name}"), format!("refs/remotes/origin/{name}")),
             (Revision::Tag(name), _) => (format!("refs/tags/{name}"), format!("refs/tags/{name}")),
+            (Revision::Reference(name), _) => (name.clone(), "refs/mesos-iac/reference".to_owned()),
             _ => {
                 if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED_REFERENCE}", target.commit)]).is_ok() {
                     return Ok(());
@@ -452,6 +504,15 @@ impl GitCheckout {
     fn update(&self, system: &dyn System) -> Result<()> {
         let target = self.resolve_target(system)?;
         self.fetch(system, &target)?;
+        if self.options.verifies_signature {
+            self.run_git(system, &["verify-commit", &format!("{FETCHED_REFERENCE}^0")])
+                .map_err(|error| {
+                    Error::message(format!(
+                        "cannot check out {}: expected a trusted signature; {error}",
+                        target.commit
+                    ))
+                })?;
+        }
         let overwriting = if self.options.discards {
             "--force"
         } else {
@@ -530,8 +591,33 @@ impl Converge for GitCheckout {
             "an HTTP or HTTPS URL for `.token(…)`",
         )?;
         require_valid(self.options.depth != Some(0), "depth", "0", "at least 1")?;
+        let Options {
+            submodules,
+            verifies_signature,
+            git_directory,
+            depth,
+            ..
+        } = &self.options;
+        let needs_work_tree = *submodules
+            || *verifies_signature
+            || git_directory.is_some()
+            || depth.is_some()
+            || self.revision != Revision::DefaultBranch;
+        let expected = "no revision, depth, submodules, signature check or separate directory";
+        require_valid(
+            !(self.options.bare && needs_work_tree),
+            "bare repository",
+            self.path.as_str(),
+            expected,
+        )?;
         match &self.revision {
             Revision::DefaultBranch => Ok(()),
+            Revision::Reference(name) => require_valid(
+                name.starts_with("refs/") && is_valid_reference_name(name),
+                "reference",
+                name,
+                "a name such as `refs/pull/7/head`",
+            ),
             Revision::Branch(name) => {
                 require_valid(is_valid_reference_name(name), "branch", name, "a name such as `main`")
             }
@@ -543,6 +629,9 @@ impl Converge for GitCheckout {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if system.is_simulated() {
             return Err(unknowable_error(format!("the commits of {}", self.url)));
+        }
+        if self.options.bare {
+            return self.check_bare(system);
         }
         let mut diff = Diff::new();
         let Some(head) = self.head(system)? else {
@@ -597,9 +686,20 @@ impl Converge for GitCheckout {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if self.options.bare {
+            return self.apply_bare(system, diff);
+        }
         if !self.is_repository(system)? {
             self.tool.create_directory(system, &self.path)?;
-            self.run_git(system, &["init", "--quiet"])?;
+            let separate = self
+                .options
+                .git_directory
+                .iter()
+                .flat_map(|directory| ["--separate-git-dir", directory.as_str()]);
+            self.run_git(
+                system,
+                &["init", "--quiet"].into_iter().chain(separate).collect::<Vec<_>>(),
+            )?;
         }
         if diff.has("origin") {
             let branches = "+refs/heads/*:refs/remotes/origin/*";
@@ -644,5 +744,12 @@ impl Converge for GitCheckout {
             .provide(Effect::Path(self.path.clone()))
             .read_if(source.ok().map(Effect::Path))
             .read_if(self.options.known_hosts.clone().map(Effect::Path))
+            .read_if(
+                self.options
+                    .git_directory
+                    .as_ref()
+                    .and_then(AbsPath::parent)
+                    .map(Effect::Path),
+            )
     }
 }

@@ -1,6 +1,7 @@
 //! The resource type that implements `line`, `block`, `ini_setting`, `replacement` and `hosts_entry`.
 
 use super::block::Block;
+use super::document_setting::DocumentSetting;
 use super::hosts_entry::HostNames;
 use super::ini_setting::Setting;
 use super::line::Line;
@@ -61,6 +62,7 @@ pub(super) enum Rule {
     Setting(Setting),
     Replacement(Pattern),
     Host(HostNames),
+    Document(DocumentSetting),
 }
 
 /// Options common to all edit builders.
@@ -108,7 +110,8 @@ impl EditOptions {
     }
 
     pub(in crate::kinds) fn build(self, part: &str, rule: Rule, content: Option<Content>) -> Result<Edit> {
-        if self.absent && self.create {
+        // A set of settings applies `.create()` to all of them, also to those that remove a key.
+        if self.absent && self.create && !matches!(rule, Rule::Document(_)) {
             return Err(Error::message(
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
@@ -122,7 +125,7 @@ impl EditOptions {
             rule,
             content,
             absent: self.absent,
-            create: self.create,
+            create: self.create && !self.absent,
             verify: self.verify,
             backups: None,
         };
@@ -208,6 +211,7 @@ impl Edit {
             (Rule::Block(block), true) => block.remove(lines)?,
             (Rule::Setting(setting), false) => setting.set(lines, text)?,
             (Rule::Setting(setting), true) => setting.remove(lines)?,
+            (Rule::Document(setting), _) => setting.change(lines, text)?,
             (Rule::Host(names), false) => names.set(lines, whole)?,
             (Rule::Host(names), true) => names.remove(lines, text)?,
             (Rule::Replacement(pattern), _) => replacement::replace(pattern, lines, whole)?,
@@ -479,8 +483,11 @@ impl Converge for Edit {
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         let mut lines = diff.changes.iter().filter(|change| change.property.starts_with("line"));
-        Ok(lines.all(|change| change.from == Shown::Absent)
-            && !self.is_present_in(&system.read(self.path())?.unwrap_or_default()))
+        // A new key in JSON also changes the line before it, which gets a comma.
+        Ok(
+            (matches!(self.rule, Rule::Document(_)) || lines.all(|change| change.from == Shown::Absent))
+                && !self.is_present_in(&system.read(self.path())?.unwrap_or_default()),
+        )
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

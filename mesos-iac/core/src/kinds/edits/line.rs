@@ -147,9 +147,9 @@ impl Line {
         if let Some(matcher) = matcher.as_ref().filter(|_| self.backrefs) {
             matcher.has_back_references(text)?;
             if let Some(index) = find_line(lines, self.first_match, |line| matcher.is_match(line))?
-                && let Some(captures) = matcher.regex()?.captures(lines.get(index))
+                && let Some(groups) = matcher.find_matches(lines.get(index), 1)?.first()
             {
-                let expanded = expand_replacement(text, &captures, b"\n");
+                let expanded = expand_replacement(text, lines.get(index), groups, b"\n");
                 lines.set(index, &expanded);
             }
             return Ok(());

@@ -1,7 +1,6 @@
 use super::edit::{Edit, EditOptions, NEVER_CONVERGES_MESSAGE, Rule, verify_method};
 use super::text::{Lines, Pattern, expand_replacement};
 use crate::kinds::prelude::*;
-use regex::bytes::Captures;
 
 /// Builder for a replacement in a file; see [`replacement()`].
 #[derive(Debug, Clone)]
@@ -92,16 +91,21 @@ pub(super) fn replace(pattern: &Pattern, lines: &mut Lines<'_>, text: &[u8]) -> 
         return Ok(());
     }
     let old = lines.body();
-    let new = matcher.regex()?.replace_all(&old, |captures: &Captures<'_>| {
+    let (mut new, mut copied) = (Vec::new(), 0);
+    for groups in matcher.find_matches(&old, usize::MAX)? {
         // A pattern such as `^` also matches after the final newline of the file. No line starts there, so insert
         // nothing.
-        let is_past_end = old.ends_with(b"\n") && captures.get(0).is_some_and(|found| found.start() == old.len());
-        match is_past_end {
-            true => Vec::new(),
-            false => expand_replacement(text, captures, lines.newline()),
+        if let Some(whole) = groups[0]
+            .clone()
+            .filter(|whole| whole.start < old.len() || !old.ends_with(b"\n"))
+        {
+            new.extend_from_slice(&old[copied..whole.start]);
+            new.extend(expand_replacement(text, &old, &groups, lines.newline()));
+            copied = whole.end;
         }
-    });
-    if *new != *old {
+    }
+    new.extend_from_slice(&old[copied..]);
+    if new != old {
         lines.set_body(&new);
     }
     Ok(())

@@ -3,7 +3,8 @@
 use crate::kinds::prelude::*;
 use crate::model::diff_lines;
 use memchr::memmem::Finder;
-use regex::bytes::{Captures, Regex, RegexBuilder};
+use regex::bytes::{Regex, RegexBuilder};
+use regex_syntax::ast::ErrorKind;
 use regex_syntax::hir::{Hir, HirKind};
 use similar::DiffTag;
 use std::borrow::Cow;
@@ -189,13 +190,32 @@ pub(super) struct Matcher {
     required: Finder<'static>,
     groups: usize,
     regex: OnceLock<Result<Regex, regex::Error>>,
+    /// The pattern, if it has look-around or backreferences. It then matches only UTF-8 text.
+    backtracking: Option<Arc<fancy_regex::Regex>>,
 }
 
 impl Matcher {
     fn new(text: &str) -> Result<Self> {
         let mut parser = regex_syntax::ParserBuilder::new();
         parser.unicode(false).utf8(false).multi_line(true).crlf(true);
-        let syntax = parser.build().parse(text).map_err(|error| match &error {
+        let parsed = parser.build().parse(text);
+        if let Err(regex_syntax::Error::Parse(error)) = &parsed
+            && matches!(
+                error.kind(),
+                ErrorKind::UnsupportedLookAround | ErrorKind::UnsupportedBackreference
+            )
+        {
+            let regex = mesos_iac_jinja::compile_pattern(&format!("(?mR){text}"))
+                .map_err(|reason| Error::message(reason.replacen("(?mR)", "", 1)))?;
+            return Ok(Self {
+                text: text.to_owned(),
+                required: Finder::new(b"").into_owned(),
+                groups: regex.captures_len() - 1,
+                regex: OnceLock::new(),
+                backtracking: Some(regex),
+            });
+        }
+        let syntax = parsed.map_err(|error| match &error {
             regex_syntax::Error::Parse(error) => invalid_pattern_error(text, error.kind()),
             regex_syntax::Error::Translate(error) => invalid_pattern_error(text, error.kind()),
             error => invalid_pattern_error(text, error),
@@ -208,6 +228,7 @@ impl Matcher {
             required: Finder::new(longest_required_literal(&syntax)).into_owned(),
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
+            backtracking: None,
         };
         // The regex is normally compiled on first use. A pattern with a counted repetition (`a{9}`) or a flag (`(?i)`)
         // can fail to compile even though it parses, so compile it now to report the error early.
@@ -217,7 +238,7 @@ impl Matcher {
         Ok(matcher)
     }
 
-    pub(super) fn regex(&self) -> Result<&Regex> {
+    fn regex(&self) -> Result<&Regex> {
         let compile = || {
             let mut builder = RegexBuilder::new(&self.text);
             builder.unicode(false).multi_line(true).crlf(true).build()
@@ -232,7 +253,34 @@ impl Matcher {
     }
 
     pub(super) fn is_match(&self, line: &[u8]) -> Result<bool> {
-        Ok(self.may_match(line) && self.regex()?.is_match(line))
+        match self.backtracking {
+            Some(_) => Ok(!self.find_matches(line, 1)?.is_empty()),
+            None => Ok(self.may_match(line) && self.regex()?.is_match(line)),
+        }
+    }
+
+    /// Returns the groups of the first `limit` matches. Group 0 is the whole match.
+    pub(super) fn find_matches(&self, text: &[u8], limit: usize) -> Result<Vec<Groups>> {
+        let Some(regex) = &self.backtracking else {
+            let matches = self.regex()?.captures_iter(text).take(limit);
+            return Ok(matches
+                .map(|groups| groups.iter().map(|group| Some(group?.range())).collect())
+                .collect());
+        };
+        let failed = |reason: &dyn std::fmt::Display| {
+            Error::message(format!("cannot apply the pattern `{}`: {reason}", self.text))
+        };
+        let text = str::from_utf8(text).map_err(|_| failed(&"look-around and backreferences require UTF-8 text"))?;
+        let matches = regex.captures_iter(text).take(limit);
+        matches
+            .map(|groups| {
+                Ok(groups
+                    .map_err(|error| failed(&error))?
+                    .iter()
+                    .map(|group| Some(group?.range()))
+                    .collect())
+            })
+            .collect()
     }
 
     /// Returns whether `text` has back references. Fails if one of them refers to a group that is not in the pattern.
@@ -296,14 +344,20 @@ fn parse_replacement(mut text: &[u8]) -> impl Iterator<Item = ReplacementPiece> 
 }
 
 /// Returns `text` with its back references replaced by the captured groups and its line endings replaced by `newline`.
-pub(super) fn expand_replacement(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
+pub(super) fn expand_replacement(text: &[u8], source: &[u8], groups: &Groups, newline: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for piece in parse_replacement(text) {
         match piece {
             ReplacementPiece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
             ReplacementPiece::Byte(byte) => bytes.push(byte),
             ReplacementPiece::Group(group) => {
-                bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes()));
+                bytes.extend(
+                    groups
+                        .get(group)
+                        .cloned()
+                        .flatten()
+                        .map_or(&[][..], |range| &source[range]),
+                );
             }
         }
     }
@@ -354,6 +408,9 @@ pub(super) fn find_line(
     }
     Ok(None)
 }
+
+/// The positions of the groups of one match.
+pub(super) type Groups = Vec<Option<Range<usize>>>;
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,7 @@ use super::exclusive::reject_protected_permission_change;
 use super::tree::{TreeOptions, missing_path_error, tree_methods};
 use crate::kinds::prelude::*;
 use crate::model::TreeAttributes;
+use crate::words::ModeChange;
 
 /// Ensures that a directory and everything in it have the given owner, group and modes. A subdirectory with its own
 /// `recursive_permissions` is skipped.
@@ -37,14 +38,52 @@ pub struct RecursivePermissions {
     /// Leaves the directory itself unchanged. Use this option if another resource gives the directory different
     /// attributes.
     content_only: bool,
+    /// Changes the mode of each file and directory as `chmod` does, as in `go-w` or `u=rwX,go=rX`.
+    #[param(method = change_mode(symbolic), parse = parse_mode_change)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mode_change: Option<ModeChange>,
+    /// Changes only the path itself, and nothing below it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    top_only: bool,
 }
 
 tree_methods!(RecursivePermissionsBuilder, resource);
+
+fn parse_mode_change(text: &str) -> Result<ModeChange> {
+    let change = ModeChange::parse(text).ok_or_else(|| {
+        invalid_error(
+            "symbolic mode",
+            text,
+            "clauses that name their users, such as `go-w` or `a+rX`",
+        )
+    })?;
+    require_valid(
+        change.is_stable(),
+        "symbolic mode",
+        text,
+        "one that changes nothing when it is applied again",
+    )
+    .map(|()| change)
+}
 
 impl RecursivePermissions {
     fn check_options(&self) -> Result<()> {
         self.options.validate()?;
         reject_protected_permission_change(&self.path)?;
+        let has_two_modes =
+            self.mode_change.is_some() && self.options.file_mode.or(self.options.directory_mode).is_some();
+        require_valid(
+            !has_two_modes,
+            "permissions of",
+            self.path.as_str(),
+            "either `.change_mode(…)` or fixed modes",
+        )?;
+        require_valid(
+            !(self.top_only && self.content_only),
+            "permissions of",
+            self.path.as_str(),
+            "either `.top_only()` or `.content_only()`",
+        )?;
         if self.describe().is_empty() {
             return Err(Error::message(format!(
                 "incomplete permissions of {}: expected an owner, a group or a mode",
@@ -61,6 +100,7 @@ impl RecursivePermissions {
             options.group.as_ref().map(|group| format!("group {group}")),
             options.file_mode.map(|mode| format!("file mode {mode}")),
             options.directory_mode.map(|mode| format!("directory mode {mode}")),
+            self.mode_change.as_ref().map(|change| format!("mode {change}")),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
     }
@@ -71,7 +111,8 @@ impl RecursivePermissions {
             group: self.options.group.as_deref(),
             file_mode: self.options.file_mode,
             directory_mode: self.options.directory_mode,
-            is_excluded: &|name| self.options.excludes(name) || self.options.kept.contains(name),
+            mode_change: self.mode_change.as_ref(),
+            is_excluded: &|name| self.top_only || self.options.excludes(name) || self.options.kept.contains(name),
             is_kept: &|name| self.content_only && name.is_empty() || self.options.declared.contains(name),
         })
     }
@@ -143,7 +184,7 @@ impl Compilation for RecursivePermissions {
         let mut ends = name.match_indices('/').map(|(end, _)| end).chain([name.len()]);
         match name {
             "" => self.options.directory_mode.filter(|_| !self.content_only),
-            _ if ends.any(|end| self.options.excludes(&name[..end])) => None,
+            _ if self.top_only || ends.any(|end| self.options.excludes(&name[..end])) => None,
             _ if is_directory => self.options.directory_mode,
             _ => self.options.file_mode,
         }

@@ -12,6 +12,10 @@ pub struct Symlink {
     target: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     replace: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
 }
 
 /// Builder for a [`Symlink`]; see [`symlink()`].
@@ -20,6 +24,8 @@ pub struct Symlink {
 pub struct SymlinkBuilder {
     path: String,
     names: ByFamily<String>,
+    owner: Option<String>,
+    group: Option<String>,
     target: Option<String>,
     replace: bool,
 }
@@ -45,6 +51,8 @@ pub fn symlink(path: impl Into<String>, target: impl Into<String>) -> SymlinkBui
         target: Some(target.into()),
         replace: false,
         names: by_family(),
+        owner: None,
+        group: None,
     }
 }
 
@@ -54,6 +62,18 @@ impl SymlinkBuilder {
     /// in the way.
     pub const fn replace_existing(mut self) -> Self {
         self.replace = true;
+        self
+    }
+
+    /// Sets the owner of the link itself, by name or numeric ID. Unmanaged by default.
+    pub fn owner(mut self, user: impl Into<String>) -> Self {
+        self.owner = Some(user.into());
+        self
+    }
+
+    /// Sets the group of the link itself, by name or numeric ID. Unmanaged by default.
+    pub fn group(mut self, group: impl Into<String>) -> Self {
+        self.group = Some(group.into());
         self
     }
 
@@ -101,8 +121,15 @@ impl Declare for SymlinkBuilder {
                 target.len()
             )));
         }
+        let checked = |name: Option<String>| {
+            name.filter(|_| self.target.is_some())
+                .map(|name| validate_owner_or_group(&name))
+                .transpose()
+        };
         Ok(Symlink {
             path: AbsPath::new(&self.path)?,
+            owner: checked(self.owner)?,
+            group: checked(self.group)?,
             replace: self.replace && self.target.is_some(),
             target: self.target,
         })
@@ -165,14 +192,31 @@ impl Converge for Symlink {
             };
             system.require_changeable(&self.path, change)?;
         }
+        if (self.owner.is_some() || self.group.is_some()) && !system.is_simulated() {
+            let attributes = PathAttributes {
+                mode: None,
+                owner: self.owner.clone(),
+                group: self.group.clone(),
+            };
+            compare_attributes(&mut diff, system.entry(&self.path)?.as_ref(), &attributes, system)?;
+        }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         match &self.target {
+            Some(_) if !diff.has("target") => {}
             Some(target) if diff.has("type") => system.replace_with_symlink(&self.path, target)?,
             Some(target) => system.write_symlink(&self.path, target)?,
             None => system.remove(&self.path)?,
+        }
+        if (self.owner.is_some() || self.group.is_some()) && !system.is_simulated() {
+            let group = self.group.as_ref().map(|group| format!(":{group}")).unwrap_or_default();
+            let accounts = format!("{}{group}", self.owner.as_deref().unwrap_or_default());
+            run(
+                system,
+                &["chown", "--no-dereference", "--", &accounts, self.path.as_str()],
+            )?;
         }
         Ok(())
     }
@@ -203,6 +247,8 @@ impl Converge for Symlink {
                 path: self.path.clone(),
                 target: None,
                 replace: false,
+                owner: None,
+                group: None,
             }) as _
         })
     }
@@ -210,7 +256,9 @@ impl Converge for Symlink {
     fn effects(&self) -> Effects {
         let effects = Effects::none()
             .write(Effect::Path(self.path.clone()))
-            .removing(self.target.is_none());
+            .removing(self.target.is_none())
+            .read_if(self.owner.clone().map(Effect::User))
+            .read_if(self.group.clone().map(Effect::Group));
         match self.target_path() {
             Some(target) => effects
                 .read(Effect::Path(target.clone()))

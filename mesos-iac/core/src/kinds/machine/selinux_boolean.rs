@@ -1,6 +1,6 @@
 use crate::kinds::prelude::*;
 
-const CONFIG_FILE: &str = "/etc/selinux/config";
+pub(super) const CONFIG_FILE: &str = "/etc/selinux/config";
 
 /// A boolean of the SELinux policy; see [`selinux_boolean()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]

@@ -18,6 +18,8 @@ pub struct Sysctl {
     name: String,
     value: String,
     file: File,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_optional: bool,
 }
 
 /// Ensures that a kernel parameter has the given value, now and after each boot.
@@ -46,6 +48,9 @@ pub struct SysctlBuilder {
     name: String,
     #[param(skip)]
     value: Option<String>,
+    /// Accepts a kernel that lacks the parameter. The file is still written, and a boot ignores it without an error.
+    #[param(method = if_supported)]
+    is_optional: bool,
     deferred_error: DeferredError,
 }
 
@@ -149,12 +154,17 @@ impl Declare for SysctlBuilder {
         })?;
         let path = format!("/etc/sysctl.d/60-{}.conf", self.name.replace('/', "_"));
         let file = root_owned_file(&path)
-            .content(format!("{} = {value}\n", self.name))
+            .content(format!(
+                "{}{} = {value}\n",
+                if self.is_optional { "-" } else { "" },
+                self.name
+            ))
             .build(host)?;
         Ok(Sysctl {
             name: self.name,
             value,
             file,
+            is_optional: self.is_optional,
         })
     }
 }
@@ -182,7 +192,12 @@ impl Converge for Sysctl {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         multi_file::compare(&self.file, &mut diff, system)?;
-        if system.entry(&AbsPath::new(PROC_SYS)?)?.is_some() {
+        let required = if self.is_optional {
+            self.proc_sys_path()?
+        } else {
+            AbsPath::new(PROC_SYS)?
+        };
+        if system.entry(&required)?.is_some() {
             let current = self.current_value(system)?;
             if !is_same_value(&current, &self.value) {
                 diff.push(RUNNING_VALUE_PROPERTY, current, self.value.clone());

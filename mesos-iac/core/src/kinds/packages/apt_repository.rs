@@ -121,6 +121,20 @@ impl AptRepositoryBuilder {
         self
     }
 
+    /// Sets the URI and the component of a personal package archive on Launchpad, such as `deadsnakes/ppa`.
+    pub fn ppa<D>(mut self, name: impl Text<D>) -> Self {
+        let name = name.as_text().trim_start_matches("ppa:");
+        let is_valid = name.split('/').count() == 2 && name.split('/').all(|part| is_word(part, "+-."));
+        self.deferred_error.catch(require_valid(
+            is_valid,
+            "personal package archive",
+            name,
+            "`OWNER/NAME`",
+        ));
+        self.uri(format!("https://ppa.launchpadcontent.net/{name}/ubuntu"))
+            .component("main")
+    }
+
     /// Adds another field to the `.sources` file of the repository, such as `.option("Check-Valid-Until", "no")` for an
     /// archived repository.
     pub fn option<D, E>(mut self, field: impl Text<D>, value: impl Text<E>) -> Self {

@@ -8,6 +8,7 @@ mod debconf;
 pub(super) mod dpkg_divert;
 #[cfg(feature = "controller")]
 mod first_release;
+mod key_server_key;
 mod npm_package;
 mod openpgp_key;
 mod package;
@@ -25,6 +26,7 @@ pub use debconf::{Debconf, DebconfBuilder, debconf};
 pub use dpkg_divert::{DpkgDivert, DpkgDivertBuilder, dpkg_divert};
 #[cfg(feature = "controller")]
 pub(crate) use first_release::first_release_effects;
+pub use key_server_key::{KeyServerKey, KeyServerKeyBuilder, key_server_key};
 pub use npm_package::{NpmPackage, NpmPackageBuilder, npm_package};
 pub use package::{Package, PackageBuilder, PackageName, package};
 pub use package_autoremove::{PackageAutoremove, PackageAutoremoveBuilder, package_autoremove};

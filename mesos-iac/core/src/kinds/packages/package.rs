@@ -49,6 +49,8 @@ struct Options {
     purge: bool,
     held: Option<bool>,
     file: Option<AbsPath>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    source: Option<String>,
 }
 
 impl Options {
@@ -157,6 +159,15 @@ impl PackageBuilder {
         self
     }
 
+    /// Installs the package and its dependencies from a release such as `bookworm-backports`, or with a disabled rpm
+    /// repository enabled. An installed package stays as it is.
+    #[doc(alias("default_release", "target_release", "enablerepo"))]
+    pub fn from_repository(mut self, name: impl Into<String>) -> Self {
+        let name = validate_plain_name("release or repository", &name.into(), "._-:/");
+        self.options.source = self.deferred_error.catch(name);
+        self
+    }
+
     /// Installs the package from a `.deb` or `.rpm` file on the host, and its dependencies from the repositories.
     ///
     /// The file determines the version to install. If [`version`](Self::version) is also set, the file is not needed
@@ -237,6 +248,7 @@ impl PackageBuilder {
             purge,
             held,
             file,
+            source,
         } = &self.options;
         let absent = (!self.present, if *purge { "purged()" } else { "absent()" });
         let (version, from_file) = ((self.version.is_some(), "version(…)"), (file.is_some(), "from_file(…)"));
@@ -247,6 +259,8 @@ impl PackageBuilder {
             (absent, from_file),
             (absent, hold),
             (absent, (recommends.is_some(), "install_recommends(…)")),
+            (absent, (source.is_some(), "from_repository(…)")),
+            (newest, (source.is_some(), "from_repository(…)")),
             (newest, version),
             (newest, from_file),
             (newest, hold),
@@ -395,6 +409,7 @@ impl Package {
         all.files.extend(own.file.clone().map(|file| (name(), file)));
         all.holds.extend(own.held.map(|is_held| (name(), is_held)));
         all.purged.extend(own.purge.then(name));
+        all.sources.extend(own.source.clone().map(|source| (name(), source)));
     }
 
     /// Returns whether this package is virtual and an installed package provides it. Fails if such a package is
@@ -494,6 +509,7 @@ impl Converge for Package {
                 purge: merge.equal("purge", &one.purge, &two.purge),
                 held: merge.either("held", &one.held, &two.held),
                 file: merge.either("file", &one.file, &two.file),
+                source: merge.either("repository", &one.source, &two.source),
             },
             names: by_family(),
             versions: by_family(),

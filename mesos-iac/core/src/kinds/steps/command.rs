@@ -1,4 +1,5 @@
 use super::guard::{Argument, CommandInputSources, CommandInputs, Guard, IntoGuard};
+use super::verdicts::Verdicts;
 use crate::kinds::prelude::*;
 use crate::model::Rerun;
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ pub struct Command {
     only_if_private: CommandInputs,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     every_apply: Option<ReportedResult>,
+    #[serde(default, skip_serializing_if = "Verdicts::is_default")]
+    verdicts: Verdicts,
 }
 
 /// The result that is reported for a command with `.on_every_apply()`.
@@ -62,6 +65,7 @@ pub struct CommandBuilder<State> {
     refresh_only: bool,
     runs_on_every_apply: bool,
     is_change: bool,
+    verdicts: Verdicts,
     private: CommandInputSources,
     deferred_error: DeferredError,
     state: PhantomData<State>,
@@ -121,6 +125,7 @@ pub fn command<W: Into<String>>(words: impl Words<W>) -> CommandBuilder<Incomple
         refresh_only: false,
         runs_on_every_apply: false,
         is_change: true,
+        verdicts: Verdicts::default(),
         private: CommandInputSources::default(),
         deferred_error: DeferredError::default(),
         state: PhantomData,
@@ -245,6 +250,36 @@ impl<State> CommandBuilder<State> {
         self
     }
 
+    /// Accepts these exit statuses instead of only 0.
+    pub fn accept_statuses(mut self, statuses: impl IntoIterator<Item = u8>) -> Self {
+        self.verdicts.statuses = Some(statuses.into_iter().collect());
+        self
+    }
+
+    /// Fails the command if a regular expression matches its output or its error output.
+    pub fn fail_if_output(mut self, pattern: impl Into<String>) -> Self {
+        self.verdicts.failures.push(pattern.into());
+        self
+    }
+
+    /// Fails the command unless a regular expression matches its output or its error output.
+    pub fn fail_unless_output(mut self, pattern: impl Into<String>) -> Self {
+        self.verdicts.requirements.push(pattern.into());
+        self
+    }
+
+    /// Runs the command in every `apply`, and counts it as a change only if a regular expression matches its output.
+    pub fn changed_if_output(mut self, pattern: impl Into<String>) -> CommandBuilder<Complete> {
+        self.verdicts.changes.push((pattern.into(), true));
+        self.on_every_apply()
+    }
+
+    /// Runs the command in every `apply`, and counts it as a change unless a regular expression matches its output.
+    pub fn changed_unless_output(mut self, pattern: impl Into<String>) -> CommandBuilder<Complete> {
+        self.verdicts.changes.push((pattern.into(), false));
+        self.on_every_apply()
+    }
+
     /// Validates the command line and the environment, and returns the invocation. Commands and guards both use this
     /// method.
     fn build_invocation(&self) -> Result<Invocation> {
@@ -279,6 +314,7 @@ impl<State> CommandBuilder<State> {
             refresh_only: self.refresh_only,
             runs_on_every_apply: self.runs_on_every_apply,
             is_change: self.is_change,
+            verdicts: self.verdicts,
             private: self.private,
             deferred_error: self.deferred_error,
             state: PhantomData,
@@ -303,6 +339,11 @@ impl CommandBuilder<Incomplete> {
 
 impl IntoGuard for CommandBuilder<Incomplete> {
     fn into_guard(self) -> Result<Guard> {
+        if !self.verdicts.is_default() {
+            return Err(Error::message(
+                "invalid guard: a guard answers with the exit status 0 or 1, so it takes no conditions on statuses or output",
+            ));
+        }
         Ok(Guard {
             probe: Probe {
                 invocation: self.build_invocation()?,
@@ -338,7 +379,13 @@ impl Declare for CommandBuilder<Complete> {
         let name = self.identity()?.key;
         let invocation = self.build_invocation()?;
         let invalid = |problem: &str| Err(Error::message(format!("invalid command {name}: {problem}")));
+        self.verdicts
+            .validate()
+            .or_else(|problem| invalid(&problem).map(|_: Command| ()))?;
         let every_apply = match (self.runs_on_every_apply, self.is_change) {
+            (_, false) if !self.verdicts.changes.is_empty() => {
+                return invalid("`.not_a_change()` contradicts a change by output");
+            }
             (true, _) if self.refresh_only || self.creates.is_some() => {
                 return invalid("`.on_every_apply()` contradicts `.creates(…)` and `.refresh_only()`");
             }
@@ -363,6 +410,7 @@ impl Declare for CommandBuilder<Complete> {
             unless_private: unless_private.unwrap_or_default(),
             only_if_private: only_if_private.unwrap_or_default(),
             every_apply,
+            verdicts: self.verdicts,
         })
     }
 }
@@ -417,15 +465,20 @@ impl Command {
         })
     }
 
-    fn run(&self, system: &dyn System) -> Result<()> {
+    /// Runs the command, and returns whether that counts as a change.
+    fn run(&self, system: &dyn System) -> Result<bool> {
         let data = self.private.reveal(system)?;
         let output = match data.is_empty() {
             true => system.run(&self.invocation)?,
             false => system.run_with(&self.invocation, &data)?,
         };
-        if output.ended != Ended::Exit(0) {
+        if !self.verdicts.accepts(output.ended) {
             return Err(self.failure_error(&output, system));
         }
+        let is_change = self
+            .verdicts
+            .judge(&output, system)
+            .map_err(|reason| Error::message(format!("`{}` failed: {reason}", self.invocation.command)))?;
         if let Some(path) = &self.creates
             && system.entry(path)?.is_none()
         {
@@ -433,7 +486,7 @@ impl Command {
                 "the command succeeded, but did not create {path}, the path in `.creates(…)`"
             )));
         }
-        Ok(())
+        Ok(is_change)
     }
 }
 
@@ -458,7 +511,15 @@ impl Converge for Command {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        self.run(system).map(drop)
+    }
+
+    fn apply_and_report(&self, system: &dyn System, _: &Diff) -> Result<bool> {
         self.run(system)
+    }
+
+    fn decides_change_when_applied(&self) -> bool {
+        !self.verdicts.changes.is_empty()
     }
 
     fn step(&self) -> Option<Step> {
@@ -521,4 +582,23 @@ impl Converge for Command {
             None => effects,
         }
     }
+}
+
+/// Ensures that a script of several lines has run.
+///
+/// It runs with `sh -eu`, so the first failing line ends it. A first line such as `#!/bin/bash` selects another
+/// interpreter. The script may contain secrets, and is no argument of a process. All options of `command` apply.
+///
+/// ```
+/// use mesos_iac::prelude::*;
+///
+/// let setup = script("set up the shop", "cd /opt/shop\n./configure\nmake\n").creates("/opt/shop/bin/shop");
+/// ```
+#[reference]
+pub fn script(name: impl Into<String>, text: impl IntoContent) -> CommandBuilder<Incomplete> {
+    // Reading the first line on the host also works for templates, and for a temporary directory with `noexec`.
+    const LAUNCHER: &str = r#"f=$1; shift; IFS= read -r l <"$f"; case $l in '#!'*) set -f; exec ${l#??} "$f" "$@";; esac; exec sh -eu "$f" "$@""#;
+    command(["sh", "-c", LAUNCHER, "script", "{}"])
+        .name(name)
+        .input_file(text)
 }

@@ -1,6 +1,6 @@
 use crate::kinds::downloads::curl::{Request, RequestOutcome, reject_simulated_host};
 use crate::kinds::prelude::*;
-use crate::model::Rerun;
+use crate::model::{BuildsSource, Observation, Rerun};
 use std::time::{Duration, Instant};
 
 /// Pause before repeating a check or a guard request.
@@ -352,6 +352,25 @@ impl Declare for HttpRequestBuilder {
     }
 }
 
+/// Observes the body of a response. Each plan and each run sends the request, so a method other than `GET` needs
+/// `.read_only()`.
+pub fn response_of(request: HttpRequestBuilder) -> Observation {
+    Observation::of_resource(request)
+}
+
+impl BuildsSource for HttpRequestBuilder {
+    fn build_source(&self, host: &HostView<'_>) -> Result<Box<dyn Resource>> {
+        let built = self.clone().build(host)?;
+        match built.purpose == Purpose::Check && built.until.is_none() {
+            true => Ok(Box::new(built)),
+            false => Err(Error::message(format!(
+                "cannot observe {}: expected a request that only reads; to wait for it, use `.retry(…)` of the observation",
+                built.request
+            ))),
+        }
+    }
+}
+
 impl Rerun for HttpRequest {}
 
 impl HttpRequest {
@@ -373,7 +392,7 @@ impl HttpRequest {
             return result(true, false);
         };
         match request.send_read_only(system)? {
-            RequestOutcome::Expected => result(*is_only_if, request.expects_success()),
+            RequestOutcome::Expected(_) => result(*is_only_if, request.expects_success()),
             RequestOutcome::Unexpected {
                 is_error: false,
                 is_success,
@@ -423,7 +442,7 @@ impl Converge for HttpRequest {
         match self.purpose {
             Purpose::RefreshOnly => {}
             Purpose::Check => match self.request.send_read_only(system)? {
-                RequestOutcome::Expected => {}
+                RequestOutcome::Expected(_) => {}
                 RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
                     match self.until {
                         Some(_) => diff.push("answer", description, self.request.describe_expected_response()),
@@ -453,6 +472,15 @@ impl Converge for HttpRequest {
         match self.purpose {
             Purpose::Change => self.wait_for_guard_confirmation(system),
             _ => Ok(()),
+        }
+    }
+
+    fn observe(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        match self.request.send_read_only(system)? {
+            RequestOutcome::Expected(body) => Ok(body.into()),
+            RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
+                Err(self.request.mismatch_error(&description))
+            }
         }
     }
 

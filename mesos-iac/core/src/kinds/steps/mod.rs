@@ -3,13 +3,16 @@
 mod assertion;
 mod command;
 mod guard;
-mod http_request;
+pub(crate) mod http_request;
 mod reboot;
+mod trigger;
+mod verdicts;
 mod wait_for;
 
 pub use assertion::{Assertion, AssertionBuilder, assertion};
-pub use command::{Command, CommandBuilder, Complete, Incomplete, command};
+pub use command::{Command, CommandBuilder, Complete, Incomplete, command, script};
 pub use guard::{Guard, IntoGuard};
 pub use http_request::{HttpRequest, HttpRequestBuilder, http_request};
 pub use reboot::{Reboot, RebootBuilder, reboot};
+pub use trigger::{TriggerBuilder, TriggerStep, trigger};
 pub use wait_for::{WaitFor, WaitForBuilder, wait_for};

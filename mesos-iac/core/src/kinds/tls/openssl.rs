@@ -85,6 +85,8 @@ pub(in crate::kinds) struct Description {
     pub(super) expiry: Option<String>,
     /// The start of the certificate's validity, as OpenSSL prints it.
     pub(super) start: String,
+    /// The key usages and the extended ones, as OpenSSL prints them. `None` accepts any.
+    usages: [Option<BTreeSet<String>>; 2],
 }
 
 impl Description {
@@ -152,6 +154,15 @@ impl Description {
             is_authority: extension("X509v3 Basic Constraints:").is_some_and(|line| line.contains("CA:TRUE")),
             expiry: after("Not After :"),
             start: after("Not Before:").unwrap_or_default(),
+            usages: ["X509v3 Key Usage:", "X509v3 Extended Key Usage:"].map(|name| {
+                Some(
+                    extension(name)
+                        .into_iter()
+                        .flat_map(|line| line.trim().split(", "))
+                        .map(ToOwned::to_owned)
+                        .collect(),
+                )
+            }),
         }
     }
 
@@ -160,6 +171,10 @@ impl Description {
         diff.compare("subject", Some(self.subject.as_str()), Some(desired.subject.as_str()));
         diff.compare("names", names(self), names(desired));
         diff.compare("authority", Some(self.is_authority), Some(desired.is_authority));
+        for (index, property) in ["key usage", "extended key usage"].into_iter().enumerate() {
+            let usages = |of: &Self| of.usages[index].clone().map(|usages| Vec::from_iter(usages).join(", "));
+            diff.compare(property, usages(self), usages(desired));
+        }
         if self.public_key != desired.public_key {
             diff.push("public key", "other", "declared");
         }
@@ -185,9 +200,43 @@ pub(super) struct Profile {
     pub(super) fields: Vec<(String, String)>,
     pub(in crate::kinds) names: Vec<String>,
     pub(super) is_authority: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) key_usage: Option<Vec<String>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) extended_key_usage: Option<Vec<String>>,
 }
 
+/// The key usages, each with its name in OpenSSL's output.
+const KEY_USAGES: &[(&str, &str)] = &[
+    ("digitalSignature", "Digital Signature"),
+    ("nonRepudiation", "Non Repudiation"),
+    ("keyEncipherment", "Key Encipherment"),
+    ("dataEncipherment", "Data Encipherment"),
+    ("keyAgreement", "Key Agreement"),
+    ("keyCertSign", "Certificate Sign"),
+    ("cRLSign", "CRL Sign"),
+];
+
+const EXTENDED_KEY_USAGES: &[(&str, &str)] = &[
+    ("serverAuth", "TLS Web Server Authentication"),
+    ("clientAuth", "TLS Web Client Authentication"),
+    ("codeSigning", "Code Signing"),
+    ("emailProtection", "E-mail Protection"),
+    ("timeStamping", "Time Stamping"),
+    ("OCSPSigning", "OCSP Signing"),
+];
+
+/// Declared usages, with the table of the known ones.
+type Usages<'p> = (Option<&'p Vec<String>>, &'static [(&'static str, &'static str)]);
+
 impl Profile {
+    fn usages(&self) -> [Usages<'_>; 2] {
+        [
+            (self.key_usage.as_ref(), KEY_USAGES),
+            (self.extended_key_usage.as_ref(), EXTENDED_KEY_USAGES),
+        ]
+    }
+
     /// Returns the fields of the subject. The common name comes last.
     fn subject(&self) -> impl Iterator<Item = (&str, &str)> {
         let common_name = self.common_name.as_ref().or(self
@@ -202,6 +251,21 @@ impl Profile {
     }
 
     pub(super) fn validate_names(&self) -> Result<()> {
+        for (declared, known) in self.usages() {
+            let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
+            declared
+                .into_iter()
+                .flatten()
+                .try_for_each(|usage| validate_one_of("certificate usage", usage, &names).map(drop))?;
+        }
+        if self.is_authority
+            && self
+                .key_usage
+                .as_ref()
+                .is_some_and(|usages| usages.iter().all(|usage| usage != "keyCertSign"))
+        {
+            return Err(Error::message("invalid key usage: an authority needs `keyCertSign`"));
+        }
         self.names.iter().try_for_each(|name| {
             let mut labels = name.strip_prefix("*.").unwrap_or(name).split('.');
             let is_valid =
@@ -268,15 +332,37 @@ impl Profile {
             is_authority: self.is_authority,
             expiry: None,
             start: String::new(),
+            usages: self.usages().map(|(declared, known)| {
+                let is_declared =
+                    |name: &str| declared.is_some_and(|declared| declared.iter().any(|usage| usage == name));
+                declared.map(|_| {
+                    known
+                        .iter()
+                        .filter(|(name, _)| is_declared(name))
+                        .map(|(_, printed)| (*printed).to_owned())
+                        .collect()
+                })
+            }),
         }
     }
 
     /// Returns an OpenSSL configuration with the section `extensions`. `more` contains extra lines for that section.
     pub(super) fn openssl_config(&self, more: &str) -> PrivateData {
-        let usage = match self.is_authority {
+        let defaults = match self.is_authority {
             true => "basicConstraints = critical,CA:TRUE\nkeyUsage = critical,keyCertSign,cRLSign",
             false => "basicConstraints = critical,CA:FALSE\nextendedKeyUsage = serverAuth,clientAuth",
         };
+        let mut lines: Vec<String> = defaults.lines().map(ToOwned::to_owned).collect();
+        for (start, (declared, _)) in ["keyUsage = critical,", "extendedKeyUsage = "]
+            .into_iter()
+            .zip(self.usages())
+        {
+            if let Some(names) = declared {
+                lines.retain(|line| !line.starts_with(start));
+                lines.extend((!names.is_empty()).then(|| [start, &names.join(",")].concat()));
+            }
+        }
+        let usage = lines.join("\n");
         let tagged = |name: &String| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
         let names = match self.names.iter().map(tagged).collect::<Vec<_>>().join(",") {
             names if names.is_empty() => names,
@@ -340,6 +426,18 @@ macro_rules! profile_methods {
             /// Allows the key to sign certificates. By default, the key authenticates TLS servers and clients.
             pub const fn authority(mut self) -> Self {
                 self.profile.is_authority = true;
+                self
+            }
+
+            /// Sets the key usages, such as `digitalSignature`. By default, only an authority has some.
+            pub fn key_usage<N: Into<String>>(mut self, usages: impl IntoIterator<Item = N>) -> Self {
+                self.profile.key_usage = Some(usages.into_iter().map(Into::into).collect());
+                self
+            }
+
+            /// Sets the extended key usages. The default is `serverAuth` and `clientAuth`, and none for an authority.
+            pub fn extended_key_usage<N: Into<String>>(mut self, usages: impl IntoIterator<Item = N>) -> Self {
+                self.profile.extended_key_usage = Some(usages.into_iter().map(Into::into).collect());
                 self
             }
         }

@@ -26,6 +26,23 @@ pub static BYTE_ORDER_MARK: Lint = Lint {
     page: include_str!("../pages/byte-order-mark.md"),
 };
 
+/// A line that ends with a backslash is followed by a blank line.
+pub static BROKEN_CONTINUATION: Lint = Lint {
+    name: "broken-continuation",
+    level: Level::Warning,
+    summary: "a blank line follows a backslash that continues a line",
+    page: include_str!("../pages/broken-continuation.md"),
+};
+
+/// A file starts with the `#jinja2:` line of its template.
+pub static JINJA_HEADER: Lint = Lint {
+    name: "jinja-header",
+    level: Level::Warning,
+    summary: "a file starts with the `#jinja2:` line of an Ansible template",
+    page: include_str!("../pages/jinja-header.md"),
+};
+
+lint_rule!(check_template_traces => [&BROKEN_CONTINUATION, &JINJA_HEADER]);
 lint_rule!(check_text => [&CRLF_LINES, &TYPOGRAPHIC_DAMAGE, &BYTE_ORDER_MARK]);
 
 /// Typographic characters and their ASCII replacements.
@@ -84,4 +101,40 @@ fn check_text(cx: &LintCx<'_>) {
             }
         }
     }
+}
+
+fn check_template_traces(cx: &LintCx<'_>) {
+    const HINT: &str = "for a template from Ansible, add `dialect = \"ansible\"`";
+    for host in cx.hosts() {
+        for file in host.files() {
+            if file.text.starts_with("#jinja2:") {
+                let finding = JINJA_HEADER.finding(format!("{} starts with `#jinja2:`", file.path));
+                cx.report(finding.on(host.name()).of(file.id).hint(HINT));
+            }
+            if let Some(line) = find_broken_continuation(&file.text) {
+                let finding = BROKEN_CONTINUATION.finding(format!(
+                    "line {line} of {} ends with `\\`, but the next line is blank",
+                    file.path
+                ));
+                cx.report(
+                    finding
+                        .on(host.name())
+                        .of(file.id)
+                        .hint(format!("remove the blank line; {HINT}")),
+                );
+            }
+        }
+    }
+}
+
+/// Returns the number of the first line whose continuation is a blank line, and not the end of the text.
+fn find_broken_continuation(text: &str) -> Option<usize> {
+    let lines: Vec<&str> = text.contains('\\').then(|| text.lines().collect())?;
+    let is_blank = |line: &&str| line.trim().is_empty();
+    (1..lines.len()).find(|&index| {
+        let line = lines[index - 1];
+        let continues =
+            (line.len() - line.trim_end_matches('\\').len()) % 2 == 1 && !line.trim_start().starts_with(['#', ';']);
+        continues && is_blank(&lines[index]) && !lines[index..].iter().all(is_blank)
+    })
 }

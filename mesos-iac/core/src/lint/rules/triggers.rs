@@ -24,6 +24,9 @@ fn describe_if_always_or_never_changed(entry: &Entry) -> Option<&'static str> {
             .is_some_and(Command::has_guard_command)
     };
     match entry.resource.behavior().step()? {
+        _ if entry.resource.behavior().decides_change_when_applied() || resource.is::<crate::kinds::TriggerStep>() => {
+            None
+        }
         Step::EveryApply { is_change: true } if !has_guard() => Some("counts as a change in every run"),
         Step::EveryApply { is_change: false } | Step::Wait { .. } => Some("never counts as a change"),
         _ => None,

@@ -39,10 +39,7 @@ type ComputeAny = dyn Fn(&HostView<'_>) -> Computation + Send + Sync + RefUnwind
 
 /// A function that computes the default of an attribute of any type.
 #[derive(Clone)]
-#[cfg_attr(
-    not(feature = "controller"),
-    expect(dead_code, reason = "only `explain` calls the function")
-)]
+
 pub(crate) struct Computer(pub(crate) Arc<ComputeAny>);
 
 impl Computer {

@@ -1,7 +1,8 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
 use crate::model::{
-    Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, IntoValue, Key, Lint,
-    Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest, registry,
+    Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, FactsFile, IntoValue,
+    Inventory, Key, Lint, Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest,
+    registry,
 };
 use crate::words::{HostName, HostPattern, Location};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,8 @@ pub struct Cluster {
     pub(crate) keys: BTreeMap<String, AttributeSpec>,
     pub(in crate::model) inputs: crate::model::Assignments,
     pub(crate) import_warnings: Problems,
+    pub(crate) facts: FactsFile,
+    pub(in crate::model) inventory: Inventory,
     allowed: Vec<Allowance>,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
@@ -53,6 +56,7 @@ pub struct ClusterBuilder {
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
     problems: Problems,
+    facts: FactsFile,
 }
 
 /// The part of a cluster that an imported attribute value belongs to.
@@ -89,6 +93,7 @@ impl Cluster {
             #[cfg(feature = "controller")]
             extensions: Vec::new(),
             problems: Problems::new(),
+            facts: FactsFile::default(),
         }
     }
 
@@ -154,7 +159,7 @@ impl Cluster {
     }
 
     /// Returns whether the host at index `other` is visible to roles on the host at index `from`.
-    pub(super) fn is_visible(&self, from: usize, other: usize) -> bool {
+    pub(in crate::model) fn is_visible(&self, from: usize, other: usize) -> bool {
         let [from, other] = [from, other].map(|index| self.hosts[index].environment_name());
         !self.separates_environments || from.is_none() || other.is_none() || from == other
     }
@@ -349,6 +354,13 @@ impl ClusterBuilder {
     /// Sets the order in which attribute scopes, such as appliance and host, override each other.
     pub const fn precedence(mut self, precedence: Precedence) -> Self {
         self.precedence = precedence;
+        self
+    }
+
+    /// Sets the file that `facts --save` writes and [`HostView::facts`](crate::HostView::facts) reads. The default is
+    /// `facts.json` in the working directory.
+    pub fn facts_file(mut self, path: impl Into<std::path::PathBuf>) -> Self {
+        self.facts = FactsFile::new(path.into());
         self
     }
 
@@ -604,6 +616,8 @@ impl ClusterBuilder {
             keys,
             inputs: crate::model::Assignments::new(),
             import_warnings: Problems::new(),
+            facts: self.facts,
+            inventory: Inventory::default(),
             allowed: self.allowed,
             workloads: self.workloads,
             #[cfg(feature = "controller")]

@@ -375,7 +375,7 @@ impl<'w> Cx<'w> {
     }
 
     /// Declares exactly one resource.
-    pub(super) fn add_one<A: Add>(&mut self, declaration: A, at: Location) -> Handle<A::Out> {
+    pub(crate) fn add_one<A: Add>(&mut self, declaration: A, at: Location) -> Handle<A::Out> {
         let id = self.resolve_id(&declaration);
         match self.build_amended(declaration, id.as_ref()) {
             Ok(parts) => self.push_draft(parts, at, std::any::type_name::<A>()),

@@ -168,6 +168,36 @@ impl<'w> HostView<'w> {
         A::read(self)
     }
 
+    /// Returns the value of an attribute whose type is unknown, or `None` if it has no value.
+    pub(in crate::model) fn attribute_by_name(&self, name: &str) -> Result<Option<serde_json::Value>> {
+        let Some(spec) = self.cluster.attributes().get(name) else {
+            return Ok(None);
+        };
+        let assignments = self.cluster.assignments(self.index, name);
+        let whole = assignments.iter().rposition(|(_, one)| !one.value.is_entry());
+        let default = match &spec.computed {
+            _ if whole.is_some() => None,
+            Some(computer) => Some((computer.0)(self).value?),
+            None => spec.default.clone(),
+        };
+        let mut result = None;
+        for value in default
+            .iter()
+            .chain(assignments[whole.unwrap_or(0)..].iter().map(|(_, one)| &one.value))
+        {
+            match (
+                &mut result,
+                value
+                    .to_json()
+                    .map_err(|error| crate::model::Error::message(error.to_string()))?,
+            ) {
+                (Some(serde_json::Value::Object(map)), serde_json::Value::Object(entries)) => map.extend(entries),
+                (_, json) => result = Some(json),
+            }
+        }
+        Ok(result)
+    }
+
     /// Returns the value of the variable `host` in templates.
     pub(crate) fn template_value(&self) -> serde_json::Value {
         let mut map = serde_json::Map::new();

@@ -1,11 +1,13 @@
 use super::reader::{Source, Trim, ValueReader};
+use super::steps::Step;
 use super::types::ValueType;
 use super::{Observed, ObservedType};
 use crate::model::{
-    Add as _, Declare as _, Dependencies, Dependency, Error, HostView, Invocation, Parts, Result, invoke,
+    Add as _, Declare as _, Dependencies, Dependency, Error, HostView, Invocation, Parts, Resource, Result, invoke,
 };
 use crate::words::{AbsPath, HumanDuration, Text, ValueRef, Words, check_account_name, visible};
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Default time limit of a command that an observation runs.
@@ -30,6 +32,9 @@ struct Options {
     fallback: Option<String>,
     after: Option<Vec<Dependency>>,
     retry: Option<(u32, Duration)>,
+    steps: Vec<Step>,
+    /// The source, if it depends on the host.
+    request: Option<Arc<dyn BuildsSource>>,
 }
 
 /// Observes the text of a file, without a byte order mark and without the last line ending.
@@ -62,6 +67,20 @@ pub fn completed(name: impl Into<String>) -> Observation<()> {
     Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
 }
 
+/// Observes a value that is already observed, to compute something else from it. The result of a secret is secret.
+pub fn value_of<T: ObservedType>(value: &Observed<T>) -> Observation<T> {
+    let mut observation = Observation::new(Ok(Source::Value(Observed::new(value.value.clone()))));
+    observation.options.is_secret = value.value.is_secret;
+    observation.options.trim = Trim::Nothing;
+    observation.options.parse = Some(T::TYPE);
+    observation
+}
+
+/// The builder of a resource whose [`Converge::observe`](crate::model::Converge::observe) gives a value.
+pub(crate) trait BuildsSource: std::fmt::Debug + Send + Sync {
+    fn build_source(&self, host: &HostView<'_>) -> Result<Box<dyn Resource>>;
+}
+
 fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
     Ok(invoke(command)?.time_out(DEFAULT_TIMEOUT))
 }
@@ -91,6 +110,25 @@ impl Observation {
 }
 
 impl<T> Observation<T> {
+    pub(crate) fn of_resource(builder: impl BuildsSource + 'static) -> Self {
+        let mut observation = Self::new(Err(Error::message(
+            "invalid observation: set the options on the request",
+        )));
+        observation.options.request = Some(Arc::new(builder));
+        observation
+    }
+
+    /// Appends a step whose result has the type `U`.
+    pub(super) fn then<U: ObservedType>(mut self, step: Step) -> Observation<U> {
+        self.options.steps.push(step);
+        self.options.parse = Some(U::TYPE);
+        Observation {
+            source: self.source,
+            options: self.options,
+            of_type: PhantomData,
+        }
+    }
+
     pub(super) fn new(source: Result<Source>) -> Self {
         Self {
             source,
@@ -159,6 +197,7 @@ impl<T> Observation<T> {
     }
 
     fn configure_command(mut self, method: &str, configure: impl FnOnce(&mut Invocation) -> Result<()>) -> Self {
+        self.options.request = None;
         self.source = self.source.and_then(|mut source| match &mut source {
             Source::Output(invocation) | Source::Success(invocation) => configure(invocation).map(|()| source),
             _ => Err(Error::message(format!(
@@ -175,8 +214,18 @@ impl<T> Observation<T> {
     /// Returns the declaration of the observation and a reference to its value. The observation waits for the
     /// dependencies in `default_after`, unless `after` or `early` was called.
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
-        let (source, options) = (self.source?, self.options);
-        let name = options.name.unwrap_or_else(|| source.default_name());
+        let options = self.options;
+        let source = match options.request {
+            Some(request) => Source::Resource(request.build_source(host)?),
+            None => self.source?,
+        };
+        options.steps.iter().try_for_each(Step::check)?;
+        let name = options.name.unwrap_or_else(|| {
+            options
+                .steps
+                .iter()
+                .fold(source.default_name(), |name, step| format!("{name} | {step}"))
+        });
         // The default name can contain a command with placeholders (`«value.…»`) for other observed values. Remove `«`
         // and `»`, so that a placeholder in the name is never replaced with its value.
         let name = visible(&name).replace(['«', '»'], "");
@@ -194,6 +243,7 @@ impl<T> Observation<T> {
             trim: options.trim,
             parse,
             fallback: options.fallback,
+            steps: options.steps,
         };
         reader.check_fallback()?;
         let value: ValueRef = reader.value_ref(host.name());
@@ -204,6 +254,12 @@ impl<T> Observation<T> {
         if let Some((times, pause)) = options.retry {
             declared = declared.retry(times, pause);
         }
-        Ok((declared.into_parts(host)?, Observed::new(value)))
+        Ok((
+            declared.into_parts(host)?,
+            Observed {
+                is_json: parse.is_some_and(ValueType::is_json),
+                ..Observed::new(value)
+            },
+        ))
     }
 }

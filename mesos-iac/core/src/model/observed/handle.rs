@@ -27,13 +27,16 @@ use std::str::FromStr;
 /// ```
 pub struct Observed<T = String> {
     pub(super) value: ValueRef,
-    of_type: PhantomData<fn() -> T>,
+    /// Set if templates get the value as a number, boolean, list or map.
+    pub(super) is_json: bool,
+    pub(super) of_type: PhantomData<fn() -> T>,
 }
 
 impl<T> Observed<T> {
     pub(super) const fn new(value: ValueRef) -> Self {
         Self {
             value,
+            is_json: false,
             of_type: PhantomData,
         }
     }
@@ -73,7 +76,10 @@ impl<T: ObservedType> Observed<T> {
 
 impl<T> Clone for Observed<T> {
     fn clone(&self) -> Self {
-        Self::new(self.value.clone())
+        Self {
+            is_json: self.is_json,
+            ..Self::new(self.value.clone())
+        }
     }
 }
 
@@ -101,7 +107,11 @@ impl<T> Serialize for Observed<T> {
     /// Serializes the reference like a [`Secret`], so that templates handle observed values and secrets in the same
     /// way.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Secret::<T>::from_source(self.secret_source()).serialize(serializer)
+        let reference = Secret::<T>::from_source(self.secret_source());
+        match self.is_json && crate::model::is_serializing_variable() {
+            true => serializer.collect_map([(crate::model::PARSED_FIELD, reference)]),
+            false => reference.serialize(serializer),
+        }
     }
 }
 

@@ -12,17 +12,19 @@ mod placeholder;
 mod queries;
 mod reader;
 mod readings;
+mod steps;
 mod types;
 
-pub use builder::{Observation, completed, content_of, existence_of, output_of, success_of};
+pub use builder::{Observation, completed, content_of, existence_of, output_of, success_of, value_of};
 pub use condition::ObservedCondition;
 pub use handle::Observed;
 pub use queries::{
     gid_of, group_exists, home_of, package_is_installed, paths_in, primary_gid_of, uid_of, unit_exists, unit_is_active,
     user_exists, version_of,
 };
-pub use types::{ObservedNumber, ObservedType};
+pub use types::{JsonDocument, ObservedNumber, ObservedType};
 
+pub(crate) use builder::BuildsSource;
 pub(crate) use condition::Expression;
 pub(crate) use entries::{Branch, Branches, RemoteValue};
 pub(crate) use placeholder::{find_placeholders, placeholders_in_json, with_sample_values};

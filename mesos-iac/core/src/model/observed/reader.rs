@@ -1,6 +1,8 @@
 //! The catalog entry that reads an observed value on its host.
 
+use super::Observed;
 use super::queries::Query;
+use super::steps::Step;
 use super::types::ValueType;
 use crate::model::run::exchange::MAX_VALUE_BYTES;
 use crate::model::{
@@ -22,6 +24,8 @@ pub(crate) struct ValueReader {
     pub(super) trim: Trim,
     pub(super) parse: Option<ValueType>,
     pub(super) fallback: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) steps: Vec<Step>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -36,6 +40,10 @@ pub(super) enum Source {
     /// apply those dependencies, they are listed here, and the host checks that they are already in their desired
     /// state.
     Completion(Vec<Box<dyn Resource>>),
+    /// Another observed value.
+    Value(Observed),
+    /// The answer of a resource that only reads, such as an HTTP request.
+    Resource(Box<dyn Resource>),
 }
 
 /// The characters that the host trims from a value. Every variant except `Nothing` also removes a byte order mark.
@@ -57,11 +65,44 @@ impl Source {
             Self::Success(invocation) => format!("success of {}", invocation.command),
             Self::Query(query) => query.to_string(),
             Self::Completion(_) => String::new(),
+            Self::Value(other) => format!("value of {}", other.value),
+            Self::Resource(resource) => format!("response of {}", resource.id().map(|id| id.key).unwrap_or_default()),
         }
     }
 }
 
 impl ValueReader {
+    /// Reads the source as text, and performs the steps. The fallback replaces the final result.
+    fn read_and_compute(&self, system: &dyn ReadSystem) -> Result<SecretText> {
+        const MISSING: &str = "\0missing";
+        let source = Self {
+            steps: Vec::new(),
+            parse: Some(ValueType::Text),
+            fallback: self.fallback.as_ref().map(|_| MISSING.to_owned()),
+            ..self.clone()
+        };
+        let text = String::from_utf8_lossy(source.read(system)?.expose()).into_owned();
+        let mut value = Some(text).filter(|text| self.fallback.is_none() || text != MISSING);
+        for step in &self.steps {
+            let Some(text) = value else { break };
+            value = step
+                .apply(&text)
+                .map_err(|reason| Error::message(format!("step `{step}` failed: {reason}")))?;
+            if value.is_none() && self.fallback.is_none() {
+                let shown = if self.secret {
+                    "the secret".to_owned()
+                } else {
+                    excerpt(&text)
+                };
+                return Err(Error::message(format!(
+                    "step `{step}` found nothing in {shown}; for such values, set a fallback with `.or(…)`"
+                )));
+            }
+        }
+        self.validate_and_normalize(value.or_else(|| self.fallback.clone()).unwrap_or_default().as_bytes())
+            .map(SecretText::new)
+    }
+
     pub(crate) fn value_ref(&self, host: &HostName) -> ValueRef {
         ValueRef {
             host: host.clone(),
@@ -102,7 +143,15 @@ impl ValueReader {
 
     /// Reads and validates the value. Errors never contain a secret value.
     pub(crate) fn read(&self, system: &dyn ReadSystem) -> Result<SecretText> {
+        if !self.steps.is_empty() {
+            return self.read_and_compute(system);
+        }
         let bytes = match &self.source {
+            Source::Value(other) => crate::model::Content::from(other).reveal(system)?,
+            Source::Resource(resource) => match (resource.behavior().observe(system), &self.fallback) {
+                (Err(Error::Message(_)), Some(fallback)) => fallback.clone().into(),
+                (result, _) => result?,
+            },
             Source::File(path) => self.read_file(path, system)?,
             Source::Output(invocation) | Source::Success(invocation) => self.read_from_command(invocation, system)?,
             Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
@@ -254,6 +303,7 @@ impl Converge for ValueReader {
             Source::Output(invocation) | Source::Success(invocation) if self.fallback.is_none() => {
                 vec![invocation.command.program()]
             }
+            Source::Resource(resource) => resource.behavior().programs(),
             _ => Vec::new(),
         }
     }
@@ -265,7 +315,8 @@ impl Converge for ValueReader {
                 Effects::none().run(&invocation.command).surroundings(invocation)
             }
             Source::Query(query) => query.effects(),
-            Source::Completion(_) => Effects::none(),
+            Source::Resource(resource) => resource.behavior().effects(),
+            Source::Completion(_) | Source::Value(_) => Effects::none(),
         }
     }
 }

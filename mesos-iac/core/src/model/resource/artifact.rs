@@ -115,9 +115,7 @@ impl Unpack<'_> {
     /// # Errors
     /// The path is too long.
     pub fn marker_in(&self, directory: &AbsPath) -> Result<AbsPath, SystemError> {
-        directory
-            .join(MARKER_FILE_NAME)
-            .map_err(|error| SystemError::Other(error.to_string()))
+        archive_marker(directory)
     }
 
     /// Returns the content of the marker file: the archive's digest and the number of stripped path components.
@@ -125,6 +123,13 @@ impl Unpack<'_> {
     pub fn marker_text(&self) -> String {
         format!("sha256 {}\nstrip {}\n", self.sha256, self.strip)
     }
+}
+
+/// Returns the path of the file that records which archive was unpacked to `directory`.
+pub(crate) fn archive_marker(directory: &AbsPath) -> Result<AbsPath, SystemError> {
+    directory
+        .join(MARKER_FILE_NAME)
+        .map_err(|error| SystemError::Other(error.to_string()))
 }
 
 #[cfg(test)]

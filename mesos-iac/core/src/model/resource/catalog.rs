@@ -57,7 +57,7 @@ impl Entry {
     #[must_use]
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;
-        resource.is::<Anchor>() || resource.is::<Branches>()
+        resource.is::<Anchor>() || resource.is::<Branches>() || resource.is::<crate::model::UsedFacts>()
     }
 
     /// Returns the hexadecimal SHA-256 digest of the desired state. The entry's dependencies do not affect the digest.

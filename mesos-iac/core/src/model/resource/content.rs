@@ -1,5 +1,7 @@
 use super::shared::Shared;
-use crate::model::{AttributeTemplate, Error, FormedSecret, HostView, MOST_BYTES, ReadSystem, Result, Template};
+use crate::model::{
+    AttributeTemplate, DeferredTemplate, Error, FormedSecret, HostView, MOST_BYTES, ReadSystem, Result, Template,
+};
 use crate::words::{Secret, SecretSource};
 
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,14 @@ enum Segment {
     Bytes(Shared<Vec<u8>>),
     Secret(Secret<String>),
     Formed(FormedSecret),
+    /// A template that the host renders.
+    Template(Box<DeferredTemplate>),
+}
+
+impl From<DeferredTemplate> for Content {
+    fn from(template: DeferredTemplate) -> Self {
+        Self(vec![Segment::Template(Box::new(template))])
+    }
 }
 
 impl Content {
@@ -85,6 +95,10 @@ impl Content {
             Segment::Secret(secret) => Segment::Formed(form.of(&secret)),
             Segment::Formed(secret) => Segment::Formed(secret.within(form)),
             Segment::Bytes(bytes) => Segment::Bytes(bytes),
+            Segment::Template(mut template) => {
+                template.forms.push(form);
+                Segment::Template(template)
+            }
         };
         Self(self.0.into_iter().map(escape).collect())
     }
@@ -95,6 +109,7 @@ impl Content {
         self.0.iter().any(|segment| match segment {
             Segment::Secret(secret) => secret.source().is_secret(),
             Segment::Formed(secret) => secret.source().is_secret(),
+            Segment::Template(template) => template.is_secret(),
             Segment::Text(_) | Segment::Bytes(_) => false,
         })
     }
@@ -105,7 +120,7 @@ impl Content {
         let lengths = self.0.iter().map(|segment| match segment {
             Segment::Text(text) => text.len(),
             Segment::Bytes(bytes) => bytes.len(),
-            Segment::Secret(_) | Segment::Formed(_) => 0,
+            Segment::Secret(_) | Segment::Formed(_) | Segment::Template(_) => 0,
         });
         lengths.sum::<usize>() as u64
     }
@@ -121,6 +136,7 @@ impl Content {
             match segment {
                 Segment::Text(text) => bytes.extend_from_slice(text.as_bytes()),
                 Segment::Bytes(part) => bytes.extend_from_slice(part),
+                Segment::Template(template) => bytes.extend(template.render_on(system)?.reveal(system)?),
                 Segment::Secret(secret) => bytes.extend_from_slice(system.reveal(secret.source())?.expose()),
                 Segment::Formed(secret) => {
                     let written = secret.written(&system.reveal(secret.source())?);
@@ -138,7 +154,7 @@ impl Content {
     pub(crate) fn reveal_with_doubled_backslashes(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for segment in &self.0 {
-            let is_value = matches!(segment, Segment::Secret(_) | Segment::Formed(_));
+            let is_value = matches!(segment, Segment::Secret(_) | Segment::Formed(_) | Segment::Template(_));
             for byte in Self(vec![segment.clone()]).reveal(system)? {
                 bytes.extend(std::iter::repeat_n(byte, 1 + usize::from(is_value && byte == b'\\')));
             }
@@ -152,7 +168,7 @@ impl Content {
         let parts = self.0.iter().map(|segment| match segment {
             Segment::Text(text) => Some(text.as_bytes().to_vec()),
             Segment::Bytes(bytes) => Some(bytes.to_vec()),
-            Segment::Secret(_) | Segment::Formed(_) => None,
+            Segment::Secret(_) | Segment::Formed(_) | Segment::Template(_) => None,
         });
         Some(parts.collect::<Option<Vec<_>>>()?.concat())
     }
@@ -170,7 +186,7 @@ impl Content {
     pub(crate) fn text_with_secrets_replaced(&self, stand_in: &str) -> String {
         let parts = self.0.iter().map(|segment| match segment {
             Segment::Text(part) => part.as_str(),
-            Segment::Secret(_) | Segment::Formed(_) => stand_in,
+            Segment::Secret(_) | Segment::Formed(_) | Segment::Template(_) => stand_in,
             Segment::Bytes(_) => "",
         });
         parts.collect()
@@ -184,6 +200,7 @@ impl Content {
             Segment::Text(part) => Some(part.to_string()),
             Segment::Secret(secret) => Some(format!("«{}»", secret.source())),
             Segment::Formed(secret) => Some(format!("«{}»", secret.source())),
+            Segment::Template(template) => Some(template.to_string()),
             Segment::Bytes(_) => None,
         });
         parts.collect()
@@ -239,7 +256,10 @@ impl ContentSource {
     /// The template cannot be rendered.
     pub fn resolve(self, host: &HostView<'_>) -> Result<Content> {
         match self {
-            Self::Ready(content) => Ok(content),
+            Self::Ready(content) => match &content.0[..] {
+                [Segment::Template(template)] => template.complete(host).unwrap_or(Ok(content)),
+                _ => Ok(content),
+            },
             Self::Attributes(template) => template.render(host),
             Self::Failed(error) => Err(error),
         }
@@ -311,7 +331,7 @@ impl IntoContent for AttributeTemplate {
 #[diagnostic::do_not_recommend]
 impl<T: Template> IntoContent for T {
     fn into_content(self) -> ContentSource {
-        match self.render() {
+        match DeferredTemplate::render_struct(&self) {
             Ok(content) => ContentSource::Ready(content),
             Err(error) => ContentSource::Failed(error),
         }

@@ -99,6 +99,25 @@ pub trait Converge {
     /// The change failed. The steps that were already completed are not undone.
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()>;
 
+    /// Calls [`Self::apply`], and returns whether that changed anything. Only a command can tell afterwards.
+    #[doc(hidden)]
+    fn apply_and_report(&self, system: &dyn System, diff: &Diff) -> Result<bool> {
+        self.apply(system, diff).map(|()| true)
+    }
+
+    /// Returns whether [`Self::apply_and_report`] may return `false`.
+    #[doc(hidden)]
+    fn decides_change_when_applied(&self) -> bool {
+        false
+    }
+
+    /// Returns the value that the resource gives as the source of an observation.
+    #[doc(hidden)]
+    fn observe(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        let _ = system;
+        Err(Error::message("a resource of this kind has no value"))
+    }
+
     /// Validates the resource's options. Runs on the host, after placeholders have been replaced with observed values.
     ///
     /// # Errors

@@ -41,3 +41,5 @@ pub use revert::Revert;
 pub(crate) use run_context::ManagedObjects;
 pub use run_context::RunContext;
 pub use step::Step;
+
+pub(crate) use artifact::archive_marker;

@@ -99,6 +99,8 @@ pub struct PackageOptions {
     pub holds: BTreeMap<String, bool>,
     /// The packages whose removal includes their configuration files.
     pub purged: BTreeSet<String>,
+    /// For each package, the target release of apt, or the rpm repository to enable for its installation.
+    pub sources: BTreeMap<String, String>,
 }
 
 impl PackageOptions {
@@ -108,6 +110,7 @@ impl PackageOptions {
         files: BTreeMap::new(),
         holds: BTreeMap::new(),
         purged: BTreeSet::new(),
+        sources: BTreeMap::new(),
     };
 
     /// Groups packages by their `recommends` option, because package managers apply that option to a whole transaction.
@@ -119,7 +122,15 @@ impl PackageOptions {
             packages.iter().filter(is_member).cloned().collect::<Vec<_>>()
         };
         let groups = [Some(true), None, Some(false)].map(group);
-        groups.into_iter().filter(|group| !group.is_empty()).collect()
+        // A source applies to a whole transaction too.
+        let by_source = |group: Vec<PackageRequest>| {
+            let mut parts = BTreeMap::<_, Vec<_>>::new();
+            group
+                .into_iter()
+                .for_each(|package| parts.entry(self.sources.get(&package.name)).or_default().push(package));
+            parts.into_values()
+        };
+        groups.into_iter().flat_map(by_source).collect()
     }
 
     /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package:

@@ -19,6 +19,8 @@ pub struct TreeAttributes<'a> {
     pub file_mode: Option<Mode>,
     /// The mode of directories.
     pub directory_mode: Option<Mode>,
+    /// A symbolic mode, which applies to the current mode of each entry.
+    pub(crate) mode_change: Option<&'a crate::words::ModeChange>,
     /// Returns whether a relative path is skipped, together with everything below it.
     pub is_excluded: &'a dyn Fn(&str) -> bool,
     /// Returns whether the entry at a relative path keeps its current owner, group and mode. The path of the top
@@ -125,6 +127,13 @@ fn required_attribute_change(found: &TreeEntry, desired: &TreeAttributes<'_>) ->
         PathKind::Directory => desired.directory_mode,
         _ => return None,
     };
+    let mode = mode.or_else(|| {
+        Some(
+            desired
+                .mode_change?
+                .apply(found.entry.mode?, found.entry.kind == PathKind::Directory),
+        )
+    });
     let differs = mode.is_some() && mode != found.entry.mode
         || desired.owner.is_some() && desired.owner != found.entry.owner.as_deref()
         || desired.group.is_some() && desired.group != found.entry.group.as_deref();

@@ -1,6 +1,6 @@
 //! A cache of rendered templates. It saves time because most files are identical on many hosts.
 
-use super::render::render;
+use super::deferred::render_or_defer as render;
 use super::source::SourceKey;
 use super::{TemplateError, TemplateSource};
 use crate::model::Content;

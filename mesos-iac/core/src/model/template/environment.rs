@@ -90,11 +90,12 @@ pub(super) fn create_environment(
     // Never apply HTML escaping, even if the name of the template ends in `.html`.
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     filters::add_built_ins(&mut environment, guard_slot);
+    filters::add_extensions(&mut environment, guard_slot, source);
     let formatter_slot = guard_slot.clone();
     environment.set_formatter(move |out, state, value| render::print_value(&formatter_slot.guard(), out, state, value));
     let texts = source.includes.iter().map(|(_, text)| *text);
     environment.set_fuel(Some(compute_step_limit(texts.chain([source.text]))));
-    for (name, text) in source.includes {
+    for (name, text) in source.templates().skip(1) {
         let added = environment.add_template(name, text);
         added.map_err(|error| convert_render_error(source, &error))?;
     }
@@ -117,8 +118,25 @@ mod tests {
         let names = |environment: &Environment<'_>| {
             let debug = format!("{environment:?}");
             let (_, tests) = debug.split_once("tests: ").unwrap();
-            tests.split_once("templates: ").unwrap().0.to_owned()
+            let (tests, filters) = tests
+                .split_once("templates: ")
+                .unwrap()
+                .0
+                .split_once("filters: ")
+                .unwrap();
+            [tests, filters].map(|list| {
+                list.split('"')
+                    .skip(1)
+                    .step_by(2)
+                    .map(ToOwned::to_owned)
+                    .collect::<Vec<_>>()
+            })
         };
-        assert_eq!(names(&environment), names(&Environment::new()));
+        for (own, original) in names(&environment).iter().zip(names(&Environment::new())) {
+            assert!(
+                !original.is_empty() && original.iter().all(|name| own.contains(name)),
+                "{original:?}"
+            );
+        }
     }
 }

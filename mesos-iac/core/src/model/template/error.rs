@@ -42,8 +42,8 @@ pub enum TemplateError {
 
 fn hint_for_secret_misuse(reason: &str) -> &'static str {
     if reason.contains(OBSERVED_VALUE_PREFIX) {
-        "templates can only print an observed value, because it is unknown until the run; test it with \
-         `cx.when_observed`, or transform it in the observed command"
+        "a template that computes with an observed value is rendered on the host, which lacks `filters(…)` and \
+         `hostvars`; pass their results as fields"
     } else {
         "templates cannot see the value of a secret; they can only print, concatenate or pass on a secret, or test it \
          with `is none` or `is defined`; for anything else, use a separate secret or attribute"

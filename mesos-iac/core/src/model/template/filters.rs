@@ -4,6 +4,8 @@ use super::environment::GuardSlot;
 use super::error::StopReason;
 use super::limits::{MAX_ITEMS, filter_call_exceeds_limits, text_limit_message};
 use super::secret_guard::RenderGuard;
+use super::{TemplateSource, custom_filters};
+use mesos_iac_jinja as jinja;
 use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;
@@ -49,7 +51,7 @@ macro_rules! named {
 }
 
 static FILTERS: LazyLock<NamedFunctions> = named! {
-    "abs" => filters::abs, "attr" => filters::attr, "batch" => filters::batch, "bool" => filters::bool,
+    "abs" => filters::abs, "attr" => filters::attr, "batch" => filters::batch, "bool" => to_bool,
     "capitalize" => filters::capitalize, "chain" => filters::chain, "count" => filters::length, "d" => filters::default,
     "default" => filters::default, "dictsort" => filters::dictsort, "e" => filters::escape,
     "escape" => filters::escape, "first" => filters::first, "float" => filters::float, "format" => filters::format,
@@ -121,6 +123,69 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
             Ok::<_, Error>(namespace)
         },
     );
+}
+
+/// Converts a value to a boolean. Text is true only if it is a word such as `yes`, as in Ansible.
+fn to_bool(state: &State<'_, '_>, value: &Value) -> Result<bool, Error> {
+    match value.as_str() {
+        Some(_) => Ok(jinja::apply_filter("bool", &[], std::slice::from_ref(value))?.is_true()),
+        None => filters::bool(state, value),
+    }
+}
+
+/// Adds the user's filters, Python's methods, and the filters and tests of Ansible's dialect that minijinja lacks.
+pub(super) fn add_extensions(environment: &mut Environment<'_>, guard_slot: &GuardSlot, source: &TemplateSource) {
+    let custom = custom_filters::of_template(source);
+    let lacks = |known: &NamedFunctions, name: &str| known.iter().all(|(known, _)| *known != name);
+    let names = jinja::filter_names().filter(|name| lacks(&FILTERS, name));
+    for name in names.chain(custom.iter().map(|(name, _)| *name)) {
+        let (guard_slot, custom) = (guard_slot.clone(), custom.clone());
+        environment.add_filter(name, move |arguments: Rest<ValueOrKwargs>| {
+            let arguments = check_arguments(&guard_slot.guard(), "filter", name, arguments.into_values())?;
+            match arguments.first().filter(|_| guard_slot.guard().has_sample_values) {
+                Some(sample) => Ok(sample.clone()),
+                None => jinja::apply_filter(name, &custom, &arguments),
+            }
+        });
+    }
+    for name in jinja::jinja_test_names().filter(|name| lacks(&JINJA_TESTS, name)) {
+        let guard_slot = guard_slot.clone();
+        environment.add_test(name, move |arguments: Rest<ValueOrKwargs>| {
+            let arguments = check_arguments(&guard_slot.guard(), "test", name, arguments.into_values())?;
+            if guard_slot.guard().has_sample_values {
+                Ok(true.into())
+            } else {
+                jinja::perform_test(name, &arguments)
+            }
+        });
+    }
+    let guard_slot = guard_slot.clone();
+    environment.set_unknown_method_callback(move |state, value, name, arguments| {
+        let guard = guard_slot.guard();
+        if guard.has_sample_values && jinja::is_method(name) && name != "items" {
+            return Ok(value.clone());
+        }
+        let passes_on = ["get", "items", "keys", "values"].contains(&name) && guard.describe_if_secret(value).is_none();
+        let inspected = arguments.iter().chain((!passes_on).then_some(value));
+        check_arguments(&guard, "method", name, inspected.cloned().collect())?;
+        jinja::call_method(state, value, name, arguments)
+    });
+}
+
+/// Returns the arguments of a call, unless one of them contains a secret.
+fn check_arguments(
+    guard: &RenderGuard,
+    category: &str,
+    name: &str,
+    arguments: Vec<Value>,
+) -> Result<Vec<Value>, Error> {
+    guard.check_namespace_size()?;
+    match arguments.iter().find_map(|value| guard.find_secret_in(value)) {
+        Some(secret) => Err(guard.stop(StopReason::Secret(format!(
+            "{category} `{name}` is applied to {secret}"
+        )))),
+        None => Ok(arguments),
+    }
 }
 
 /// Checks that a filter call neither inspects a secret nor exceeds a size limit.

@@ -3,12 +3,7 @@
 use minijinja::Value;
 use minijinja::value::{Kwargs, ValueKind};
 
-/// The size limit in bytes for each string in a template, and for the template's total output. The output of macros and
-/// blocks counts toward that total.
-pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
-
-/// The maximum length of a list that is passed to a filter.
-pub(super) const MAX_ITEMS: usize = 1_000_000;
+pub(super) use mesos_iac_jinja::{MAX_ITEMS, MAX_TEXT_BYTES};
 
 /// The budget in bytes for static text (the text outside tags) that a template prints repeatedly. The output of a `set`
 /// block can't be measured while it grows, so [`compute_step_limit`] converts this budget to a limit on evaluation

@@ -10,22 +10,35 @@
 //! hundred test strings in place of the secret (`y` is one of them in the example). If any other part of the output
 //! changes, the template is rejected. This check can miss a comparison with a computed string.
 //!
+//! Templates in Ansible's dialect need no test renderings, because `mesos-iac-jinja` sees each of their operations. A
+//! template that computes with observed values is rendered on its host instead.
+//!
 //! The number of evaluation steps is limited, and a template prints at most 64 MiB. The same size limit applies to each
 //! filter result, and to the text that a loop over a list or range collects in a `namespace()` object. The result of
 //! the `~` operator can't be checked, so a recursive macro that keeps doubling a string can exceed the limit.
 
+mod ansible;
+mod ansible_facts;
 mod cache;
+mod custom_filters;
+mod deferred;
 mod environment;
 mod error;
 mod filters;
+mod inventory;
 mod limits;
 mod render;
 mod secret_guard;
 mod source;
 mod stand_ins;
 
+pub use ansible::ansible_value;
 pub(crate) use cache::stopping_endless_templates;
+pub use custom_filters::{FilterFunction, FilterRegistration};
+pub(crate) use deferred::{DeferredTemplate, PARSED_FIELD, is_serializing_variable};
 pub use error::TemplateError;
+pub(crate) use inventory::Inventory;
 #[cfg(feature = "testing")]
 pub(crate) use render::render_values;
+pub use source::{ANSIBLE_DIALECT, FILTER_OWNER, absent_field};
 pub use source::{AttributeTemplate, BUILT_INS, Template, TemplateRegistration, TemplateSource, template_value};

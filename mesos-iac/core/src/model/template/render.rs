@@ -4,10 +4,10 @@ use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
 use super::secret_guard::{PrintableSecret, RenderGuard};
 use super::stand_ins::{numeric_stand_ins, string_stand_ins};
 use super::{TemplateError, TemplateSource};
-use crate::model::secrets::secret_form::FORMS_FIELD;
-use crate::model::{Content, FormedSecret, observed_value_references};
+
+use crate::model::{Content, observed_value_references};
+use crate::words::SECRET_FIELD;
 use crate::words::secret::OBSERVED_VALUE_PREFIX;
-use crate::words::{SECRET_FIELD, Secret};
 use minijinja::value::ValueKind;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Value};
 use std::io;
@@ -24,7 +24,7 @@ pub(super) fn print_value(
     match value.kind() {
         ValueKind::Bool => Ok(out.write_str(if value.is_true() { "true" } else { "false" })?),
         ValueKind::None => {
-            let reason = "the value is none: test it with `is none`, or add a default";
+            let reason = "the value is none: test it with `is none`, or replace it with `| default('…', true)`";
             Err(Error::new(ErrorKind::BadSerialization, reason))
         }
         // Reject functions. minijinja would print their Rust name, which is of no use in a file.
@@ -51,6 +51,9 @@ pub(super) fn render(
     source: &TemplateSource,
     context: &[(&'static str, serde_json::Value)],
 ) -> Result<Content, TemplateError> {
+    if source.is_ansible() {
+        return super::ansible::render(source, context, &Arc::new(RenderGuard::new(true)), None);
+    }
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(RenderGuard::new(holds_secrets));
     let text =
@@ -104,7 +107,9 @@ pub(super) fn render(
 /// The template fails or exceeds a limit.
 #[cfg(feature = "testing")]
 pub(crate) fn render_values(source: &TemplateSource, values: Vec<(&str, Value)>) -> Result<String, TemplateError> {
-    render_with_guard(source, &Arc::new(RenderGuard::new(false)), Value::from_pairs(values))
+    let mut guard = RenderGuard::new(false);
+    guard.has_sample_values = true;
+    render_with_guard(source, &Arc::new(guard), Value::from_pairs(values))
 }
 
 fn render_with_guard(
@@ -146,7 +151,7 @@ fn render_in_environment(
 
 /// Returns whether `error` or one of its causes reports that the template ran out of evaluation steps (minijinja's
 /// fuel).
-fn is_out_of_fuel(error: &Error) -> bool {
+pub(super) fn is_out_of_fuel(error: &Error) -> bool {
     let first: &(dyn std::error::Error + 'static) = error;
     std::iter::successors(Some(first), |error| error.source())
         .filter_map(|error| error.downcast_ref::<Error>())
@@ -193,19 +198,10 @@ fn context_to_template_value(context: &[(&'static str, serde_json::Value)], guar
 }
 
 fn json_to_template_value(json: &serde_json::Value, guard: &Arc<RenderGuard>) -> Value {
+    if let Some(secret) = PrintableSecret::from_json(json) {
+        return guard.wrap_secret(secret);
+    }
     match json {
-        serde_json::Value::Object(map) if map.contains_key(SECRET_FIELD) => {
-            match serde_json::from_value::<Secret>(json.clone()) {
-                Ok(secret) => guard.wrap_secret(PrintableSecret::Plain(secret.source().clone())),
-                Err(_) => Value::UNDEFINED,
-            }
-        }
-        serde_json::Value::Object(map) if map.contains_key(FORMS_FIELD) => {
-            match serde_json::from_value::<FormedSecret>(json.clone()) {
-                Ok(secret) => guard.wrap_secret(PrintableSecret::Formed(secret)),
-                Err(_) => Value::UNDEFINED,
-            }
-        }
         serde_json::Value::Object(map) => Value::from_pairs(
             map.iter()
                 .map(|(name, json)| (name.as_str(), json_to_template_value(json, guard))),
@@ -231,6 +227,7 @@ fn json_to_template_value(json: &serde_json::Value, guard: &Arc<RenderGuard>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::words::Secret;
 
     fn render_with_context(text: &'static str, context: serde_json::Value) -> Result<Content, TemplateError> {
         let source = TemplateSource {

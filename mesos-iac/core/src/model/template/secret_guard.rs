@@ -1,7 +1,10 @@
+use super::PARSED_FIELD;
 use super::error::StopReason;
 use super::limits::{MAX_TEXT_BYTES, text_limit_message};
+use crate::model::secrets::secret_form::FORMS_FIELD;
 use crate::model::{Content, FormedSecret};
-use crate::words::SecretSource;
+use crate::words::{SECRET_FIELD, Secret, SecretSource};
+use mesos_iac_jinja::MARK as MARK_DELIMITER;
 use minijinja::value::{DynObject, Enumerator, Object, ObjectRepr, ValueKind};
 use minijinja::{Error, ErrorKind, Value};
 use std::cmp::Ordering;
@@ -9,10 +12,6 @@ use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering as Memory};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-/// The character that encloses each mark (the placeholder that a template prints instead of a secret). It is a Unicode
-/// noncharacter, so it never occurs in normal text.
-const MARK_DELIMITER: char = '\u{10FFFF}';
 
 /// The maximum number of Jinja `namespace()` objects whose size is tracked during one rendering.
 const MAX_NAMESPACES: usize = 32;
@@ -31,12 +30,44 @@ pub(super) enum PrintableSecret {
 }
 
 impl PrintableSecret {
-    const fn source(&self) -> &SecretSource {
+    /// Returns the secret or observed value that a variable of a template stands for.
+    pub(super) fn from_json(json: &serde_json::Value) -> Option<Self> {
+        let map = json.as_object()?;
+        let mut map = match map.get(PARSED_FIELD) {
+            Some(inner) => return Self::from_json(inner),
+            None if map.contains_key(SECRET_FIELD) || map.contains_key(FORMS_FIELD) => map.clone(),
+            None => return None,
+        };
+        without_order(&mut map);
+        match map.contains_key(FORMS_FIELD) {
+            true => serde_json::from_value(map.into()).ok().map(Self::Formed),
+            false => Some(Self::Plain(
+                serde_json::from_value::<Secret>(map.into()).ok()?.source().clone(),
+            )),
+        }
+    }
+
+    pub(super) fn into_content(self) -> Content {
+        match self {
+            Self::Plain(source) => Content::secret(source),
+            Self::Formed(secret) => secret.into(),
+        }
+    }
+
+    pub(super) const fn source(&self) -> &SecretSource {
         match self {
             Self::Plain(source) => source,
             Self::Formed(secret) => secret.source(),
         }
     }
+}
+
+/// Removes the order of the keys, which the variables of Ansible's dialect have at all levels.
+pub(super) fn without_order(map: &mut serde_json::Map<String, serde_json::Value>) {
+    map.remove(mesos_iac_jinja::ORDER_FIELD);
+    map.values_mut()
+        .filter_map(serde_json::Value::as_object_mut)
+        .for_each(without_order);
 }
 
 /// The monitor of one rendering. It records which secrets are printed, and stops the rendering if the template inspects
@@ -52,6 +83,8 @@ pub(super) struct RenderGuard {
     marked: Mutex<Vec<PrintableSecret>>,
     /// Set if the template's variables contain secrets.
     holds_secrets: bool,
+    /// Set if the variables are samples, whose types mean nothing.
+    pub(super) has_sample_values: bool,
     stop: Mutex<Option<StopReason>>,
     printed: AtomicUsize,
     namespaces: Mutex<Vec<Value>>,
@@ -65,6 +98,7 @@ impl RenderGuard {
             stand_in: None,
             marked: Mutex::default(),
             holds_secrets,
+            has_sample_values: false,
             stop: Mutex::default(),
             printed: AtomicUsize::new(0),
             namespaces: Mutex::default(),
@@ -209,6 +243,33 @@ impl RenderGuard {
     /// # Errors
     /// The template has altered a placeholder, or has dropped one from the output.
     pub(super) fn replace_placeholders_with_references(&self, text: &str) -> Result<Content, StopReason> {
+        let (content, found) = self.split_at_placeholders(text)?;
+        match found.iter().position(|found| !found) {
+            Some(lost) => Err(StopReason::Secret(format!(
+                "the template joins {} with text, but does not print the result",
+                lock(&self.marked)[lost].source().describe()
+            ))),
+            None => Ok(content),
+        }
+    }
+
+    /// Returns a description of the first secret whose placeholder is in `text`.
+    pub(super) fn describe_first_secret(&self, text: &str) -> String {
+        let found = self
+            .split_at_placeholders(text)
+            .ok()
+            .and_then(|(_, found)| found.iter().position(|found| *found));
+        found.map_or_else(
+            || "a secret".to_owned(),
+            |index| lock(&self.marked)[index].source().describe(),
+        )
+    }
+
+    /// Returns the content that `text` stands for, and for each placeholder whether `text` contains it.
+    ///
+    /// # Errors
+    /// The template has altered a placeholder.
+    pub(super) fn split_at_placeholders(&self, text: &str) -> Result<(Content, Vec<bool>), StopReason> {
         let marked = lock(&self.marked);
         let marks: Vec<String> = (0..marked.len()).map(|index| self.format_placeholder(index)).collect();
         let mut found = vec![false; marks.len()];
@@ -240,13 +301,7 @@ impl RenderGuard {
         if parts % 2 == 0 {
             return Err(damaged());
         }
-        match found.iter().position(|found| !found) {
-            Some(lost) => Err(StopReason::Secret(format!(
-                "the template joins {} with text, but does not print the result",
-                marked[lost].source().describe()
-            ))),
-            None => Ok(content),
-        }
+        Ok((content, found))
     }
 }
 

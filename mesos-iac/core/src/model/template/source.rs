@@ -1,6 +1,9 @@
+use super::ansible;
 use super::cache::render_cached;
+use super::deferred::serializing_variable;
 use crate::model::{Content, Error, HostView, Result};
 use crate::words::Location;
+use crate::words::secret::OWN_FIELDS;
 use serde::Serialize;
 
 /// A template with the templates that it includes.
@@ -18,7 +21,42 @@ pub struct TemplateSource {
 /// change, because all three are `'static`.
 pub(super) type SourceKey = [(usize, usize); 3];
 
+/// The entry of [`TemplateSource::includes`] that selects Ansible's dialect.
+pub const ANSIBLE_DIALECT: (&str, &str) = ("mesos_iac.dialect", "ansible");
+
+/// The name of the entry of [`TemplateSource::includes`] whose text identifies the filters of the user.
+pub const FILTER_OWNER: &str = "mesos_iac.filters";
+
+/// The only key of the value that stands for an undefined variable.
+const ABSENT_FIELD: &str = "mesos_iac.absent";
+
+pub(super) fn absent() -> serde_json::Value {
+    serde_json::json!({ ABSENT_FIELD: true })
+}
+
+pub(super) fn is_absent(json: &serde_json::Value) -> bool {
+    json.get(ABSENT_FIELD).is_some()
+}
+
+/// Returns the value of a variable for which the structs of a `template!` have no field.
+///
+/// # Errors
+/// None. The signature is that of [`AttributeTemplate::field`].
+pub fn absent_field(_: &HostView<'_>, _: &str) -> Result<serde_json::Value> {
+    Ok(absent())
+}
+
 impl TemplateSource {
+    pub(crate) fn is_ansible(&self) -> bool {
+        self.includes.contains(&ANSIBLE_DIALECT)
+    }
+
+    /// Returns the names and texts of the main template and of its includes, without the entries that hold options.
+    pub(super) fn templates(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+        let includes = self.includes.iter().filter(|(name, _)| !name.starts_with(OWN_FIELDS));
+        std::iter::once((self.name, self.text)).chain(includes.copied())
+    }
+
     pub(super) fn key(&self) -> SourceKey {
         [
             (self.name.as_ptr().addr(), self.name.len()),
@@ -50,7 +88,14 @@ pub trait Template {
     /// # Errors
     /// A variable is undefined, or another error occurs in the template.
     fn render(&self) -> Result<Content> {
-        Ok(render_cached(&Self::SOURCE, &self.context()?)?)
+        let context = self.context()?;
+        match ansible::host_variables(&Self::SOURCE, &context)?.first() {
+            Some(name) => Err(Error::message(format!(
+                "cannot render template {} without a host: it uses `{name}`; pass the struct as the content of a resource",
+                Self::SOURCE.name
+            ))),
+            None => Ok(render_cached(&Self::SOURCE, &context)?),
+        }
     }
 }
 
@@ -75,14 +120,37 @@ impl AttributeTemplate {
     /// # Errors
     /// An attribute is not set, or the template fails.
     pub fn render(&self, host: &HostView<'_>) -> Result<Content> {
+        if self.source.is_ansible() {
+            let read = |name: &&'static str| Ok((*name, ansible::attribute_variable((self.field)(host, name))?));
+            let context = self.fields.iter().map(read).collect::<Result<Vec<_>>>()?;
+            return ansible::render_for_host(&self.source, &context, host, self.field);
+        }
         let mut context = self
             .fields
             .iter()
             .map(|field| Ok((*field, (self.field)(host, field)?)))
             .collect::<Result<Vec<_>>>()?;
+        if let Some((_, facts)) = context.iter_mut().find(|(_, value)| is_absent(value)) {
+            *facts = self.facts_variable(host)?;
+        }
         context.push(("host", host.template_value()));
         context.push(("cluster", serde_json::json!({ "name": host.cluster_name() })));
         Ok(render_cached(&self.source, &context)?)
+    }
+
+    /// Returns the variable `facts`. It has only the facts that the template names, because a run verifies all that it has.
+    fn facts_variable(&self, host: &HostView<'_>) -> Result<serde_json::Value> {
+        let words = |text: &'static str| text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '.');
+        let tags = self
+            .source
+            .templates()
+            .flat_map(|(_, text)| super::stand_ins::tag_contents(text));
+        let paths = tags.flat_map(words).map(|path| path.split('.'));
+        let named: Vec<_> = paths
+            .filter_map(|mut path| (path.next() == Some("facts")).then(|| path.next()))
+            .collect();
+        let is_used = |name: &str| named.contains(&None) || named.contains(&Some(name));
+        Ok(host.facts()?.to_json(is_used))
     }
 }
 
@@ -91,7 +159,8 @@ impl AttributeTemplate {
 /// # Errors
 /// The value can't be serialized.
 pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<serde_json::Value> {
-    serde_json::to_value(value).map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
+    serializing_variable(|| serde_json::to_value(value))
+        .map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
 }
 
 /// An entry in the registry of all templates in a program. `testing::render_every_template` finds the templates through

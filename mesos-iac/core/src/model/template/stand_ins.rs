@@ -62,7 +62,7 @@ pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static st
 }
 
 /// Returns the content of all tags, `{{ … }}` and `{% … %}`.
-fn tag_contents(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn tag_contents(text: &str) -> impl Iterator<Item = &str> {
     let opened = text.split("{{").flat_map(|part| part.split("{%")).skip(1);
     opened.filter_map(|part| part.split("}}").next()?.split("%}").next())
 }

@@ -5,7 +5,6 @@ use super::apt_cli::{
 };
 use super::apt_source;
 use super::convert::command;
-use super::debian_version;
 use super::dpkg::Dpkg;
 use super::dpkg_status::PackageState;
 use super::files::Files;
@@ -14,6 +13,7 @@ use super::proxies::read_proxy_variables;
 use super::services_denied::{DeniedActions, ServicePolicyGuard};
 use crate::model::{Ended, Output, PackageChange, PackageOptions, PackageRequest, PackageSource, SystemError};
 use crate::words::CommandLine;
+use crate::words::debian_version;
 use std::cmp::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -468,9 +468,12 @@ pub(super) fn install_arguments<'a>(
     dpkg: &Dpkg,
     packages: &[PackageRequest],
     operands: &'a [String],
-    options: &PackageOptions,
+    options: &'a PackageOptions,
 ) -> Result<Vec<&'a str>> {
     let mut arguments = vec!["--no-remove"];
+    if let Some(release) = packages.last().and_then(|package| options.sources.get(&package.name)) {
+        arguments.extend(["--target-release", release]);
+    }
     arguments.extend(
         options
             .recommends_option_for(packages)

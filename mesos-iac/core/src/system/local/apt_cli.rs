@@ -64,7 +64,8 @@ fn parse_simulation_line(line: &str) -> Option<PackageChange> {
 /// Returns whether apt-get failed with an error that outdated package lists can cause: a missing package, version or
 /// dependency, or a failed download.
 pub(super) fn lists_may_be_stale(output: &Output) -> bool {
-    const STALE_LIST_MESSAGES: [&str; 9] = [
+    const STALE_LIST_MESSAGES: [&str; 10] = [
+        "is invalid for APT::Default-Release",
         "Unable to locate package",
         "has no installation candidate",
         "was not found",

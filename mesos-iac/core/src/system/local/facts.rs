@@ -44,23 +44,25 @@ pub(super) fn read_facts(root: &Root) -> Result<Facts> {
 
 /// Parses os-release(5), which uses the syntax of shell assignments.
 fn parse_os_release(release: &str) -> Os {
-    let field = |name: &str| {
-        let lines = release
-            .lines()
-            .map(str::trim_start)
-            .filter(|line| !line.starts_with('#'));
-        let mut values = lines
-            .filter_map(|line| line.split_once('='))
-            .filter(|(key, _)| *key == name);
-        values
-            .next_back()
-            .map(|(_, value)| unquote(value.trim_end()))
-            .filter(|value| !value.is_empty())
-    };
     Os {
-        id: field("ID").unwrap_or_else(|| "linux".into()),
-        version: field("VERSION_ID"),
+        id: release_field(release, "ID").unwrap_or_else(|| "linux".into()),
+        version: release_field(release, "VERSION_ID"),
     }
+}
+
+/// Returns a variable of `os-release`.
+pub(super) fn release_field(release: &str, name: &str) -> Option<String> {
+    let lines = release
+        .lines()
+        .map(str::trim_start)
+        .filter(|line| !line.starts_with('#'));
+    let mut values = lines
+        .filter_map(|line| line.split_once('='))
+        .filter(|(key, _)| *key == name);
+    values
+        .next_back()
+        .map(|(_, value)| unquote(value.trim_end()))
+        .filter(|value| !value.is_empty())
 }
 
 fn unquote(value: &str) -> String {

@@ -20,7 +20,7 @@ mod cache;
 mod changeable;
 mod convert;
 mod core_dumps;
-mod debian_version;
+
 mod dpkg;
 mod dpkg_status;
 mod errors;
@@ -29,8 +29,10 @@ mod files;
 mod flush;
 mod freshness;
 mod guard;
+mod hardware;
 mod http;
 mod idle;
+mod interfaces;
 mod local_system;
 mod package_manager;
 mod process;
@@ -69,3 +71,5 @@ pub use write::{Draft, Verifier};
 
 pub(super) use http::send_following_redirects;
 pub(super) use socket::send_to_socket;
+
+pub(crate) use hardware::read_all_facts;

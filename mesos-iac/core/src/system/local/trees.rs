@@ -185,6 +185,8 @@ impl Files {
                 FileType::Directory => desired.directory_mode,
                 _ => return Ok(()),
             };
+            let current = crate::words::Mode::new(entry.stat.st_mode & 0o7777).ok();
+            let mode = mode.or_else(|| Some(desired.mode_change?.apply(current?, entry.kind() == FileType::Directory)));
             let mode = mode.map(crate::words::Mode::bits);
             let uid = uid.filter(|uid| *uid != entry.stat.st_uid);
             let gid = gid.filter(|gid| *gid != entry.stat.st_gid);

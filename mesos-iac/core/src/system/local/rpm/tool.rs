@@ -153,6 +153,19 @@ impl Tool {
             _ => self.yum_style_arguments(operation.verb, mode),
         };
         let mut words = self.command(&arguments);
+        let sources = operation
+            .packages
+            .iter()
+            .filter_map(|package| operation.options.sources.get(&package.name));
+        for source in sources
+            .filter(|_| operation.verb != Verb::Remove)
+            .collect::<std::collections::BTreeSet<_>>()
+        {
+            match self {
+                Self::Zypper => drop(words.splice(1..1, ["--plus-content".to_owned(), source.clone()])),
+                _ => words.insert(1, format!("--enablerepo={source}")),
+            }
+        }
         if operation.options.recommends_option_for(operation.packages) == Some(true) {
             for word in &mut words {
                 match word.as_str() {

@@ -1,7 +1,7 @@
 use std::cmp::Ordering;
 
 /// Compares two versions as defined in Debian Policy 5.6.12: by epoch, upstream version and revision.
-pub(super) fn compare(left: &str, right: &str) -> Ordering {
+pub(crate) fn compare(left: &str, right: &str) -> Ordering {
     let (left, right) = (Version::parse(left), Version::parse(right));
     left.epoch
         .cmp(&right.epoch)

@@ -1,0 +1,349 @@
+//! Changes one key of a JSON or YAML document, and keeps all other text, including comments.
+//!
+//! The YAML parser locates the keys of both formats. The changed text is parsed again and compared with the intended
+//! data, so a construct that this module misjudges causes an error instead of a wrong file.
+
+use libyaml_safer::{EventData, MappingStyle, Parser, SequenceStyle};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+use std::ops::Range;
+
+type Result<T> = std::result::Result<T, String>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Format {
+    Json,
+    Yaml,
+}
+
+struct Node {
+    range: Range<usize>,
+    /// The text of a scalar.
+    text: String,
+    /// The keys and values of a map.
+    entries: Option<Vec<(Self, Self)>>,
+    is_flow: bool,
+}
+
+/// Returns the next value, or `None` at the end of a collection or of the text.
+fn read_node(parser: &mut Parser<&[u8]>, text: &str) -> Result<Option<Node>> {
+    let position = |index: u64| usize::try_from(index).unwrap_or(usize::MAX).min(text.len());
+    loop {
+        let event = parser.parse().map_err(|error| error.to_string())?;
+        let (start, end) = (position(event.start_mark.index), position(event.end_mark.index));
+        let (is_map, is_flow) = match event.data {
+            EventData::MappingStart { style, .. } => (true, style == MappingStyle::Flow),
+            EventData::SequenceStart { style, .. } => (false, style == SequenceStyle::Flow),
+            EventData::MappingEnd | EventData::SequenceEnd | EventData::StreamEnd => return Ok(None),
+            EventData::StreamStart { .. } | EventData::DocumentStart { .. } | EventData::DocumentEnd { .. } => continue,
+            data => {
+                // A block scalar includes its final line breaks.
+                let range = start..start + text.get(start..end).unwrap_or_default().trim_end().len();
+                let text = if let EventData::Scalar { value, .. } = data {
+                    value
+                } else {
+                    String::new()
+                };
+                return Ok(Some(Node {
+                    range,
+                    text,
+                    entries: None,
+                    is_flow: false,
+                }));
+            }
+        };
+        let children = std::iter::from_fn(|| read_node(parser, text).transpose()).collect::<Result<Vec<_>>>()?;
+        let last = children.last().map_or(end, |last| last.range.end);
+        let end = if is_flow {
+            find_closing_bracket(text, last)
+        } else {
+            last
+        };
+        let mut children = children.into_iter();
+        let entries = is_map.then(|| std::iter::from_fn(|| children.next().zip(children.next())).collect());
+        return Ok(Some(Node {
+            range: start..end,
+            text: String::new(),
+            entries,
+            is_flow,
+        }));
+    }
+}
+
+/// Returns the position after the first closing bracket that is in no comment.
+fn find_closing_bracket(text: &str, start: usize) -> usize {
+    let mut is_comment = false;
+    let offset = text[start..].find(|c| {
+        is_comment = c == '#' || is_comment && c != '\n';
+        !is_comment && matches!(c, ']' | '}')
+    });
+    offset.map_or(text.len(), |offset| start + offset + 1)
+}
+
+fn line_start(text: &str, position: usize) -> usize {
+    text[..position].rfind('\n').map_or(0, |index| index + 1)
+}
+
+fn line_end(text: &str, position: usize) -> usize {
+    text[position..]
+        .find('\n')
+        .map_or(text.len(), |offset| position + offset)
+}
+
+fn indentation(text: &str, position: usize) -> &str {
+    let line = &text[line_start(text, position)..position];
+    &line[..line.len() - line.trim_start().len()]
+}
+
+fn nest(keys: &[String], value: &Json) -> Json {
+    keys.iter()
+        .rev()
+        .fold(value.clone(), |inner, key| json!({ key: inner }))
+}
+
+/// Writes a value in YAML's flow style. Text has quotes unless YAML 1.1 and 1.2 both read it as text.
+fn yaml_inline(value: &Json) -> String {
+    let is_plain = |text: &str| {
+        text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
+            && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c))
+            && mesos_iac_jinja::yaml::resolve_scalar(text).is_none()
+            && !["y", "n"].contains(&text.to_lowercase().as_str())
+    };
+    match value {
+        Json::String(text) if is_plain(text) => text.clone(),
+        Json::Array(items) => format!("[{}]", items.iter().map(yaml_inline).collect::<Vec<_>>().join(", ")),
+        Json::Object(map) => {
+            let entries = map
+                .iter()
+                .map(|(key, item)| format!("{}: {}", yaml_inline(&json!(key)), yaml_inline(item)));
+            format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
+        }
+        _ => value.to_string(),
+    }
+}
+
+/// Writes the text that follows a key in YAML's block style, starting with the colon.
+fn yaml_after_key(value: &Json, indent: &str) -> String {
+    match value.as_object().filter(|map| !map.is_empty()) {
+        Some(map) => map.iter().fold(":".to_owned(), |text, (key, item)| {
+            format!(
+                "{text}\n{indent}  {}{}",
+                yaml_inline(&json!(key)),
+                yaml_after_key(item, &format!("{indent}  "))
+            )
+        }),
+        None => format!(": {}", yaml_inline(value)),
+    }
+}
+
+impl Format {
+    /// Parses a document. An empty one is an empty map.
+    fn parse(self, text: &str) -> Result<Json> {
+        let data = match self {
+            Self::Json if text.trim().is_empty() => Json::Null,
+            Self::Json => serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?,
+            Self::Yaml => mesos_iac_jinja::yaml::parse(text)?,
+        };
+        Ok(if data.is_null() { json!({}) } else { data })
+    }
+
+    /// Writes a value inside of brackets, with JSON on several lines if `indent` is given.
+    fn inline(self, value: &Json, indent: Option<&str>) -> String {
+        match (self, indent) {
+            (Self::Yaml, _) => yaml_inline(value),
+            (Self::Json, Some(indent)) => format!("{value:#}").replace('\n', &format!("\n{indent}")),
+            (Self::Json, None) => value.to_string(),
+        }
+    }
+
+    /// Returns the text with `value` at `keys`, or without that key if `value` is `None`. Returns `None` if the text
+    /// needs no change.
+    pub(super) fn change(self, text: &str, keys: &[String], value: Option<&Json>) -> Result<Option<String>> {
+        let old = self.parse(text)?;
+        let mut intended = old.clone();
+        change_data(&mut intended, keys, value)?;
+        if intended == old {
+            return Ok(None);
+        }
+        // Without a final line break, the parser panics in a block scalar. It also rejects the escapes of surrogates.
+        let readable = match self {
+            Self::Json => text.replace("\\u", "__").replace('\t', " ") + "\n",
+            Self::Yaml => format!("{text}\n"),
+        };
+        let mut parser = Parser::new();
+        parser.set_input(readable.as_bytes());
+        let (range, new) = match read_node(&mut parser, text)? {
+            Some(Node { entries: None, .. }) | None if self == Self::Json => (0..text.len(), format!("{intended:#}\n")),
+            Some(root) if root.entries.is_some() => self.find_edit(text, &root, keys, value),
+            _ => {
+                let lines = yaml_after_key(&intended, "").replace("\n  ", "\n");
+                (
+                    text.len()..text.len(),
+                    format!(
+                        "{}\n",
+                        &lines[if text.is_empty() || text.ends_with('\n') { 2 } else { 1 }..]
+                    ),
+                )
+            }
+        };
+        let changed = [&text[..range.start], &new, &text[range.end..]].concat();
+        match self.parse(&changed).is_ok_and(|data| data == intended) {
+            true => Ok(Some(changed)),
+            false => Err("the change would affect other data, for example through an alias or a duplicate key; use `file` or `replacement`".to_owned()),
+        }
+    }
+
+    /// Returns a range of the text and its replacement.
+    fn find_edit(self, text: &str, map: &Node, keys: &[String], value: Option<&Json>) -> (Range<usize>, String) {
+        let entries = map.entries.as_deref().unwrap_or_default();
+        let is_key = |key: &Node| match self {
+            Self::Json => serde_json::from_str::<String>(&text[key.range.clone()]).is_ok_and(|name| name == keys[0]),
+            Self::Yaml => key.text == keys[0],
+        };
+        let Some(index) = entries.iter().rposition(|(key, _)| is_key(key)) else {
+            return value.map_or((0..0, String::new()), |value| {
+                self.insertion(text, map, &keys[0], &nest(&keys[1..], value))
+            });
+        };
+        let (key, old) = &entries[index];
+        let is_emptied = value.is_none()
+            && keys.len() == 2
+            && !old.is_flow
+            && old.entries.as_ref().is_some_and(|entries| entries.len() == 1);
+        let new = match value {
+            _ if is_emptied => json!({}),
+            _ if keys.len() > 1 && old.entries.is_some() => return self.find_edit(text, old, &keys[1..], value),
+            Some(value) => nest(&keys[1..], value),
+            None => return (removal(text, map, index), String::new()),
+        };
+        let indent = indentation(text, key.range.start);
+        match map.is_flow {
+            true => (
+                old.range.clone(),
+                self.inline(&new, text[map.range.clone()].contains('\n').then_some(indent)),
+            ),
+            false => (key.range.end..old.range.end, yaml_after_key(&new, indent)),
+        }
+    }
+
+    fn insertion(self, text: &str, map: &Node, key: &str, value: &Json) -> (Range<usize>, String) {
+        let Some((last_key, last)) = map.entries.as_ref().and_then(|entries| entries.last()) else {
+            return (
+                map.range.clone(),
+                self.inline(&json!({ key: value }), Some(indentation(text, map.range.start))),
+            );
+        };
+        let (key, indent) = (self.inline(&json!(key), None), indentation(text, last_key.range.start));
+        let starts_line = line_start(text, last_key.range.start) + indent.len() == last_key.range.start;
+        let (position, new) = match map.is_flow {
+            true if starts_line => (
+                last.range.end,
+                format!(",\n{indent}{key}: {}", self.inline(value, Some(indent))),
+            ),
+            true => (last.range.end, format!(", {key}: {}", self.inline(value, None))),
+            false => (
+                line_end(text, last.range.end),
+                format!("\n{indent}{key}{}", yaml_after_key(value, indent)),
+            ),
+        };
+        (position..position, new)
+    }
+}
+
+fn removal(text: &str, map: &Node, index: usize) -> Range<usize> {
+    let entries = map.entries.as_deref().unwrap_or_default();
+    let (key, value) = &entries[index];
+    match (index.checked_sub(1), entries.get(index + 1)) {
+        _ if !map.is_flow => line_start(text, key.range.start)..(line_end(text, value.range.end) + 1).min(text.len()),
+        (Some(previous), _) => entries[previous].1.range.end..value.range.end,
+        (None, Some((next, _))) => key.range.start..next.range.start,
+        (None, None) => map.range.start + 1..map.range.end - 1,
+    }
+}
+
+fn change_data(mut data: &mut Json, keys: &[String], value: Option<&Json>) -> Result<()> {
+    for (index, key) in keys.iter().enumerate() {
+        if value.is_none() && data.get(key).is_none() {
+            return Ok(());
+        }
+        if data.is_null() {
+            *data = json!({});
+        }
+        let map = data
+            .as_object_mut()
+            .ok_or_else(|| format!("cannot set the key {key:?}: its parent is no map"))?;
+        if value.is_none() && index + 1 == keys.len() {
+            map.remove(key);
+            return Ok(());
+        }
+        data = map.entry(key).or_insert(Json::Null);
+    }
+    *data = value.cloned().unwrap_or_default();
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn change(format: Format, text: &str, key: &str, value: Option<Json>) -> Result<String> {
+        let keys: Vec<String> = key.split('.').map(ToOwned::to_owned).collect();
+        Ok(format
+            .change(text, &keys, value.as_ref())?
+            .unwrap_or_else(|| text.to_owned()))
+    }
+
+    #[test]
+    fn yaml_keeps_comments_and_order() {
+        let text = "# é\nz: 1 # one\na:\n  b: |\n    text\n\n  l:\n  - 1\nempty:\nflow: {x: 1}\n";
+        for (key, value, old, new) in [
+            ("z", Some(json!("no")), "z: 1 #", "z: \"no\" #"),
+            ("a.b", Some(json!(2)), "b: |\n    text\n", "b: 2\n"),
+            ("a.c.d", Some(json!(["x"])), "- 1\n", "- 1\n  c:\n    d: [x]\n"),
+            ("empty.e", Some(json!(true)), "empty:\n", "empty:\n  e: true\n"),
+            ("flow.w", Some(json!(2)), "{x: 1}", "{x: 1, w: 2}"),
+            ("a.l", None, "  l:\n  - 1\n", ""),
+            ("z.missing", None, "z", "z"),
+        ] {
+            assert_eq!(
+                change(Format::Yaml, text, key, value),
+                Ok(text.replace(old, new)),
+                "{key}"
+            );
+        }
+        assert_eq!(
+            change(Format::Yaml, "---\n# only\n", "a.b", Some(json!(1))).unwrap(),
+            "---\n# only\na:\n  b: 1\n"
+        );
+    }
+
+    #[test]
+    fn json_keeps_indentation_and_order() {
+        let text = "{\n\t\"z\": \"\\ud83d\\ude00\",\n\t\"a\": {}\n}\n";
+        let added = change(Format::Json, text, "b", Some(json!(1))).unwrap();
+        assert_eq!(added, text.replace("{}", "{},\n\t\"b\": 1"));
+        assert_eq!(change(Format::Json, &added, "b", None).unwrap(), text);
+    }
+
+    #[test]
+    fn change_through_an_alias_is_rejected() {
+        let error = change(Format::Yaml, "a: &x {k: 1}\nb: *x\n", "a.k", Some(json!(2))).unwrap_err();
+        assert!(error.contains("alias"), "{error}");
+    }
+
+    proptest! {
+        #[test]
+        fn any_text_stays_text(steps in prop::collection::vec(("[ab]\\.[ab]|[a-c1-2 :#é]{3}", prop::option::of(any::<String>())), 1..6)) {
+            for format in [Format::Json, Format::Yaml] {
+                let mut text = String::new();
+                for (key, value) in &steps {
+                    text = change(format, &text, key, value.clone().map(Json::from)).unwrap();
+                    let data = format.parse(&text).unwrap();
+                    prop_assert_eq!(key.split('.').fold(&data, |data, key| &data[key]).as_str(), value.as_deref());
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+use super::{FactValues, HostFacts};
+use crate::model::{Error, HostView, Result};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+const FORMAT: u32 = 1;
+
+type Hosts = BTreeMap<String, FactValues>;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Stored<H> {
+    format: u32,
+    cluster: String,
+    hosts: H,
+}
+
+/// The file with the saved facts of a cluster. It is read on its first use.
+#[derive(Debug, Clone)]
+pub(crate) struct FactsFile {
+    pub(crate) path: PathBuf,
+    /// Cleared if runs go to other hosts than those that the facts describe.
+    pub(crate) is_verified: bool,
+    hosts: Arc<OnceLock<std::result::Result<Hosts, String>>>,
+}
+
+impl Default for FactsFile {
+    fn default() -> Self {
+        Self::new("facts.json".into())
+    }
+}
+
+impl FactsFile {
+    pub(crate) fn new(path: PathBuf) -> Self {
+        Self {
+            path,
+            is_verified: true,
+            hosts: Arc::default(),
+        }
+    }
+
+    /// Returns the facts by host name. A missing file has none.
+    pub(crate) fn hosts(&self, cluster: &str) -> Result<&Hosts> {
+        let hosts = self.hosts.get_or_init(|| self.read(cluster)).as_ref();
+        hosts.map_err(|reason| Error::message(format!("cannot read {}: {reason}", self.path.display())))
+    }
+
+    fn read(&self, cluster: &str) -> std::result::Result<Hosts, String> {
+        let text = match std::fs::read_to_string(&self.path) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Hosts::new()),
+            text => text.map_err(|error| error.to_string())?,
+        };
+        let text = text.trim_start_matches('\u{feff}');
+        let invalid = |error| format!("{error}; restore the file, or delete it and run `facts --save`");
+        let head: Stored<serde::de::IgnoredAny> = serde_json::from_str(text).map_err(invalid)?;
+        if head.format != FORMAT {
+            return Err(format!(
+                "unknown format {}: expected {FORMAT}; upgrade mesos-iac",
+                head.format
+            ));
+        }
+        if head.cluster != cluster {
+            return Err(format!(
+                "it belongs to the cluster {:?}; choose another file with `.facts_file(…)`",
+                head.cluster
+            ));
+        }
+        Ok(serde_json::from_str::<Stored<Hosts>>(text).map_err(invalid)?.hosts)
+    }
+
+    /// Replaces the file atomically.
+    #[cfg(feature = "controller")]
+    pub(crate) fn write(&self, cluster: &str, hosts: &Hosts) -> std::io::Result<()> {
+        use std::io::Write as _;
+        let text = serde_json::to_string_pretty(&Stored {
+            format: FORMAT,
+            cluster: cluster.to_owned(),
+            hosts,
+        })?;
+        let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
+        path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+        let draft = path.with_extension(format!("{}.new", std::process::id()));
+        let mut file = std::fs::File::create(&draft)?;
+        let written = writeln!(file, "{text}")
+            .and_then(|()| file.sync_all())
+            .and_then(|()| std::fs::rename(&draft, path));
+        written.inspect_err(|_| drop(std::fs::remove_file(&draft)))
+    }
+}
+
+impl<'w> HostView<'w> {
+    /// Returns the facts that `facts --save` has stored for the host.
+    ///
+    /// # Errors
+    /// The file is invalid, or has no facts of the host.
+    pub fn facts(&self) -> Result<HostFacts<'w>> {
+        let file = &self.cluster().facts;
+        let values = file
+            .hosts(self.cluster_name())?
+            .get(self.name().as_str())
+            .ok_or_else(|| {
+                Error::message(format!(
+                    "missing facts of {} in {}: run `facts --save`",
+                    self.name(),
+                    file.path.display()
+                ))
+            })?;
+        Ok(HostFacts {
+            host: self.index(),
+            values,
+        })
+    }
+
+    pub(in crate::model) fn has_saved_facts(&self) -> bool {
+        self.facts().is_ok()
+    }
+}

@@ -1,0 +1,13 @@
+//! Facts that `facts --save` stores in a file, and that definitions use as ordinary values.
+//!
+//! A compilation records which facts it reads. The catalog of their host gets these facts, and a run compares them with
+//! the host before it does anything else.
+
+mod file;
+mod used;
+mod values;
+
+pub(crate) use file::FactsFile;
+pub(crate) use used::{UsedFacts, recording_used_facts};
+pub(crate) use values::FactValues;
+pub use values::{DefaultRoute, Disk, HostFacts, InterfaceAddress, MountedFilesystem, NetworkInterface, SelinuxState};

@@ -1,0 +1,156 @@
+//! The facts of a host under Ansible's names.
+
+use crate::model::{
+    DefaultRoute, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
+};
+use ipnet::IpNet;
+use serde_json::{Value as Json, json};
+use std::net::IpAddr;
+
+/// The ID in `os-release`, and Ansible's names of the distribution and of its family.
+const DISTRIBUTIONS: [(&str, &str, &str); 12] = [
+    ("almalinux", "AlmaLinux", "RedHat"),
+    ("amzn", "Amazon", "RedHat"),
+    ("centos", "CentOS", "RedHat"),
+    ("debian", "Debian", "Debian"),
+    ("fedora", "Fedora", "RedHat"),
+    ("ol", "OracleLinux", "RedHat"),
+    ("opensuse-leap", "openSUSE Leap", "Suse"),
+    ("photon", "VMware Photon OS", "VMware Photon OS"),
+    ("rhel", "RedHat", "RedHat"),
+    ("rocky", "Rocky", "RedHat"),
+    ("sles", "SLES", "Suse"),
+    ("ubuntu", "Ubuntu", "Debian"),
+];
+
+/// Returns an entry of `ansible_facts`. The system and the architecture of the definition need no saved facts.
+pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
+    let os = |needs_version: bool| -> Result<Os> {
+        let declared = host.os().filter(|os| os.version.is_some() || !needs_version);
+        declared.map_or_else(|| Ok(host.facts()?.os().clone()), |os| Ok(os.clone()))
+    };
+    let names = || {
+        let id = os(false)?.id;
+        let known = DISTRIBUTIONS.iter().find(|(known, ..)| *known == id);
+        Result::<_>::Ok(
+            known
+                .map_or([id.as_str(); 2], |(_, name, family)| [*name, *family])
+                .map(Json::from),
+        )
+    };
+    Ok(Some(match name {
+        "system" => "Linux".into(),
+        "service_mgr" => "systemd".into(),
+        "distribution" => names()?[0].take(),
+        "os_family" => names()?[1].take(),
+        "distribution_major_version" => os(true)?.version.unwrap_or_default().split('.').next().into(),
+        "pkg_mgr" => match names()?[1].as_str() {
+            _ if os(false)?.family() == Some(Family::Debian) => "apt",
+            Some("Suse") => "zypper",
+            Some("RedHat") => "dnf",
+            _ => "unknown",
+        }
+        .into(),
+        "architecture" | "machine" => match host.arch() {
+            Some(arch) => arch.to_string().into(),
+            None => host.facts()?.arch().to_string().into(),
+        },
+        _ => return Ok(saved(&host.facts()?, name)),
+    }))
+}
+
+fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
+    let addresses =
+        |is_wanted: fn(&IpAddr) -> bool| json!(Vec::from_iter(facts.addresses().iter().copied().filter(is_wanted)));
+    Some(match name {
+        "nodename" => facts.hostname().into(),
+        "hostname" => facts.hostname().split('.').next().into(),
+        "fqdn" => facts.fqdn().into(),
+        "domain" => facts.fqdn().split_once('.').map_or("", |(_, domain)| domain).into(),
+        "distribution_version" => facts.os_release().into(),
+        "distribution_release" => facts.os_codename().into(),
+        "kernel" => facts.kernel().into(),
+        "memtotal_mb" => facts.memory_mib().into(),
+        "swaptotal_mb" => facts.swap_mib().into(),
+        "processor_vcpus" | "processor_nproc" => facts.processors().into(),
+        "processor_count" => facts.sockets().into(),
+        "processor_cores" => (facts.cores() / facts.sockets().max(1)).into(),
+        "processor_threads_per_core" => (facts.processors() / facts.cores().max(1)).into(),
+        "all_ipv4_addresses" => addresses(IpAddr::is_ipv4),
+        "all_ipv6_addresses" => addresses(IpAddr::is_ipv6),
+        "default_ipv4" => facts.default_ipv4().map_or_else(|| json!({}), route),
+        "default_ipv6" => facts.default_ipv6().map_or_else(|| json!({}), route),
+        "interfaces" => facts
+            .interfaces()
+            .iter()
+            .map(|interface| interface.name.as_str())
+            .collect(),
+        "devices" => facts
+            .disks()
+            .iter()
+            .map(|disk| {
+                let rotational = u8::from(disk.is_rotational).to_string();
+                (
+                    disk.name.as_str(),
+                    json!({ "sectors": disk.size_bytes / 512, "rotational": rotational }),
+                )
+            })
+            .collect(),
+        "mounts" => facts
+            .mounts()
+            .iter()
+            .map(|mount| json!({ "mount": mount.path, "device": mount.device, "fstype": mount.filesystem }))
+            .collect(),
+        "selinux" => match facts.selinux() {
+            SelinuxState::Disabled => json!({ "status": "disabled" }),
+            mode => json!({ "status": "enabled", "mode": mode }),
+        },
+        // The facts of other names would count as used for nothing.
+        _ if !facts.has_interface(name) => return None,
+        _ => interface(
+            facts
+                .interfaces()
+                .iter()
+                .find(|interface| interface.name.replace('-', "_") == name)?,
+        ),
+    })
+}
+
+fn address(own: &InterfaceAddress) -> Json {
+    let mut json = json!({ "address": own.address, "prefix": own.prefix.to_string() });
+    if let Ok(IpNet::V4(network)) = IpNet::new(own.address, own.prefix) {
+        json["netmask"] = json!(network.netmask());
+        json["network"] = json!(network.network());
+        json["broadcast"] = json!(network.broadcast());
+    }
+    json
+}
+
+fn route(route: &DefaultRoute) -> Json {
+    let mut json = address(&InterfaceAddress {
+        address: route.address,
+        prefix: route.prefix,
+    });
+    json["interface"] = json!(route.interface);
+    json["macaddress"] = json!(route.mac);
+    json["mtu"] = json!(route.mtu);
+    if let Some(gateway) = route.gateway {
+        json["gateway"] = json!(gateway);
+    }
+    json
+}
+
+fn interface(interface: &NetworkInterface) -> Json {
+    let mut json = json!({ "device": interface.name, "macaddress": interface.mac, "mtu": interface.mtu });
+    let (ipv4, ipv6): (Vec<_>, Vec<_>) = interface.addresses.iter().partition(|own| own.address.is_ipv4());
+    if let Some((first, others)) = ipv4.split_first() {
+        json["ipv4"] = address(first);
+        if !others.is_empty() {
+            json["ipv4_secondaries"] = others.iter().copied().map(address).collect();
+        }
+    }
+    if !ipv6.is_empty() {
+        json["ipv6"] = ipv6.into_iter().map(address).collect();
+    }
+    json
+}

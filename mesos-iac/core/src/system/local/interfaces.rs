@@ -1,0 +1,177 @@
+//! Reads network interfaces and default routes. Only netlink lists all addresses with their interfaces.
+
+use super::hardware::{list, name_of, read};
+use crate::model::{DefaultRoute, InterfaceAddress, NetworkInterface};
+use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// Prefixes of the interfaces that come and go with containers and virtual machines.
+const TRANSIENT_PREFIXES: [&str; 10] = [
+    "cali", "cilium", "cni", "docker", "flannel", "lxc", "podman", "tap", "veth", "vnet",
+];
+
+const HEADER_BYTES: usize = 16;
+const NLMSG_ERROR: u16 = 2;
+const NLMSG_DONE: u16 = 3;
+const RTM_GETADDR: u16 = 22;
+const NLM_F_REQUEST_DUMP: u16 = 0x301;
+const IFA_ADDRESS: u16 = 1;
+const IFA_LOCAL: u16 = 2;
+const IFA_F_TEMPORARY: u8 = 1;
+
+pub(super) struct Network(pub(super) Vec<NetworkInterface>);
+
+pub(super) fn read_network() -> io::Result<Network> {
+    let addresses = dump_addresses()?;
+    let is_transient = |name: &str| {
+        let is_docker_bridge = name
+            .strip_prefix("br-")
+            .is_some_and(|id| id.len() == 12 && id.chars().all(|c| c.is_ascii_hexdigit()));
+        is_docker_bridge || TRANSIENT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    };
+    let interfaces = list("/sys/class/net")
+        .into_iter()
+        .filter(|path| !is_transient(&name_of(path)))
+        .filter_map(|path| {
+            let index: u32 = read(path.join("ifindex")).parse().ok()?;
+            let mut own: Vec<_> = addresses
+                .iter()
+                .filter(|(owner, _)| *owner == index)
+                .map(|(_, own)| own.clone())
+                .collect();
+            // The first IPv4 address is the primary one, but IPv6 addresses have the order in which they arrived.
+            own.sort_by_key(|own| own.address.is_ipv6().then_some(own.address));
+            Some(NetworkInterface {
+                name: name_of(&path),
+                mac: read(path.join("address")),
+                mtu: read(path.join("mtu")).parse().ok()?,
+                addresses: own,
+            })
+        });
+    Ok(Network(interfaces.collect()))
+}
+
+fn is_routable(address: &IpAddr) -> bool {
+    !address.is_loopback()
+        && match address {
+            IpAddr::V4(address) => !address.is_link_local(),
+            IpAddr::V6(address) => !address.is_unicast_link_local(),
+        }
+}
+
+impl Network {
+    pub(super) fn addresses(&self) -> Vec<IpAddr> {
+        self.0
+            .iter()
+            .flat_map(|interface| &interface.addresses)
+            .map(|own| own.address)
+            .filter(is_routable)
+            .collect()
+    }
+
+    /// Finds the default route in the text of `/proc/net/route`.
+    pub(super) fn default_ipv4(&self, table: &str) -> Option<DefaultRoute> {
+        self.best_route(table, |fields| match fields {
+            [interface, "00000000", gateway, _, _, _, metric, "00000000", ..] => Some((
+                metric.parse().ok()?,
+                *interface,
+                Ipv4Addr::from(u32::from_str_radix(gateway, 16).ok()?.to_ne_bytes()).into(),
+            )),
+            _ => None,
+        })
+    }
+
+    /// Finds the default route in the text of `/proc/net/ipv6_route`.
+    pub(super) fn default_ipv6(&self, table: &str) -> Option<DefaultRoute> {
+        self.best_route(table, |fields| match fields {
+            [_, "00", _, _, gateway, metric, _, _, _, interface] => Some((
+                u32::from_str_radix(metric, 16).ok()?,
+                *interface,
+                Ipv6Addr::from(u128::from_str_radix(gateway, 16).ok()?).into(),
+            )),
+            _ => None,
+        })
+    }
+
+    /// `parse` returns the metric, interface and gateway of a default route.
+    fn best_route<'t>(
+        &self,
+        table: &'t str,
+        parse: impl Fn(&[&'t str]) -> Option<(u32, &'t str, IpAddr)>,
+    ) -> Option<DefaultRoute> {
+        let mut routes: Vec<_> = table
+            .lines()
+            .filter_map(|line| parse(&Vec::from_iter(line.split_whitespace())))
+            .collect();
+        routes.sort_unstable();
+        routes.into_iter().find_map(|(_, name, gateway)| {
+            let interface = self.0.iter().find(|interface| interface.name == name)?;
+            let own = interface
+                .addresses
+                .iter()
+                .filter(|own| own.address.is_ipv4() == gateway.is_ipv4() && is_routable(&own.address));
+            let own = own.min_by_key(|own| {
+                !ipnet::IpNet::new(own.address, own.prefix).is_ok_and(|network| network.contains(&gateway))
+            })?;
+            Some(DefaultRoute {
+                interface: name.to_owned(),
+                mac: interface.mac.clone(),
+                mtu: interface.mtu,
+                address: own.address,
+                prefix: own.prefix,
+                gateway: Some(gateway).filter(|gateway| !gateway.is_unspecified()),
+            })
+        })
+    }
+}
+
+/// Returns all addresses, each with the index of its interface.
+fn dump_addresses() -> io::Result<Vec<(u32, InterfaceAddress)>> {
+    let socket = rustix::net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    let request = [
+        &24_u32.to_ne_bytes()[..],
+        &RTM_GETADDR.to_ne_bytes(),
+        &NLM_F_REQUEST_DUMP.to_ne_bytes(),
+        &[0; 16],
+    ]
+    .concat();
+    rustix::net::send(&socket, &request, SendFlags::empty())?;
+    let (mut addresses, mut buffer) = (Vec::new(), vec![0; 64 * 1024]);
+    loop {
+        let (length, _) =
+            rustix::io::retry_on_intr(|| rustix::net::recv(&socket, &mut buffer[..], RecvFlags::empty()))?;
+        let mut rest = &buffer[..length];
+        while let Some(header) = rest.first_chunk::<HEADER_BYTES>() {
+            let length = u32::from_ne_bytes([header[0], header[1], header[2], header[3]]) as usize;
+            match (
+                u16::from_ne_bytes([header[4], header[5]]),
+                rest.get(HEADER_BYTES..length),
+            ) {
+                (NLMSG_DONE, _) => return Ok(addresses),
+                (NLMSG_ERROR, _) | (_, None) => return Err(io::Error::other("the kernel rejected the request")),
+                (_, Some(message)) => addresses.extend(parse_address(message)),
+            }
+            rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+        }
+    }
+}
+
+fn parse_address(message: &[u8]) -> Option<(u32, InterfaceAddress)> {
+    let (&[_, prefix, flags, _, index @ ..], mut rest) = message.split_first_chunk::<8>()?;
+    let mut address = None;
+    while let Some(&[low, high, kind @ ..]) = rest.first_chunk::<4>() {
+        let length = usize::from(u16::from_ne_bytes([low, high]));
+        let bytes = rest.get(4..length)?;
+        // On a point-to-point link, `IFA_ADDRESS` is the address of the peer.
+        if u16::from_ne_bytes(kind) == IFA_LOCAL || u16::from_ne_bytes(kind) == IFA_ADDRESS && address.is_none() {
+            address = <[u8; 4]>::try_from(bytes)
+                .map(IpAddr::from)
+                .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+                .ok();
+        }
+        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+    }
+    let address = address.filter(|address| address.is_ipv4() || flags & IFA_F_TEMPORARY == 0)?;
+    Some((u32::from_ne_bytes(index), InterfaceAddress { address, prefix }))
+}
