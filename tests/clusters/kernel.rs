@@ -188,6 +188,19 @@ fn declare(case: &str, n: u32, cx: &mut Cx<'_>) -> Result<()> {
             );
             cx.add(service("probe").enabled().running().restart_on(unit));
         }
+        "enforcing" | "permissive" => drop(cx.add(selinux_mode(case))),
+        // One unit for each data disk.
+        "data-disks" => {
+            for disk in cx.facts()?.disks().iter().filter(|disk| !disk.is_system) {
+                let name = format!("disk-{}", disk.name);
+                cx.add(unit_file(format!("{name}.service")).exec_start([
+                    "/usr/bin/tail",
+                    "-f",
+                    &format!("/sys/block/{}/size", disk.name),
+                ]));
+                cx.add(service(name).running());
+            }
+        }
         // A new file system whose mount point has a rule of its own.
         "labeled-mount" => {
             cx.add(logical_volume("data/site").size("16M"));
@@ -209,6 +222,7 @@ fn declare(case: &str, n: u32, cx: &mut Cx<'_>) -> Result<()> {
 
 pub(crate) fn cluster() -> Result<Cluster> {
     Cluster::new("vm")
+        .facts_file(variable("FACTS", "facts.json"))
         .hosts(host("vm").connect("127.0.0.1").port(22422).role(Cases))
         .build()
 }

@@ -4,6 +4,7 @@
 
 mod canary;
 mod composition;
+mod computed;
 mod coordinated;
 mod families;
 mod haproxy;
@@ -37,6 +38,7 @@ fn selected_cluster() -> Result<Cluster> {
     match std::env::var("CLUSTER").unwrap_or_default().as_str() {
         "canary" => canary::cluster(),
         "composition" => composition::cluster(),
+        "computed" => computed::cluster(),
         "coordinated" => coordinated::cluster(),
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),

@@ -25,6 +25,7 @@ fn declare_listed_resources(cx: &mut Cx<'_>) -> Result<()> {
             ["file", path, content] => {
                 cx.add(file(path).content(format!("{content}\n")));
             }
+            [name, "from", repository] => packages.push(cx.add(package(name).from_repository(repository))),
             [name, "absent"] => packages.push(cx.add(package(name).absent())),
             [name, version] => packages.push(cx.add(package(name).version(version))),
             [name] => packages.push(cx.add(package(name))),

@@ -70,5 +70,6 @@ pub(super) const CASES: &[Case] = cases! {
     "lvm-full": logical_volume("machine/logs").size("1G");
     "lvm-taken": volume_group("other").device("/dev/first");
     "boolean": selinux_boolean("global_ssp").value(true);
+    "port": selinux_port(8000).through(8002).setype("http_port_t");
     "context": selinux_context("/srv/www(/.*)?").setype("etc_t");
 };

@@ -52,6 +52,7 @@ pub(crate) const TESTS: &[Test] = &[
         "repository_is_read_and_its_key_imported",
         repository_is_read_and_its_key_imported,
     ),
+    ("package_enables_its_repository", package_enables_its_repository),
     (
         "broken_repository_is_reverted_and_reported",
         broken_repository_is_reverted_and_reported,
@@ -391,6 +392,16 @@ const PRINT_VENDOR_KEY: &str = "rpm -qa --qf '%{NVR} %{SUMMARY}\\n' gpg-pubkey |
 
 fn remove_vendor_key(host: &Host<'_>) {
     host.sh(&format!("{PRINT_VENDOR_KEY} | xargs -r rpm -e"));
+}
+
+fn package_enables_its_repository(host: &Host<'_>) {
+    publish_signed_package(host, "extra-like", "vendor");
+    host.converge(TEST_REPOSITORY);
+    host.sh("sed -i 's/^enabled *= *1/enabled=0/' $(find /etc -name own.repo)");
+    host.program_with_resources("extra-like").run(&["apply"], 4);
+    host.converge("extra-like=from=own");
+    host.sh("rpm -q extra-like && grep -x enabled=0 $(find /etc -name own.repo)");
+    host.converge(REMOVE_TEST_REPOSITORY);
 }
 
 fn repository_is_read_and_its_key_imported(host: &Host<'_>) {

@@ -108,6 +108,7 @@ impl<'b> Machine<'b> {
         program
             .with_known_hosts(self.directory.path().join("known_hosts"))
             .with_env_var("CASE", cases)
+            .with_env_var("FACTS", &self.directory.path().join("facts.json").to_string_lossy())
             .with_env_var("N", &revision.to_string())
     }
 

@@ -26,12 +26,26 @@ pub(super) fn storage_and_modules_survive_a_boot(bed: &Bed) {
     machine.sh("test $(df -m --output=size /srv/e | tail -1) -gt 250");
 }
 
+pub(super) fn each_data_disk_gets_a_unit(bed: &Bed) {
+    let machine = Machine::start(bed, "yama");
+    machine.run("data-disks", 1, &["facts", "--save"], 0);
+    machine.apply("data-disks", 1);
+    let units = machine.sh("systemctl list-units --plain --no-legend --state running 'disk-*' | cut -d ' ' -f 1");
+    assert_eq!(units, "disk-vdb.service\ndisk-vdc.service\n");
+
+    machine.sh("basename $(readlink /sys/block/vdc/device) >/sys/bus/virtio/drivers/virtio_blk/unbind");
+    let refused = machine.run("data-disks", 1, &["apply"], 4);
+    refused
+        .assert_output_contains("`disks` lost")
+        .assert_output_contains("/dev/vdc");
+}
+
 pub(super) fn selinux_labels_let_the_host_boot(bed: &Bed) {
     let machine = Machine::start(bed, "selinux");
-    machine.sh(
-        "restorecon -RF -e /proc -e /sys -e /dev -e /run /; sed -i s/^SELINUX=.*/SELINUX=enforcing/ /etc/selinux/config
-         vgcreate data /dev/vdb",
-    );
+    machine.sh("restorecon -RF -e /proc -e /sys -e /dev -e /run /; vgcreate data /dev/vdb");
+    machine.reboot();
+    machine.apply("enforcing", 1);
+    machine.sh("getenforce | grep Enforcing");
     machine.reboot();
     machine.apply("selinux,labeled-mount", 1);
     machine.reboot();
@@ -42,4 +56,6 @@ pub(super) fn selinux_labels_let_the_host_boot(bed: &Bed) {
     );
     machine.run("selinux", 1, &["apply", "--prune"], 0);
     machine.sh("test -z \"$(findmnt /srv/site; restorecon -niv /srv/site)\"");
+    machine.apply("permissive", 1);
+    machine.sh("getenforce | grep Permissive; sestatus | grep 'config file: *permissive'");
 }

@@ -296,6 +296,13 @@ fn selinux_life_cycle(host: &Host<'_>) {
     }
     .verify(host);
     LifeCycle {
+        case: "port",
+        is_applied: "semanage port --extract | grep 'http_port_t.*8000-8002'",
+        drift: "semanage port --noreload --modify --proto tcp --type ssh_port_t 8000-8002",
+        pruning: Pruning::Undoes("! semanage port --extract | grep 8000"),
+    }
+    .verify(host);
+    LifeCycle {
         case: "context",
         is_applied: "matchpathcon /srv/www/index.html | grep :etc_t",
         drift: "semanage fcontext --noreload --modify --type bin_t '/srv/www(/.*)?'",

@@ -1,5 +1,6 @@
 //! Runs the stories of `tests/clusters/verdicts`, in which a real tool says whether a change is in force.
 
+mod computed;
 mod pruning;
 #[expect(dead_code, reason = "the cluster program reads the definitions")]
 #[path = "../../clusters/verdicts/stories/mod.rs"]
@@ -26,6 +27,7 @@ pub(crate) fn groups() -> Vec<Group> {
     let mut groups = vec![Group::new("pruning", HOSTS).test("prune_restores_the_host", |bed| {
         pruning::prune_restores_the_host(&judge(bed));
     })];
+    groups.push(computed::group());
     for (name, stories) in stories::GROUPS {
         let group = match *name {
             "new_databases" => Group::new(name, HOSTS)

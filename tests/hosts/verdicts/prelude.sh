@@ -45,6 +45,37 @@ repository() {
     git -C "$1" -c user.name=a -c user.email=a@example.org commit -qm first --allow-empty
 }
 
+# usage: commit PATH [OPTION...]
+commit() {
+    path=$1
+    shift
+    git -C "$path" -c user.name=a -c user.email=a@example.org commit -qm next --allow-empty "$@"
+}
+
+# Adds the release `backports` with version 99 of `hello` and `tree`. apt does not select it by itself.
+backports() {
+    mkdir -p /srv/backports /run/deb/DEBIAN
+    for name in hello tree; do
+        printf 'Package: %s\nVersion: 99\nArchitecture: all\nMaintainer: a\nDescription: a\n' $name >/run/deb/DEBIAN/control
+        file=/srv/backports/$name.deb
+        dpkg-deb -b /run/deb $file >&2
+        cat /run/deb/DEBIAN/control
+        printf 'Filename: %s.deb\nSize: %s\nSHA256: %.64s\n\n' $name "$(wc -c <$file)" "$(sha256sum $file)"
+    done >/srv/backports/Packages
+    printf 'Suite: backports\nNotAutomatic: yes\nDate: %s\nSHA256:\n %.64s %s Packages\n' "$(date -Ru)" \
+        "$(sha256sum /srv/backports/Packages)" "$(wc -c </srv/backports/Packages)" >/srv/backports/Release
+    echo 'deb [trusted=yes] file:/srv/backports ./' >/etc/apt/sources.list.d/backports.list
+}
+
+# Starts a server on 127.0.0.1:8003 that answers each search with one of Debian's keys.
+key_server() {
+    packages curl gnupg python3
+    mkdir -p /srv/keys/pks
+    gpg --no-default-keyring --keyring /usr/share/keyrings/debian-archive-bookworm-stable.gpg --export --armor >/srv/keys/pks/lookup
+    systemd-run -q python3 -m http.server --bind 127.0.0.1 --directory /srv/keys 8003
+    timeout 20 sh -c 'until curl -s http://127.0.0.1:8003/; do sleep 0.1; done'
+}
+
 authority() {
     packages ca-certificates openssl
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=corp -keyout /srv/ca.key -out /srv/ca.crt

@@ -28,7 +28,7 @@
 // LEFT OVER: appending is not supported: declare the whole file
 //   cart.xml:26: <stack:file stack:name="/etc/left-twice" stack:mode="append">second</stack:file>
 //
-// LEFT OVER: invalid file mode "u+x": expected octal permissions, such as `0o644`; for set-ID and sticky bits, a string such as `"2775"`
+// LEFT OVER: invalid file mode "u+x" (a symbolic mode must set all of `u`, `g` and `o`; for others, use `recursive_permissions(…).change_mode(…)`): expected octal permissions, such as `0o644`; for set-ID and sticky bits, a string such as `"2775"`
 //   cart.xml:27: <stack:file stack:name="/etc/left-mode" stack:perms="u+x">x</stack:file>
 //
 // LEFT OVER: `check` rejects the resource: file[/etc/apt/sources.list.d/left-lint.list] configures apt, but centos does not use apt

@@ -515,7 +515,7 @@ fn check_rejects_contradictions() {
 #[test]
 fn check_rejects_invalid_edits() {
     assert_rejected!("invalid pattern `(`: unclosed group": line(EDITED_FILE).matching("(").content("a"));
-    assert_rejected!("invalid pattern": line(EDITED_FILE).content("a").insert_after("(?=a)"));
+    assert_rejected!("invalid pattern": line(EDITED_FILE).content("a").insert_after("(?=a"));
     assert_rejected!("invalid pattern": replacement(EDITED_FILE, "a{9999}{9999}").with(""));
     assert_rejected!("line break": line(EDITED_FILE).content("a\nb"));
     assert_rejected!("expected `.content(…)`": line(EDITED_FILE).matching("a"));

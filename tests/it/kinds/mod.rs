@@ -21,4 +21,5 @@ pub(crate) mod steps;
 pub(crate) mod trees;
 mod units;
 mod users;
+mod wrong_options;
 mod yum_repositories;

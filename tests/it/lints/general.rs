@@ -76,6 +76,16 @@ fn cluster_with_directory_after_file(directory: &'static str, file: &'static str
 pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
+            lint: &lint::BROKEN_CONTINUATION,
+            bad: || cluster_with_files([("/opt/start", "exec app \\\n\n  --port 80\n")]),
+            good: || cluster_with_files([("/opt/start", "# C:\\\n\nexec app \\\n  --port 80\n")]),
+        },
+        Case {
+            lint: &lint::JINJA_HEADER,
+            bad: || cluster_with_files([("/etc/app", "#jinja2: trim_blocks: False\na\n")]),
+            good: || cluster_with_files([("/etc/app", "a\n")]),
+        },
+        Case {
             lint: &lint::CRLF_LINES,
             bad: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\r\nclientPort=2181\r\n")]),
             good: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\nclientPort=2181\n")]),

@@ -6,4 +6,5 @@ mod custom_kinds;
 mod definition;
 mod endpoints;
 mod selection;
+mod templates;
 mod values;

@@ -132,7 +132,7 @@ fn only_commands_have_a_method_named_time_out() {
     let options = reference(&["--all"]);
     let rows: Vec<&str> = options.lines().filter(|line| line.contains("time_out")).collect();
     assert!(
-        matches!(rows[..], [row] if row.contains("the command is terminated")),
+        matches!(rows[..], [command, script] if command == script && command.contains("the command is terminated")),
         "{rows:#?}"
     );
 }

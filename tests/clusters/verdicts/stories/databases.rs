@@ -84,6 +84,63 @@ const CREATOR_OF_ROLE: &[Step] = &[
     Sh(r#"test $(pg "SELECT pg_has_role('mgr', 'team', 'usage')") = t"#),
 ];
 
+const POSTGRES_STATEMENTS: &[Step] = &[
+    Sh(r"printf '\357\273\277CREATE TABLE orders (n int);\r\nINSERT INTO orders VALUES (1)' >/srv/schema.sql"),
+    define![
+        postgres_statements("schema", "store")
+            .from_file("/srv/schema.sql")
+            .role("clerk")
+            .unless("SELECT to_regclass('orders')"),
+        postgres_database("store").owner("clerk"),
+        postgres_user("clerk"),
+    ],
+    Apply,
+    Sh(r#"test $(pg "SELECT tableowner FROM pg_tables WHERE tablename = 'orders'" store) = clerk"#),
+    define![
+        postgres_statements("broken", "store")
+            .sql("DELETE FROM orders; SELECT mistake")
+            .once()
+    ],
+    Run("apply", 4, "mistake"),
+    Sh("test $(pg 'SELECT count(*) FROM orders' store) = 1"),
+    define![
+        postgres_statements("endless", "store")
+            .sql("SELECT 1")
+            .only_if("SELECT count(*) FROM orders")
+    ],
+    Run("apply", 4, "every run would repeat them"),
+    define![
+        postgres_statements("index", "store")
+            .sql("CREATE INDEX CONCURRENTLY ON orders (n)")
+            .without_transaction()
+            .once()
+    ],
+    Apply,
+];
+
+const MYSQL_STATEMENTS: &[Step] = &[
+    define![
+        mysql_statements("schema", "store")
+            .sql("CREATE TABLE orders (n int)")
+            .unless("SHOW TABLES LIKE 'orders'"),
+        mysql_database("store")
+    ],
+    Apply,
+    define![
+        mysql_statements("row", "store")
+            .sql("INSERT INTO orders VALUES (1)")
+            .once()
+    ],
+    Apply,
+    define![
+        mysql_statements("row", "store")
+            .sql("INSERT INTO orders VALUES (2)")
+            .once()
+    ],
+    Apply,
+    Sh("test $(my 'SELECT sum(n) FROM store.orders') = 3"),
+];
+
 pub(super) const DEBIAN: &[Story] = &[
     (
         "servers_start",
@@ -91,6 +148,8 @@ pub(super) const DEBIAN: &[Story] = &[
             "packages postgresql mariadb-server; systemctl start postgresql mariadb; my 'SELECT 1'; pg 'SELECT 1'",
         )],
     ),
+    ("postgres_runs_statements", POSTGRES_STATEMENTS),
+    ("mariadb_runs_statements", MYSQL_STATEMENTS),
     ("mariadb_grant_hides_no_pattern", PATTERN_GRANT),
     ("mariadb_revokes_both_spellings", BOTH_SPELLINGS),
     ("mariadb_variables_settle", VARIABLE_SPELLINGS),
@@ -128,6 +187,8 @@ pub(super) const NEWEST: &[Story] = &[
             r"start_new_databases; my 'SELECT version()' | grep '^8\.4\.'; test $(pg 'SHOW server_version_num') -ge 180000",
         )],
     ),
+    ("newest_postgres_runs_statements", POSTGRES_STATEMENTS),
+    ("mysql_runs_statements", MYSQL_STATEMENTS),
     ("mysql_grant_hides_no_pattern", PATTERN_GRANT),
     ("mysql_revokes_both_spellings", BOTH_SPELLINGS),
     ("mysql_variables_settle", VARIABLE_SPELLINGS),

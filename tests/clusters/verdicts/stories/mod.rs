@@ -9,10 +9,12 @@ macro_rules! define {
 }
 
 mod access;
+mod commands;
 mod containers;
 mod databases;
 mod files;
 mod network;
+mod options;
 pub(crate) mod prunable;
 mod services;
 mod software;
@@ -56,6 +58,8 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("files", files::STORIES),
     ("network", network::STORIES),
     ("services", services::STORIES),
+    ("commands", commands::STORIES),
+    ("options", options::STORIES),
 ];
 
 /// Returns the definition that is in force at a step.

@@ -127,6 +127,8 @@ fn inventory_errors_include_the_line_number() {
         "web:\n  vars:\n    a: [!b, c]",
         "web:\n  vars: \x1b",
         "plugin: aws_ec2",
+        "- hosts: web\n  roles: [nginx]",
+        "---\n- name: Install\n  import_playbook: web.yml",
         "{\"web\": [\n[]]}",
         "#!/bin/sh\necho",
         "$ANSIBLE_VAULT;1.1;AES256\n3031",

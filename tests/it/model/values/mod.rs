@@ -2,6 +2,7 @@
 //! command's output.
 
 mod between_hosts;
+mod computing;
 mod conditions;
 mod options;
 mod reading;
@@ -35,7 +36,7 @@ impl Declares for Observer {
 }
 
 /// Returns a cluster with the single host `web`, whose resources come from `declare`.
-fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) -> Cluster {
+pub(super) fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) -> Cluster {
     let body = SharedDeclareFn(Arc::new(declare));
     Cluster::new("values")
         .hosts(host("web").role(Observer { body }))
@@ -80,7 +81,7 @@ fn unknown_reason(run: &FakeRun, host: &str, id: &str) -> String {
 }
 
 #[track_caller]
-fn assert_contains(text: impl ToString, part: &str) {
+pub(super) fn assert_contains(text: impl ToString, part: &str) {
     let text = text.to_string();
     assert!(text.contains(part), "missing {part:?} in: {text}");
 }

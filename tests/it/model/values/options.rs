@@ -115,10 +115,16 @@ fn run_rejects_value_that_is_invalid_for_option() {
     }
 }
 
+fn shout(text: String) -> Result<String> {
+    (!text.is_empty())
+        .then(|| text.to_uppercase())
+        .ok_or_else(|| Error::message("missing text"))
+}
+
 #[test]
 fn check_rejects_misused_values() {
     #[derive(Template)]
-    #[template(source = "{{ value|upper }}")]
+    #[template(source = "{{ value|shout }}", filters(shout))]
     struct UppercaseTemplate {
         value: Observed,
     }
@@ -137,7 +143,7 @@ fn check_rejects_misused_values() {
         ),
         (
             |cx, value| _ = cx.add(file("/out").content(UppercaseTemplate { value: value.clone() })),
-            "test it with `cx.when_observed`",
+            "pass their results as fields",
         ),
         (|cx, _| drop(cx.observe(content_of("/in").secret())), "`.named(…)`"),
         (

@@ -1,0 +1,73 @@
+//! Tests definitions that use saved facts. `facts.json` has the first format of the file.
+
+use super::rendered;
+use crate::model::values::assert_contains;
+use mesos_iac::prelude::*;
+
+const SAVED: &str = include_str!("facts.json");
+
+#[derive(Attributes)]
+struct Choice {
+    variant: u8,
+}
+
+#[derive(Role, Clone)]
+#[role(name = "sized-by-facts")]
+struct SizedByFacts;
+
+impl Declares for SizedByFacts {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let out = file("/out");
+        let out = match cx.get(Choice::VARIANT)? {
+            0 => out.content((cx.facts()?.memory_mib() / 4).to_string()),
+            1 => out.content(template!(source = "{% for disk in facts.disks if not disk.is_system %}{{ disk.path }}{% endfor %}", Choice)),
+            _ => out.content(template!(
+                source = "{{ ansible_default_ipv4.netmask }} {{ ansible_facts.processor_vcpus }} {{ ansible_domain }} {{ hostvars.web.ansible_eth0.ipv4.address }}",
+                Choice, dialect = "ansible"
+            )),
+        };
+        cx.add(out);
+        Ok(())
+    }
+}
+
+/// Passes a cluster with this text in its facts file to `inspect`.
+fn with_facts(text: &str, variant: u8, inspect: impl Fn(&Cluster) -> String) -> String {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let web = host("web").role(SizedByFacts).set(Choice::VARIANT, variant);
+    inspect(&Cluster::new("shop").facts_file(file.path()).hosts(web).build().unwrap())
+}
+
+#[test]
+fn code_and_templates_read_saved_facts() {
+    assert_eq!(with_facts(SAVED, 0, rendered), "2000");
+    assert_eq!(
+        with_facts(&format!("\u{feff}{}", SAVED.replace('\n', "\r\n")), 1, rendered),
+        "/dev/sdb"
+    );
+    assert_eq!(with_facts(SAVED, 2, rendered), "255.255.255.0 8 example.org 192.0.2.7");
+}
+
+#[test]
+fn catalog_holds_only_the_used_facts() {
+    let catalog = |cluster: &Cluster| {
+        serde_json::to_string(&mesos_iac::compile::compile(cluster).unwrap().hosts[0].catalog).unwrap()
+    };
+    assert_contains(with_facts(SAVED, 0, catalog), r#""values":{"memory_mib":8000}"#);
+    let disks = with_facts(SAVED, 1, catalog);
+    assert!(disks.contains("size_bytes") && !disks.contains("memory_mib"), "{disks}");
+}
+
+#[test]
+fn unusable_facts_file_is_explained() {
+    for (old, new, error) in [
+        (r#""web": {"#, r#""db": {"#, "missing facts of web"),
+        (r#""shop""#, r#""lab""#, r#"belongs to the cluster "lab""#),
+        (r#""format": 1"#, r#""format": 2"#, "unknown format 2"),
+        ("8000", "\"8 GB\"", "line 16"),
+        (r#""swap_mib""#, "<<<<<<< HEAD", "restore the file"),
+    ] {
+        assert_contains(with_facts(&SAVED.replace(old, new), 0, rendered), error);
+    }
+}
