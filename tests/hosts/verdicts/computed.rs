@@ -25,7 +25,7 @@ pub(super) fn group() -> Group {
 
 fn setting_is_a_quarter_of_the_memory(client: &Host<'_>) {
     client
-        .program("memory")
+        .program_for_all("memory")
         .run(&["check"], 1)
         .assert_output_contains("run `facts --save`");
     client.program_for_all("memory").run(&["facts", "--save"], 0);

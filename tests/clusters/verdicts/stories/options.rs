@@ -129,7 +129,7 @@ assert dict(ini["main"]) == {"host": "a", "port": "80"} and ini["other"].getbool
         Run("apply", 4, "no_such_setting"),
         define![sysctl("net.ipv4.no_such_setting").value(1).if_supported()],
         Apply,
-        Sh("sysctl -p /etc/sysctl.d/*no_such_setting*"),
+        Sh("/lib/systemd/systemd-sysctl /etc/sysctl.d/*no_such_setting*"),
     ]),
     ("package_comes_from_the_named_release", &[
         Sh("backports"),
