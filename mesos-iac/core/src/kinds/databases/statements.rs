@@ -268,7 +268,12 @@ impl SqlStatements {
     }
 
     fn describe_run(&self, script: &[u8]) -> String {
-        format!("{:?} {:?} {}", self.server, self.database, Sha256Digest::of(script))
+        // Hosts store this text, so a change of its form would repeat the statements.
+        let server = match &self.server {
+            Server::Postgres(server) => format!("postgres:{}", server.port.unwrap_or(5432)),
+            Server::Mysql(_) => "mysql".to_owned(),
+        };
+        format!("{server} {} {}", self.database, Sha256Digest::of(script))
     }
 
     fn is_due(&self, system: &dyn ReadSystem) -> Result<bool> {
@@ -278,7 +283,7 @@ impl SqlStatements {
                 .query(system, &format!("{}{query}", self.set_role()))?;
             Ok(rows
                 .find_all(&[])
-                .any(|[value]| !["", "f", "0", "NULL"].contains(&value)))
+                .any(|[value]| !["", "f", "false", "NULL"].contains(&value) && value.parse() != Ok(0.0_f64)))
         };
         match &self.condition {
             When::Unless(query) => holds(query).map(|holds| !holds),

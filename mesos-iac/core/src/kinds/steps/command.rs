@@ -587,7 +587,7 @@ impl Converge for Command {
 /// Ensures that a script of several lines has run.
 ///
 /// It runs with `sh -eu`, so the first failing line ends it. A first line such as `#!/bin/bash` selects another
-/// interpreter. The script may contain secrets, and is no argument of a process. All options of `command` apply.
+/// interpreter. The script may contain secrets, and is no argument of a process. It has the options of `command`.
 ///
 /// ```
 /// use mesos_iac::prelude::*;

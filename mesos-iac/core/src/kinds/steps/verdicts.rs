@@ -57,7 +57,8 @@ impl Verdicts {
         };
         let matches = |pattern: &str| {
             let regex = compile_pattern(&format!("(?m){pattern}"))?;
-            let mut streams = streams.iter().filter(|stream| !stream.is_empty());
+            // An empty stream counts only if the command printed nothing at all.
+            let mut streams = streams.iter().filter(|stream| !stream.is_empty() || text == "\n");
             streams.try_fold(false, |found, stream| {
                 Ok::<_, String>(
                     found
