@@ -44,10 +44,10 @@ pub(crate) fn find_unknown_names(
     check(
         "filter",
         &translation.filters,
-        &Vec::from_iter(filter_names()),
+        &filter_names().collect::<Vec<_>>(),
         ": write it in Rust, and add it with `filters(…)`",
     );
-    check("test", &translation.tests, &Vec::from_iter(jinja_test_names()), "");
+    check("test", &translation.tests, &jinja_test_names().collect::<Vec<_>>(), "");
     for Usage { line, name } in &translation.methods {
         // The macros of an imported template are called like methods.
         if !is_method(name) && !all.iter().any(|other| other.definitions.contains(name)) {

@@ -113,7 +113,7 @@ pub(crate) fn load(
         Dialect::Ansible => {
             let translations = loader.translate_templates_and_load_includes(errors)?;
             ansible::find_variables(
-                &Vec::from_iter(loader.files.iter().map(|file| file.name.as_str())),
+                &loader.files.iter().map(|file| file.name.as_str()).collect::<Vec<_>>(),
                 &translations,
             )
         }
@@ -562,7 +562,11 @@ mod tests {
             .unwrap();
         assert_eq!(loaded.dialect, Dialect::Ansible);
         assert_eq!(
-            Vec::from_iter(loaded.variables.iter().map(|variable| &variable.name)),
+            loaded
+                .variables
+                .iter()
+                .map(|variable| &variable.name)
+                .collect::<Vec<_>>(),
             ["a", "b"]
         );
         assert!(load_with_dialect("jinja", "").1[0].contains("invalid `template-dialect`"));

@@ -105,16 +105,23 @@ const STRING_METHODS: &[Function] = &[
 
 const LIST_METHODS: &[Function] = &[
     moving("append", "item", |c| {
-        change_list(c, |items| Ok(items.push(c.required("item")?.clone())))
+        change_list(c, |items| {
+            items.push(c.required("item")?.clone());
+            Ok(())
+        })
     }),
     moving("extend", "items", |c| {
         let more = items(c.required("items")?)?;
-        change_list(c, |items| Ok(items.extend(more)))
+        change_list(c, |items| {
+            items.extend(more);
+            Ok(())
+        })
     }),
     moving("insert", "index item", |c| {
         change_list(c, |items| {
             let index = resolve_index(c.integer_or("index", 0)?, items.len()).unwrap_or_default();
-            Ok(items.insert(index.min(items.len()), c.required("item")?.clone()))
+            items.insert(index.min(items.len()), c.required("item")?.clone());
+            Ok(())
         })
     }),
     moving("pop", "index", |c| {
@@ -127,17 +134,31 @@ const LIST_METHODS: &[Function] = &[
     }),
     reading("remove", "item", |c| {
         let index = index_of(c)?;
-        change_list(c, |items| Ok(drop(items.remove(index))))
+        change_list(c, |items| {
+            drop(items.remove(index));
+            Ok(())
+        })
     }),
-    moving("clear", "", |c| change_list(c, |items| Ok(items.clear()))),
-    moving("reverse", "", |c| change_list(c, |items| Ok(items.reverse()))),
+    moving("clear", "", |c| {
+        change_list(c, |items| {
+            items.clear();
+            Ok(())
+        })
+    }),
+    moving("reverse", "", |c| {
+        change_list(c, |items| {
+            items.reverse();
+            Ok(())
+        })
+    }),
     reading("sort", "reverse", |c| {
         let sorted = sort_by_key(
             c.items()?.into_iter().map(|item| (item, ())).collect(),
             c.is_set("reverse"),
         )?;
         change_list(c, |items| {
-            Ok(*items = sorted.into_iter().map(|(item, ())| item).collect())
+            *items = sorted.into_iter().map(|(item, ())| item).collect();
+            Ok(())
         })
     }),
     moving("copy", "", |c| c.items().map(list)),
@@ -195,7 +216,12 @@ const MAP_METHODS: &[Function] = &[
             .or_else(|| c.given("default").cloned())
             .ok_or_else(|| invalid("the map has no such key"))
     }),
-    moving("clear", "", |c| lock_dict(c).map(|mut map| map.clear().into())),
+    moving("clear", "", |c| {
+        lock_dict(c).map(|mut map| {
+            map.clear();
+            Value::from(())
+        })
+    }),
 ];
 
 /// Returns whether a string, list, map or loop has a method of this name.

@@ -204,7 +204,7 @@ pub(crate) fn format_text(style: FormatStyle, template: &Value, arguments: &[Val
             .split('%')
             .skip(1)
             .all(|field| field.starts_with(['s', 'd'])),
-        _ => text
+        FormatStyle::StrFormat => text
             .split('{')
             .skip(1)
             .all(|field| !field.split('}').next().unwrap_or("").contains([':', '!', '['])),

@@ -66,7 +66,7 @@ fn convert_syntax(pattern: &str) -> String {
             ('-', Some(_))
                 if rest.starts_with('-') || [r"\w", r"\d", r"\s"].iter().any(|class| converted.ends_with(class)) =>
             {
-                converted.push_str(r"\-")
+                converted.push_str(r"\-");
             }
             ('[' | ']' | '&' | '~', Some(_)) => converted.extend(['\\', c]),
             ('$', None) if !is_multiline => converted.push_str(r"(?=\n?\z)"),

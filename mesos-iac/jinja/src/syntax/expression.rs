@@ -233,11 +233,12 @@ impl Translator {
     fn operand(&mut self) -> Result<String> {
         let mut value = self.primary()?;
         while let Some(symbol) = self.accept_any(&[".", "[", "("]) {
-            value += &match symbol {
+            let suffix = match symbol {
                 "." => self.member()?,
                 "[" => self.subscript()?,
                 _ => format!("|_call({})", self.arguments()?.for_helper()),
             };
+            value += &suffix;
         }
         Ok(value)
     }

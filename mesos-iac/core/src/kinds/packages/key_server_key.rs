@@ -54,7 +54,7 @@ fn remove_armor(text: &str) -> Option<Vec<u8>> {
     let lines = block
         .lines()
         .map(str::trim)
-        .filter(|line| !line.contains(':') && !(line.len() == 5 && line.starts_with('=')));
+        .filter(|line| !(line.contains(':') || line.len() == 5 && line.starts_with('=')));
     BASE64.decode(lines.collect::<String>()).ok()
 }
 

@@ -75,7 +75,7 @@ impl Step {
     pub(super) fn apply(&self, text: &str) -> std::result::Result<Option<String>, String> {
         let items =
             || serde_json::from_str::<Vec<String>>(text).map_err(|_| "expected a JSON list of texts".to_owned());
-        let list = |items: &mut dyn Iterator<Item = &str>| Some(Json::from_iter(items).to_string());
+        let list = |items: &mut dyn Iterator<Item = &str>| Some(items.collect::<Json>().to_string());
         Ok(match self {
             Self::Field(path) => select_field(text, path)?,
             Self::Capture(pattern) => {
@@ -126,8 +126,7 @@ fn select_field(text: &str, path: &str) -> std::result::Result<Option<String>, S
             "/{}",
             path.replace('~', "~0")
                 .replace('/', "~1")
-                .replace('.', "/")
-                .replace('[', "/")
+                .replace(['.', '['], "/")
                 .replace(']', "")
         )
         .replace("//", "/"),

@@ -107,8 +107,12 @@ impl UsedFacts {
 
 /// Describes a changed fact. Of a list, only the items that differ are shown.
 fn describe_change(name: &str, saved: &Json, now: &Json) -> String {
-    let only_in =
-        |one: &[Json], other: &[Json]| Json::from_iter(one.iter().filter(|item| !other.contains(item)).cloned());
+    let only_in = |one: &[Json], other: &[Json]| {
+        one.iter()
+            .filter(|item| !other.contains(item))
+            .cloned()
+            .collect::<Json>()
+    };
     match (saved.as_array(), now.as_array()) {
         (Some(saved), Some(now)) => format!(
             "`{name}` lost {} and gained {}",

@@ -60,7 +60,7 @@ fn translate(source: &TemplateSource) -> std::result::Result<Arc<Program>, Templ
         return Ok(Arc::clone(program));
     }
     let program =
-        Program::new(&Vec::from_iter(source.templates())).map_err(|(template, error)| TemplateError::Render {
+        Program::new(&source.templates().collect::<Vec<_>>()).map_err(|(template, error)| TemplateError::Render {
             template,
             line: Some(error.line),
             why: error.reason,
@@ -149,7 +149,7 @@ impl RemoteVariables {
     ) -> std::result::Result<T, String> {
         let (path, (sender, answer)) = (path.to_vec(), channel());
         let question: Question = Box::new(move |variables| {
-            let result = look_up(variables, &Vec::from_iter(path.iter().map(String::as_str)));
+            let result = look_up(variables, &path.iter().map(String::as_str).collect::<Vec<_>>());
             sender.send(result.map_err(|error| error.to_string())).ok();
         });
         let questions = self.questions.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -159,6 +159,10 @@ impl RemoteVariables {
 }
 
 impl LazyVariables for RemoteVariables {
+    #[expect(
+        clippy::redundant_closure_for_method_calls,
+        reason = "the method alone would fix the lifetime"
+    )]
     fn get(&self, path: &[String]) -> std::result::Result<Answer, String> {
         Ok(match self.ask(path, |variables, path| variables.get(path))? {
             Answer::Value(json) => Answer::Value(with_placeholders(&json, &self.guard)),
@@ -166,6 +170,10 @@ impl LazyVariables for RemoteVariables {
         })
     }
 
+    #[expect(
+        clippy::redundant_closure_for_method_calls,
+        reason = "the method alone would fix the lifetime"
+    )]
     fn keys(&self, path: &[String]) -> std::result::Result<Vec<String>, String> {
         self.ask(path, |variables, path| variables.keys(path))
     }

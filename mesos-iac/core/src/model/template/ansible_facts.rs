@@ -61,7 +61,7 @@ pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
 
 fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
     let addresses =
-        |is_wanted: fn(&IpAddr) -> bool| json!(Vec::from_iter(facts.addresses().iter().copied().filter(is_wanted)));
+        |is_wanted: fn(&IpAddr) -> bool| json!(facts.addresses().iter().copied().filter(is_wanted).collect::<Vec<_>>());
     Some(match name {
         "nodename" => facts.hostname().into(),
         "hostname" => facts.hostname().split('.').next().into(),

@@ -78,8 +78,8 @@ impl DeferredTemplate {
         // The catalog finds secrets and observed values by their plain form.
         variables.iter_mut().for_each(|(_, value)| {
             visit_secrets(value, &mut |json, _| {
-                json.as_object_mut().into_iter().for_each(without_order)
-            })
+                json.as_object_mut().into_iter().for_each(without_order);
+            });
         });
         Self {
             name: source.name.to_owned(),
@@ -113,7 +113,8 @@ impl DeferredTemplate {
     }
 
     fn source(&self) -> TemplateSource {
-        static INCLUDES: LazyLock<Mutex<HashSet<&'static [(&str, &str)]>>> = LazyLock::new(Mutex::default);
+        type Includes = &'static [(&'static str, &'static str)];
+        static INCLUDES: LazyLock<Mutex<HashSet<Includes>>> = LazyLock::new(Mutex::default);
         let includes: Vec<_> = self
             .includes
             .iter()

@@ -98,9 +98,14 @@ pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
 }
 
 fn find_fqdn(hostname: &str, hosts: &str) -> String {
-    let lines = hosts
-        .lines()
-        .map(|line| Vec::from_iter(line.split('#').next().unwrap_or_default().split_whitespace().skip(1)));
+    let lines = hosts.lines().map(|line| {
+        line.split('#')
+            .next()
+            .unwrap_or_default()
+            .split_whitespace()
+            .skip(1)
+            .collect::<Vec<_>>()
+    });
     let names = lines.filter(|names| names.contains(&hostname)).flatten();
     let mut qualified = [hostname]
         .into_iter()
@@ -119,7 +124,10 @@ fn parse_mounts(mountinfo: &str) -> Vec<(String, MountedFilesystem)> {
     };
     let mut mounts = BTreeMap::new();
     for (own, shared) in mountinfo.lines().filter_map(|line| line.split_once(" - ")) {
-        let (own, shared) = (Vec::from_iter(own.split(' ')), Vec::from_iter(shared.split(' ')));
+        let (own, shared) = (
+            own.split(' ').collect::<Vec<_>>(),
+            shared.split(' ').collect::<Vec<_>>(),
+        );
         let ([_, _, numbers, _, path, ..], [filesystem, device, ..]) = (&own[..], &shared[..]) else {
             continue;
         };

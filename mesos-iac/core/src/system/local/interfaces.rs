@@ -102,7 +102,7 @@ impl Network {
     ) -> Option<DefaultRoute> {
         let mut routes: Vec<_> = table
             .lines()
-            .filter_map(|line| parse(&Vec::from_iter(line.split_whitespace())))
+            .filter_map(|line| parse(&line.split_whitespace().collect::<Vec<_>>()))
             .collect();
         routes.sort_unstable();
         routes.into_iter().find_map(|(_, name, gateway)| {
