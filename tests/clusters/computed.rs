@@ -40,7 +40,7 @@ impl Declares for Issuer {
 }
 
 #[derive(Template)]
-#[template(source = "{{ (kibibytes / 4096) | int }}\n", dialect = "ansible")]
+#[template(source = "size = {{ (kibibytes / 4096) | int }}\n", dialect = "ansible")]
 struct Quarter {
     kibibytes: Observed<u64>,
 }

@@ -32,7 +32,7 @@ fn setting_is_a_quarter_of_the_memory(client: &Host<'_>) {
     client.apply("memory");
     let quarter = client.sh("free -m | awk '/^Mem/ { print int($2 / 4) }'");
     assert_eq!(
-        client.sh("cat /srv/saved /srv/template; tr -d 'size= ' </srv/observed"),
+        client.sh("cat /srv/saved /srv/template /srv/observed | tr -d 'size= '"),
         quarter.repeat(3)
     );
 }
