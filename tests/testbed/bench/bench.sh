@@ -9,6 +9,7 @@
 #
 #   ten       on ten hosts: first runs, runs after an edit of the definition, and runs that change nothing (default).
 #             Also with a round trip of 50 ms, and on one host with ten services or after another program's writes
+#   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
@@ -25,7 +26,7 @@ readonly FIRST_RUNS=5 EDITS=7 IDLE_RUNS=15
 export MESOS_IAC_TESTBED_DURABLE=1
 
 case $FIGURE in
-    ten | peers | edit) HOSTS=(bench-0-{0..9}) ;;
+    ten | profile | peers | edit) HOSTS=(bench-0-{0..9}) ;;
     kinds) HOSTS=(bench-files bench-kinds) ;;
     hundred)
         HOSTS=(bench-2-{0..99})
@@ -48,7 +49,19 @@ executable_of() {
 
 # Arguments: CASE TOOL STATUS COMMAND...
 measure() {
+    if [[ $FIGURE == profile ]]; then
+        profile "$@"
+        return
+    fi
     testbed controller "$FLEET" time "$SCRATCH/samples" "$1|$2" "${@:3}"
+}
+
+# Samples the whole machine once per millisecond, and records the program of each sample. Arguments: as for `measure`.
+profile() {
+    testbed controller perf record --quiet --all-cpus --no-buildid --no-bpf-event --event cpu-clock --count 1000000 \
+        --output "$SCRATCH/perf" -- "$FLEET" time /dev/null "$1|$2" "${@:3}"
+    { echo runs && perf script --input "$SCRATCH/perf" --fields comm; } |
+        sed -E "s/^ +| +$//g; /^(swapper|perf)/d; s/^[0-9a-f]{15}$/agent/; s/^(kworker|jbd2|ksoftirqd).*/kernel/; s/^/$1|$2\t/" >>"$SCRATCH/profile"
 }
 
 # Runs a script on the hosts, without measuring it.
@@ -147,6 +160,16 @@ figure_ten() {
     export SERVICES=10
     measure_first_runs 'ten services on one host: first run' --limit "${HOSTS[0]}" --set services=10
     measure_edits 'ten services on one host: edit' --limit "${HOSTS[0]}" --set services=10
+}
+
+figure_profile() {
+    tests/images/install.sh linux-perf
+    figure_ten
+    echo 'processor milliseconds per run, on all hosts together'
+    awk -F '\t' '$2 == "runs" { runs[$1]++; next } { samples[$0]++; samples[$1 "\tall"]++ }
+        END { for (key in samples) { split(key, parts); printf "%s\t%.0f\n", key, samples[key] / runs[parts[1]] } }' "$SCRATCH/profile" |
+        sort -t $'\t' -k 1,1 -k 3,3nr |
+        awk -F '\t' '!seen[$1]++ { printf "\n%s\n ", $1 } seen[$1] <= 10 { printf " %s %s;", $2, $3 } END { print "" }'
 }
 
 figure_peers() {
