@@ -98,10 +98,10 @@ const POSTGRES_STATEMENTS: &[Step] = &[
     Sh(r#"test $(pg "SELECT tableowner FROM pg_tables WHERE tablename = 'orders'" store) = clerk"#),
     define![
         postgres_statements("broken", "store")
-            .sql("DELETE FROM orders; SELECT mistake")
+            .sql("DROP TABLE IF EXISTS gone; DELETE FROM orders; SELECT mistake")
             .once()
     ],
-    Run("apply", 4, "mistake"),
+    Run("apply", 4, r#""mistake" does not exist"#),
     Sh("test $(pg 'SELECT count(*) FROM orders' store) = 1"),
     define![
         postgres_statements("endless", "store")
@@ -116,6 +116,41 @@ const POSTGRES_STATEMENTS: &[Step] = &[
             .once()
     ],
     Apply,
+    // Hosts store this record, so another form would repeat the statements after an upgrade.
+    Sh(r#"digest() { printf %s "$1" | sha256sum | cut -c -64; }
+        text=$(digest 'CREATE INDEX CONCURRENTLY ON orders (n)')
+        grep -rx $(digest "postgres:5432 store $text") /var/lib/mesos-iac/records"#),
+    define![
+        postgres_statements("index", "store")
+            .sql("CREATE INDEX CONCURRENTLY ON orders (n)")
+            .port(5432)
+            .once(),
+        postgres_statements("never", "store")
+            .sql("SELECT mistake")
+            .only_if("SELECT 0.00; SELECT false; SELECT false::text; SELECT NULL"),
+        postgres_statements("done", "store")
+            .sql("SELECT mistake")
+            .unless("SELECT 0.5"),
+    ],
+    Unchanged,
+    Step::Define(|cx| {
+        let table = cx.add(
+            postgres_statements("table", "store")
+                .sql("CREATE TABLE t (n int)")
+                .once(),
+        );
+        let row = postgres_statements("row", "store").sql("INSERT INTO t VALUES (1)");
+        let row = cx.add(row.unless("SELECT n FROM t").after(table));
+        cx.add(
+            postgres_statements("more", "store")
+                .sql("UPDATE t SET n = n + 1")
+                .refresh_only()
+                .rerun_on(row),
+        );
+    }),
+    Run("plan", 0, ""),
+    Apply,
+    Sh("test $(pg 'SELECT n FROM t' store) = 2"),
 ];
 
 const MYSQL_STATEMENTS: &[Step] = &[
@@ -139,6 +174,22 @@ const MYSQL_STATEMENTS: &[Step] = &[
     ],
     Apply,
     Sh("test $(my 'SELECT sum(n) FROM store.orders') = 3"),
+    Sh(r#"digest() { printf %s "$1" | sha256sum | cut -c -64; }
+        grep -rx $(digest "mysql store $(digest 'INSERT INTO orders VALUES (2)')") /var/lib/mesos-iac/records"#),
+    define![
+        mysql_statements("never", "store")
+            .sql("SELECT mistake")
+            .only_if("SELECT 0.00; SELECT NULL; SELECT b'0'")
+    ],
+    Unchanged,
+    // The server quotes 77 or 80 characters, which end inside of the secret.
+    define![
+        mysql_statements("secret", "store")
+            .sql(Content::text("x".repeat(74)).and(Content::secret(password().source().clone())))
+            .once()
+    ],
+    Run("apply", 4, "SQL syntax"),
+    Step::Lacks("xhun"),
 ];
 
 pub(super) const DEBIAN: &[Story] = &[

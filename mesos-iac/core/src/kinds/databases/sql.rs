@@ -126,8 +126,14 @@ impl Client {
         }
         // Report only one line, because some clients also print the statement, which may contain a password hash.
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let is_error = |line: &&str| line.starts_with("ERROR") || line.starts_with("psql:");
-        let line = stderr.lines().find(is_error).or_else(|| stderr.lines().last());
+        // In a script, notices have the same prefix as the error that ends it.
+        let is_from_script = |line: &&str| line.starts_with("psql:<stdin>:");
+        let is_error = |line: &&str| line.starts_with("ERROR") || line.starts_with("psql:") && !is_from_script(line);
+        let line = stderr
+            .lines()
+            .find(is_error)
+            .or_else(|| stderr.lines().rfind(is_from_script))
+            .or_else(|| stderr.lines().last());
         let mut reason = line.map_or_else(|| output.ended.to_string(), str::to_owned);
         // PostgreSQL names the objects in the way in its `DETAIL`, one on each line.
         let details = stderr.split_once("\nDETAIL:").unwrap_or_default().1.lines();

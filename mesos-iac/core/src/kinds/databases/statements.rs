@@ -283,7 +283,7 @@ impl SqlStatements {
                 .query(system, &format!("{}{query}", self.set_role()))?;
             Ok(rows
                 .find_all(&[])
-                .any(|[value]| !["", "f", "false", "NULL"].contains(&value) && value.parse() != Ok(0.0_f64)))
+                .any(|[value]| !["", "f", "false", "NULL", r"\0"].contains(&value) && value.parse() != Ok(0.0_f64)))
         };
         match &self.condition {
             When::Unless(query) => holds(query).map(|holds| !holds),
@@ -295,11 +295,23 @@ impl SqlStatements {
         }
     }
 
+    /// Cuts the error of secret statements at its first quotation. Servers shorten what they quote, and a part of a
+    /// secret would not be recognized later.
+    fn hide_quoted_text(&self, error: Error) -> Error {
+        match (&self.script, error.to_string().split_once(['\'', '"'])) {
+            (Script::Text(text), Some((start, _))) if text.is_secret() && start.contains("ERROR") => {
+                Error::message(format!("{start}… (the statements contain a secret)"))
+            }
+            _ => error,
+        }
+    }
+
     fn run(&self, system: &dyn System) -> Result<()> {
         let script = self.read_script(system)?;
         let text = script.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&script);
         self.client(system, self.has_transaction)?
-            .execute_script(system, [self.set_role().as_bytes(), text].concat())?;
+            .execute_script(system, [self.set_role().as_bytes(), text].concat())
+            .map_err(|error| self.hide_quoted_text(error))?;
         if self.condition == When::Changed {
             return write_record(self, &self.describe_run(&script), system);
         }
