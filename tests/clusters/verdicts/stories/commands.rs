@@ -99,4 +99,42 @@ pub(super) const STORIES: &[Story] = &[
             Sh("systemctl show -P MainPID cron | not cmp -s - /run/pid"),
         ],
     ),
+    (
+        "patterns_match_empty_output",
+        &[
+            define![command(["true"]).changed_unless_output("^$")],
+            Run("apply --detailed-exitcode", 0, ""),
+            define![command(["echo", "a"]).changed_unless_output("^$")],
+            Run("apply --detailed-exitcode", 2, ""),
+            define![command(["true"]).fail_if_output(r"\A\Z").on_every_apply()],
+            Run("apply", 4, "its output matches"),
+        ],
+    ),
+    (
+        "patterns_search_all_of_a_long_output",
+        &[
+            define![
+                script("long", "echo ERROR; seq 50000")
+                    .fail_if_output("^ERROR")
+                    .on_every_apply()
+            ],
+            Run("apply", 4, "its output matches"),
+            define![script("huge", "head -c 17M /dev/zero").changed_if_output("a")],
+            Run("apply", 4, "at most 16 MiB"),
+        ],
+    ),
+    (
+        "reports_name_the_script",
+        &[
+            define![script("broken", "exit 3").on_every_apply()],
+            Run("plan", 0, "script broken"),
+            Run("apply", 4, "`script broken`"),
+            define![
+                script("slow", "sleep 60")
+                    .time_out(std::time::Duration::from_secs(1))
+                    .on_every_apply()
+            ],
+            Run("apply", 4, "`script slow`"),
+        ],
+    ),
 ];

@@ -1,5 +1,5 @@
 use super::guard::{Argument, CommandInputSources, CommandInputs, Guard, IntoGuard};
-use super::verdicts::Verdicts;
+use super::verdicts::{MAX_JUDGED_BYTES, Verdicts};
 use crate::kinds::prelude::*;
 use crate::model::Rerun;
 use std::collections::BTreeMap;
@@ -8,6 +8,9 @@ use std::time::Duration;
 
 /// Maximum number of lines that an error message quotes from a command's standard error.
 const MAX_ERROR_LINES: usize = 10;
+
+/// Starts a [`script`]. Reading the first line on the host also works for templates, and needs no executable file.
+const LAUNCHER: &str = r#"f=$1; shift; IFS= read -r l <"$f"; case $l in '#!'*) set -f; exec ${l#??} "$f" "$@";; esac; exec sh -eu "$f" "$@""#;
 
 /// A command with the guards that decide whether it runs; see [`command()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -176,8 +179,13 @@ impl<State> CommandBuilder<State> {
 
     /// Passes content, which may contain secrets, to the command in a temporary file. Only the user who runs the
     /// command can read the file. The file's path replaces `{}` in the arguments:
-    /// `command(["mysql", "--defaults-extra-file={}"]).input_file(login)`.
+    /// `command(["mysql", "--defaults-extra-file={}"]).input_file(login)`. A script has no such file.
     pub fn input_file(mut self, content: impl IntoContent) -> Self {
+        if self.words.iter().any(|word| word == LAUNCHER) {
+            let problem =
+                "invalid script: `.input_file(…)` would replace its text; use `.input(…)` or `.private_variable(…)`";
+            self.deferred_error.catch(Err::<(), _>(Error::message(problem)));
+        }
         self.private.file = Some(content.into_content());
         self
     }
@@ -386,6 +394,11 @@ impl Declare for CommandBuilder<Complete> {
             (_, false) if !self.verdicts.changes.is_empty() => {
                 return invalid("`.not_a_change()` contradicts a change by output");
             }
+            _ if !self.verdicts.changes.is_empty() && (self.refresh_only || self.creates.is_some()) => {
+                return invalid(
+                    "a change by output runs it in every `apply`, which contradicts `.creates(…)` and `.refresh_only()`",
+                );
+            }
             (true, _) if self.refresh_only || self.creates.is_some() => {
                 return invalid("`.on_every_apply()` contradicts `.creates(…)` and `.refresh_only()`");
             }
@@ -429,6 +442,15 @@ impl Command {
         self.unless.is_some() || self.only_if.is_some()
     }
 
+    /// Returns the command line for reports, which name a script instead of its launcher.
+    fn shown_command(&self) -> CommandLine {
+        let command = &self.invocation.command;
+        match CommandLine::new(["script", self.name.as_str()]) {
+            Ok(script) if command.arguments().iter().any(|word| word == LAUNCHER) => script,
+            _ => command.clone(),
+        }
+    }
+
     /// Returns whether all guards allow the command to run.
     fn should_run(&self, system: &dyn ReadSystem) -> Result<bool> {
         if let Some(path) = &self.creates
@@ -449,7 +471,7 @@ impl Command {
 
     /// Builds the error for a failed command, including the last lines of its standard error.
     fn failure_error(&self, output: &Output, system: &dyn ReadSystem) -> Error {
-        let command = &self.invocation.command;
+        let command = self.shown_command();
         let stderr = system.redacted(String::from_utf8_lossy(&output.stderr).into_owned());
         let lines: Vec<&str> = stderr.lines().filter(|line| !line.trim().is_empty()).collect();
         if lines.len() > 1 {
@@ -459,7 +481,7 @@ impl Command {
             return Error::message(format!("`{command}` failed: {}\n{}", output.ended, end.join("\n")));
         }
         Error::System(SystemError::Tool {
-            command: command.clone(),
+            command,
             ended: output.ended,
             stderr,
         })
@@ -469,16 +491,25 @@ impl Command {
     fn run(&self, system: &dyn System) -> Result<bool> {
         let data = self.private.reveal(system)?;
         let output = match data.is_empty() {
-            true => system.run(&self.invocation)?,
-            false => system.run_with(&self.invocation, &data)?,
+            _ if self.verdicts.has_patterns() => system.run_and_capture(&self.invocation, &data, MAX_JUDGED_BYTES + 1),
+            true => system.run(&self.invocation),
+            false => system.run_with(&self.invocation, &data),
         };
+        let output = output.map_err(|mut error| {
+            if let SystemError::TimedOut { command, .. } | SystemError::Start { command, .. } = &mut error
+                && command.arguments().iter().any(|word| word == LAUNCHER)
+            {
+                *command = self.shown_command();
+            }
+            error
+        })?;
         if !self.verdicts.accepts(output.ended) {
             return Err(self.failure_error(&output, system));
         }
         let is_change = self
             .verdicts
             .judge(&output, system)
-            .map_err(|reason| Error::message(format!("`{}` failed: {reason}", self.invocation.command)))?;
+            .map_err(|reason| Error::message(format!("`{}` failed: {reason}", self.shown_command())))?;
         if let Some(path) = &self.creates
             && system.entry(path)?.is_none()
         {
@@ -498,12 +529,12 @@ impl Converge for Command {
         if !system.runs_commands() {
             return Err(SystemError::Unknowable {
                 system: "a system that runs no commands".into(),
-                what: format!("the effect of `{}`", self.invocation.command),
+                what: format!("the effect of `{}`", self.shown_command()),
             }
             .into());
         }
         let mut diff = Diff::new();
-        diff.push("runs", Shown::Absent, self.private.describe(&self.invocation.command));
+        diff.push("runs", Shown::Absent, self.private.describe(&self.shown_command()));
         if self.every_apply.is_some() {
             diff.push("when", Shown::Absent, "on every apply");
         }
@@ -596,9 +627,7 @@ impl Converge for Command {
 /// ```
 #[reference]
 pub fn script(name: impl Into<String>, text: impl IntoContent) -> CommandBuilder<Incomplete> {
-    // Reading the first line on the host also works for templates, and for a temporary directory with `noexec`.
-    const LAUNCHER: &str = r#"f=$1; shift; IFS= read -r l <"$f"; case $l in '#!'*) set -f; exec ${l#??} "$f" "$@";; esac; exec sh -eu "$f" "$@""#;
-    command(["sh", "-c", LAUNCHER, "script", "{}"])
-        .name(name)
-        .input_file(text)
+    let mut builder = command(["sh", "-c", LAUNCHER, "script", "{}"]).name(name);
+    builder.private.file = Some(text.into_content());
+    builder
 }

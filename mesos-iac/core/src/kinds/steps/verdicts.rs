@@ -4,6 +4,9 @@ use crate::kinds::downloads::curl::format_error_suffix;
 use crate::kinds::prelude::*;
 use mesos_iac_jinja::compile_pattern;
 
+/// Maximum size of each output stream that patterns search.
+pub(super) const MAX_JUDGED_BYTES: usize = 16 << 20;
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Verdicts {
@@ -20,6 +23,10 @@ pub(super) struct Verdicts {
 impl Verdicts {
     pub(super) fn is_default(&self) -> bool {
         *self == Self::default()
+    }
+
+    pub(super) const fn has_patterns(&self) -> bool {
+        !(self.failures.is_empty() && self.requirements.is_empty() && self.changes.is_empty())
     }
 
     pub(super) fn validate(&self) -> std::result::Result<(), String> {
@@ -47,6 +54,9 @@ impl Verdicts {
     /// # Errors
     /// The output shows a failure.
     pub(super) fn judge(&self, output: &Output, system: &dyn ReadSystem) -> std::result::Result<bool, String> {
+        if self.has_patterns() && output.stdout.len().max(output.stderr.len()) > MAX_JUDGED_BYTES {
+            return Err("its output is too long for patterns: expected at most 16 MiB; make it print less".to_owned());
+        }
         let streams = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         // Secrets are hidden before the text is cut, because a part of a secret would not be recognized.
         let text = streams.join("\n");

@@ -999,6 +999,16 @@ pub trait System: ReadSystem {
     /// The command can't be started or times out.
     fn run(&self, invocation: &Invocation) -> Result<Output>;
 
+    /// Runs a command as [`System::run_with`] does, but keeps the last `limit` bytes of each output stream.
+    #[doc(hidden)]
+    fn run_and_capture(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
+        let _ = limit;
+        match data.is_empty() {
+            true => self.run(invocation),
+            false => self.run_with(invocation, data),
+        }
+    }
+
     /// Runs a command with private data, such as a password, and returns its exit status and output.
     ///
     /// # Errors

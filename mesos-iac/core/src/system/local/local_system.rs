@@ -757,6 +757,11 @@ impl System for LocalSystem {
         self.run_with(invocation, &PrivateData::default())
     }
 
+    fn run_and_capture(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
+        self.has_unflushed_commands.store(true, Ordering::Relaxed);
+        self.execute_with_output_limit(invocation, data, Some(limit))
+    }
+
     fn run_with(&self, invocation: &Invocation, data: &PrivateData) -> Result<Output> {
         self.has_unflushed_commands.store(true, Ordering::Relaxed);
         self.execute(invocation, data)
