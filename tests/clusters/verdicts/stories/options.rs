@@ -147,4 +147,16 @@ assert dict(ini["main"]) == {"host": "a", "port": "80"} and ini["other"].getbool
         Apply,
         Sh("gpg --show-keys /srv/k.gpg | grep 'Debian Stable Release Key (12/bookworm)'"),
     ]),
+    ("yaml_library_reads_unusual_settings", &[
+        Sh(r"packages python3-yaml; printf '\357\273\277a: !secret x\r\n' >/srv/b.yml"),
+        define![yaml_settings("/srv/b.yml", json!({ "a": "x", "small": 1e-7, "large": 1e21, "on": "\u{85}\u{7f}" }))],
+        Apply,
+        Sh(r#"python3 -c 'import yaml
+assert yaml.safe_load(open("/srv/b.yml", "rb")) == {"a": "x", "small": 1e-7, "large": 1e21, "on": "\x85\x7f"}'"#),
+    ]),
+    ("settings_with_a_removal_create_their_file", &[
+        define![ini_settings("/srv/new.ini", json!({ "main": { "old": null, "port": 80 } })).each(mesos_iac::kinds::IniSettingBuilder::create)],
+        Apply,
+        Sh("grep -x 'port = 80' /srv/new.ini; not grep old /srv/new.ini"),
+    ]),
 ];

@@ -102,6 +102,32 @@ fn nest(keys: &[String], value: &Json) -> Json {
         .fold(value.clone(), |inner, key| json!({ key: inner }))
 }
 
+/// Returns whether JSON allows the character in text, but YAML rejects it or reads it as a line break.
+const fn is_special_in_yaml(c: char) -> bool {
+    matches!(
+        c,
+        '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
+    )
+}
+
+fn escape_for_yaml(c: char) -> String {
+    match is_special_in_yaml(c) {
+        true => format!("\\u{:04x}", u32::from(c)),
+        false => c.to_string(),
+    }
+}
+
+/// Returns JSON in a form that the YAML parser accepts, with every value at its position.
+fn mask_json(text: &str) -> String {
+    let mask = |byte: u8| match byte {
+        b'\t' | b'\r' | b'\n' => ' ',
+        0x7f.. => '_',
+        _ => char::from(byte),
+    };
+    // The parser rejects the escapes of surrogates.
+    text.replace("\\u", "__").bytes().map(mask).collect()
+}
+
 /// Writes a value in YAML's flow style. Text has quotes unless YAML 1.1 and 1.2 both read it as text.
 fn yaml_inline(value: &Json) -> String {
     let is_plain = |text: &str| {
@@ -112,6 +138,16 @@ fn yaml_inline(value: &Json) -> String {
     };
     match value {
         Json::String(text) if is_plain(text) => text.clone(),
+        Json::String(_) => value.to_string().chars().map(escape_for_yaml).collect(),
+        // YAML 1.1 reads an exponent only after a dot, and with a sign.
+        Json::Number(number) => match number.to_string().split_once('e') {
+            Some((digits, exponent)) => {
+                let fraction = if digits.contains('.') { "" } else { ".0" };
+                let sign = if exponent.starts_with(['+', '-']) { "" } else { "+" };
+                format!("{digits}{fraction}e{sign}{exponent}")
+            }
+            None => number.to_string(),
+        },
         Json::Array(items) => format!("[{}]", items.iter().map(yaml_inline).collect::<Vec<_>>().join(", ")),
         Json::Object(map) => {
             let entries = map
@@ -143,7 +179,7 @@ impl Format {
         let data = match self {
             Self::Json if text.trim().is_empty() => Json::Null,
             Self::Json => serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?,
-            Self::Yaml => mesos_iac_jinja::yaml::parse(text)?,
+            Self::Yaml => super::yaml_data::parse(text)?,
         };
         Ok(if data.is_null() { json!({}) } else { data })
     }
@@ -166,9 +202,9 @@ impl Format {
         if intended == old {
             return Ok(None);
         }
-        // Without a final line break, the parser panics in a block scalar. It also rejects the escapes of surrogates.
+        // Without a final line break, the parser panics in a block scalar.
         let readable = match self {
-            Self::Json => text.replace("\\u", "__").replace('\t', " ") + "\n",
+            Self::Json => mask_json(text) + "\n",
             Self::Yaml => format!("{text}\n"),
         };
         let mut parser = Parser::new();
@@ -229,8 +265,10 @@ impl Format {
 
     fn insertion(self, text: &str, map: &Node, key: &str, value: &Json) -> (Range<usize>, String) {
         let Some((last_key, last)) = map.entries.as_ref().and_then(|entries| entries.last()) else {
+            // A tag or an anchor before the bracket stays.
+            let start = map.range.start + text[map.range.clone()].find('{').unwrap_or(0);
             return (
-                map.range.clone(),
+                start..map.range.end,
                 self.inline(&json!({ key: value }), Some(indentation(text, map.range.start))),
             );
         };
@@ -333,9 +371,48 @@ mod tests {
         assert!(error.contains("alias"), "{error}");
     }
 
+    #[test]
+    fn unusual_yaml_gets_the_declared_value() {
+        for (text, key, value, expected) in [
+            ("a: !secret x\n", "a", json!("x"), "a: x\n"),
+            ("a: !set [1]\n", "a", json!([1]), "a: [1]\n"),
+            ("a: !!str 1\n", "a", json!("1"), "a: !!str 1\n"),
+            ("a: !!float 1\n", "a", json!(1), "a: 1\n"),
+            ("a: !t\n  b: !u 1\n", "a.c", json!(2), "a: !t\n  b: !u 1\n  c: 2\n"),
+            ("a: !t {}\n", "a.c", json!(2), "a: !t {c: 2}\n"),
+            ("a: .inf\n", "a", Json::Null, "a: null\n"),
+            ("on:\n  a: 1\n", "on.a", json!(2), "on:\n  a: 2\n"),
+            (
+                "",
+                "a",
+                json!([1e-7, 1e21, 1.5e300]),
+                "a: [1.0e-7, 1.0e+21, 1.5e+300]\n",
+            ),
+            (
+                "a: &x {k: 1}\nb:\n  <<: *x\n",
+                "b.k",
+                json!(2),
+                "a: &x {k: 1}\nb:\n  <<: *x\n  k: 2\n",
+            ),
+        ] {
+            assert_eq!(change(Format::Yaml, text, key, Some(value)).as_deref(), Ok(expected));
+        }
+        assert_eq!(change(Format::Yaml, "no: 1\na: 1\n", "no", None).unwrap(), "a: 1\n");
+        let error = change(Format::Yaml, "a: !include\n", "a.b", Some(json!(1))).unwrap_err();
+        assert!(error.contains("no map"), "{error}");
+    }
+
+    #[test]
+    fn json_may_break_the_line_after_a_key() {
+        assert_eq!(
+            change(Format::Json, "{\"a\"\n:1}", "a", Some(json!(2))).unwrap(),
+            "{\"a\"\n:2}"
+        );
+    }
+
     proptest! {
         #[test]
-        fn any_text_stays_text(steps in prop::collection::vec(("[ab]\\.[ab]|[a-c1-2 :#é]{3}", prop::option::of(any::<String>())), 1..6)) {
+        fn any_text_stays_text(steps in prop::collection::vec(("[ab]\\.[ab]|[a-c1-2 :#é]{3}", prop::option::of(r"(\PC|[\x00-\xa0\u{2028}\u{feff}\u{ffff}])*")), 1..6)) {
             for format in [Format::Json, Format::Yaml] {
                 let mut text = String::new();
                 for (key, value) in &steps {

@@ -3,6 +3,7 @@ use super::edit::{Edit, EditOptions, Rule, create_method, verify_method};
 use super::text::Lines;
 use crate::kinds::prelude::*;
 use crate::words::SECRET_FIELD;
+use minijinja::value::{Serde, Value, ValueKind};
 use serde_json::Value as Json;
 
 /// Builder for one key of a JSON or YAML file.
@@ -52,6 +53,28 @@ fn split_key(key: &str) -> Vec<String> {
     }
 }
 
+/// Converts a value to JSON. Rejects the numbers that JSON lacks, which would become `null`.
+pub(super) fn serialize_setting(value: &impl Serialize) -> Result<Json> {
+    fn is_finite(value: &Value) -> bool {
+        let items = || value.try_iter().into_iter().flatten();
+        match value.kind() {
+            ValueKind::Number => f64::try_from(value.clone()).ok().is_none_or(f64::is_finite),
+            ValueKind::Map => items()
+                .filter_map(|key| value.get_item(&key).ok())
+                .all(|item| is_finite(&item)),
+            ValueKind::Seq => items().all(|item| is_finite(&item)),
+            _ => true,
+        }
+    }
+    let json = crate::model::template_value("value", value)?;
+    match is_finite(&Value::from(Serde(value))) {
+        true => Ok(json),
+        false => Err(Error::message(
+            "invalid setting: a number is NaN or infinite; expected a finite number",
+        )),
+    }
+}
+
 /// Returns the secret or observed value that `json` stands for.
 pub(super) fn as_reference(json: &Json) -> Option<Content> {
     json.get(SECRET_FIELD)?;
@@ -79,7 +102,7 @@ impl DocumentSettingBuilder {
         let json = self
             .options
             .deferred_error
-            .catch(crate::model::template_value("value", &value))
+            .catch(serialize_setting(&value))
             .unwrap_or_default();
         let parsed = json.get(crate::model::PARSED_FIELD).and_then(as_reference);
         if let Some(text) = as_reference(&json) {

@@ -111,7 +111,7 @@ impl EditOptions {
 
     pub(in crate::kinds) fn build(self, part: &str, rule: Rule, content: Option<Content>) -> Result<Edit> {
         // A set of settings applies `.create()` to all of them, also to those that remove a key.
-        if self.absent && self.create && !matches!(rule, Rule::Document(_)) {
+        if self.absent && self.create && !matches!(rule, Rule::Document(_) | Rule::Setting(_)) {
             return Err(Error::message(
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));

@@ -10,6 +10,7 @@ mod line;
 mod replacement;
 mod setting_set;
 pub(super) mod text;
+mod yaml_data;
 
 pub use block::{BlockBuilder, block};
 pub use document_setting::{DocumentSettingBuilder, json_setting, yaml_setting};

@@ -1,8 +1,8 @@
 use super::document::Format;
-use super::document_setting::{DocumentSettingBuilder, as_reference};
+use super::document_setting::{DocumentSettingBuilder, as_reference, serialize_setting};
 use super::{IniSettingBuilder, ini_setting};
 use crate::kinds::prelude::*;
-use crate::model::{Add, Cx, Handle, PARSED_FIELD, Parts, template_value};
+use crate::model::{Add, Cx, Handle, PARSED_FIELD, Parts};
 use crate::words::Location;
 use serde_json::Value as Json;
 
@@ -101,7 +101,7 @@ fn leaves(values: &impl Serialize) -> Result<Vec<(Vec<String>, Json)>> {
         }
     }
     let mut found = Vec::new();
-    collect(Vec::new(), template_value("values", values)?, &mut found);
+    collect(Vec::new(), serialize_setting(values)?, &mut found);
     match found.iter().any(|(keys, _)| keys.is_empty()) {
         true => Err(Error::message("invalid settings: expected a map or a struct")),
         false => Ok(found),
