@@ -24,6 +24,8 @@ fn wrong_options_of_commands_are_explained() {
         command(["a"]).changed_if_output("a").not_a_change() => "contradicts a change by output";
         command(["a"]).changed_unless_output("*") => "invalid pattern";
         command(["a"]).unless(command(["b"]).accept_statuses([2])) => "invalid guard";
+        command(["a"]).changed_if_output("a").refresh_only() => "a change by output runs it in every `apply`";
+        script("a", "true").input_file("b").on_every_apply() => "would replace its text";
         trigger("a") => "either `.revision(…)` or `.on_every_apply()`";
     }
 }
@@ -46,6 +48,9 @@ fn wrong_options_of_files_are_explained() {
         json_setting("/a", "a..b").value(1) => "names with dots between them";
         yaml_setting("/a", "a") => "exactly one of `.value(…)` and `.absent()`";
         json_setting("/a", "a").value([Secret::<String>::from_env("A")]) => "give each its own key";
+        yaml_setting("/a", "a").value(f64::NAN) => "expected a finite number";
+        json_setting("/a", "a").value((1, [f32::INFINITY])) => "expected a finite number";
+        ini_settings("/a", BTreeMap::from([("a", Some(f64::NAN))])) => "expected a finite number";
         yaml_settings("/a", 5) => "expected a map or a struct";
         ini_settings("/a", BTreeMap::from([("a", [1])])) => "in at most one section";
     }
@@ -62,6 +67,7 @@ fn wrong_options_of_software_are_explained() {
         git_checkout("/a", "/b").bare().branch("main") => "invalid bare repository";
         git_checkout("/a", "/b").separate_git_directory("c") => "absolute";
         postgres_statements("a", "b").sql("SELECT 1") => "one of `.unless(…)`";
+        git_checkout("/a", "/b").separate_git_directory("/a") => "beside the checkout";
         postgres_statements("a", "b").once() => "either `.sql(…)` or `.from_file(…)`";
         mysql_statements("a", "b").sql("SELECT 1").once().role("c") => "applies only to PostgreSQL";
     }

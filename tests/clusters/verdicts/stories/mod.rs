@@ -12,6 +12,7 @@ mod access;
 mod commands;
 mod containers;
 mod databases;
+mod existing_data;
 mod files;
 mod network;
 mod options;
@@ -60,6 +61,7 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("services", services::STORIES),
     ("commands", commands::STORIES),
     ("options", options::STORIES),
+    ("existing_data", existing_data::STORIES),
 ];
 
 /// Returns the definition that is in force at a step.

@@ -69,7 +69,7 @@ impl SshKeyPair {
             .join(" ");
         if !is_valid {
             return Err(Error::message(format!(
-                "invalid SSH key {}: expected a private key without a passphrase; repair the file or move it away",
+                "invalid SSH key {}: expected a private key without a passphrase; repair the file, or move it away with its public key",
                 self.path
             )));
         }
@@ -77,7 +77,7 @@ impl SshKeyPair {
             let (_, text) = test_content(system, &["ssh-keygen", "-l", "-f", "{}"], format!("{public}\n").into())?;
             if !text.starts_with(&format!("{bits} ")) || !text.contains(&format!("({})", name.to_uppercase())) {
                 return Err(Error::message(format!(
-                    "cannot change the SSH key {}: expected {name} with {bits} bits; move it away to get a new key",
+                    "cannot change the SSH key {}: expected {name} with {bits} bits; move it away with its public key to get a new key",
                     self.path
                 )));
             }
@@ -129,6 +129,12 @@ impl Converge for SshKeyPair {
             system.entry(&system.resolve(&self.public_path()?)?)?,
         );
         let mut diff = Diff::new();
+        if private.is_none() && public.is_some() {
+            return Err(Error::message(format!(
+                "cannot generate the SSH key {0}: {0}.pub exists, and would be lost; restore its private key, or move it away",
+                self.path
+            )));
+        }
         if private.is_none() {
             diff.push(
                 "key",

@@ -333,6 +333,22 @@ impl GitCheckout {
         Ok(system.entry(&self.path.join(".git")?)?.is_some())
     }
 
+    /// Fails if a new checkout would take over the content of its separate directory, such as another repository.
+    fn require_empty_git_directory(&self, system: &dyn ReadSystem) -> Result<()> {
+        if let Some(directory) = &self.options.git_directory
+            && !self.is_repository(system)?
+            && system
+                .list(&system.resolve(directory)?)?
+                .is_some_and(|names| !names.is_empty())
+        {
+            return Err(Error::message(format!(
+                "cannot clone into {}: its Git directory {directory} has other content; move that away",
+                self.path
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns the commit that is checked out, or `None` if the directory is not a repository or has no commit yet.
     fn head(&self, system: &dyn ReadSystem) -> Result<Option<Head>> {
         if !self.is_repository(system)? {
@@ -598,6 +614,15 @@ impl Converge for GitCheckout {
             depth,
             ..
         } = &self.options;
+        if let Some(directory) = git_directory {
+            let is_apart = !directory.is_within(&self.path) && !self.path.is_within(directory);
+            require_valid(
+                is_apart,
+                "Git directory",
+                directory.as_str(),
+                "a path beside the checkout",
+            )?;
+        }
         let needs_work_tree = *submodules
             || *verifies_signature
             || git_directory.is_some()
@@ -642,6 +667,7 @@ impl Converge for GitCheckout {
                     self.path
                 )));
             }
+            self.require_empty_git_directory(system)?;
             diff.push("commit", Shown::Absent, self.describe_revision());
             diff.push("origin", Shown::Absent, self.url.as_str());
             return Ok(diff.into());
@@ -691,6 +717,9 @@ impl Converge for GitCheckout {
         }
         if !self.is_repository(system)? {
             self.tool.create_directory(system, &self.path)?;
+            if let Some(directory) = &self.options.git_directory {
+                self.tool.create_directory(system, directory)?;
+            }
             let separate = self
                 .options
                 .git_directory

@@ -1,4 +1,4 @@
-use crate::kinds::files::file::{File, path_digest, resolve_location};
+use crate::kinds::files::file::{File, resolve_location};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::prelude::*;
 use crate::model::list_tree;
@@ -91,9 +91,61 @@ impl PackedArchive {
         if text.is_empty() {
             Err(missing_path_error(self.source()?, system))
         } else {
-            Ok(text)
+            Ok(text + self.source()?.file_name())
         }
     }
+
+    /// Writes the archive to `draft`. If the source is a symbolic link, packs its target under the name of the link.
+    fn pack(&self, draft: &AbsPath, system: &dyn System) -> Result<()> {
+        let (declared, real) = (self.source()?, system.resolve(self.source()?)?);
+        let is_directory = |path: &AbsPath| {
+            system
+                .entry(path)
+                .map(|entry| entry.is_some_and(|entry| entry.kind == PathKind::Directory))
+        };
+        let (name, argument);
+        let (words, top) = match self.compression()? {
+            "" => {
+                // `zip` follows a link to a directory if a slash comes after it, and reads its input for the name `-`.
+                let is_tree = is_directory(&real)?;
+                let slash = if is_tree && !is_directory(declared)? { "/" } else { "" };
+                name = format!("./{}{slash}", declared.file_name());
+                let mut words = vec!["zip", "--quiet", "--recurse-paths", "--no-wild"];
+                words.extend(is_tree.then_some("--symlinks"));
+                words.extend([draft.as_str(), name.as_str()]);
+                (words, declared)
+            }
+            option => {
+                name = declared
+                    .file_name()
+                    .replace('\\', r"\\")
+                    .replace('&', r"\&")
+                    .replace(',', r"\,");
+                argument = format!("--transform=s,^[^/]*,{name},S");
+                let mut words = vec!["tar", "--create", "--force-local", "--no-unquote", option];
+                words.extend([argument.as_str(), "--file", draft.as_str(), "--", real.file_name()]);
+                (words, &real)
+            }
+        };
+        let invocation = invoke(words.iter().copied())?.directory(top.parent().unwrap_or_else(AbsPath::root));
+        stdout_or_error(&words[..1], system.run(&invocation)?).map(drop)
+    }
+
+    /// Copies `draft` to the path, and records it as the archive of the source that `described` stands for.
+    fn place(&self, draft: &AbsPath, described: &str, system: &dyn System) -> Result<()> {
+        let (old, new) = (content_digest(&self.path, system)?, content_digest(draft, system)?);
+        // If this run ends early, the path has one of the two archives.
+        write_records(self, &[&old, &new], system)?;
+        system.copy_file(draft, &self.path, &self.attributes())?;
+        write_records(self, &[&new, described], system)
+    }
+}
+
+fn content_digest(path: &AbsPath, system: &dyn ReadSystem) -> Result<String> {
+    Ok(system
+        .digest(path)?
+        .map(|digest| digest.to_string())
+        .unwrap_or_default())
 }
 
 impl Converge for PackedArchive {
@@ -117,17 +169,21 @@ impl Converge for PackedArchive {
             return Err(unknowable_error(format!("the archive of {}", self.source()?)));
         }
         let (entry, mut diff) = (system.entry(&self.path)?, Diff::new());
-        let state = self.describe_source(system)? + &path_digest(system, &self.path)?;
-        match (&entry, has_record(self, &state, system)?) {
-            (None, _) => diff.push("content", Shown::Absent, self.source()?.as_str()),
-            (Some(entry), is_current) if entry.kind != PathKind::File || is_current.is_none() => {
+        let described = self.describe_source(system)?;
+        let is_recorded = |text: &str| has_record(self, text, system).map(|found| found == Some(true));
+        match &entry {
+            None => diff.push("content", Shown::Absent, self.source()?.as_str()),
+            Some(entry) if entry.kind != PathKind::File || !is_recorded(&content_digest(&self.path, system)?)? => {
                 return Err(Error::message(format!(
-                    "cannot pack {}: no run has written the path, so its content would be lost; move it away",
+                    "cannot pack {}: no run has written this file, so its content would be lost; move it away",
                     self.path
                 )));
             }
-            (_, Some(false)) => diff.push("content", "outdated", self.source()?.as_str()),
-            _ => {}
+            Some(_) if !is_recorded(&described)? => diff.push("content", "outdated", self.source()?.as_str()),
+            Some(_) => {}
+        }
+        if diff.has("content") {
+            system.require_changeable(&self.path, PathChange::Write)?;
         }
         compare_attributes(&mut diff, entry.as_ref(), &self.attributes(), system)?;
         Ok(diff.into())
@@ -138,7 +194,7 @@ impl Converge for PackedArchive {
             return Ok(system.set_attributes(&self.path, &self.attributes())?);
         }
         // The description comes first, so that the next run notices a change during the packing.
-        let (described, source) = (self.describe_source(system)?, system.resolve(self.source()?)?);
+        let described = self.describe_source(system)?;
         let directory = AbsPath::new(WORK_DIRECTORY)?;
         if !exists(system, &directory)? {
             system.create_directory(
@@ -151,39 +207,11 @@ impl Converge for PackedArchive {
         }
         let draft = directory.join(&format!("{}.archive", Sha256Digest::of(self.path.as_str().as_bytes())))?;
         system.remove(&draft)?;
-        let name = source.file_name();
-        let words = match self.compression()? {
-            "" => vec![
-                "zip",
-                "--quiet",
-                "--recurse-paths",
-                "--symlinks",
-                "--no-wild",
-                draft.as_str(),
-                "--",
-                name,
-            ],
-            option => vec![
-                "tar",
-                "--create",
-                "--force-local",
-                "--no-unquote",
-                option,
-                "--file",
-                draft.as_str(),
-                "--",
-                name,
-            ],
-        };
-        let output =
-            system.run(&invoke(words.iter().copied())?.directory(source.parent().unwrap_or_else(AbsPath::root)))?;
-        // The first record marks the path as written by a run, in case this run ends early.
-        let placed = stdout_or_error(&words, output)
-            .and_then(|_| write_record(self, "", system))
-            .and_then(|()| Ok(system.copy_file(&draft, &self.path, &self.attributes())?));
+        let placed = self
+            .pack(&draft, system)
+            .and_then(|()| self.place(&draft, &described, system));
         system.remove(&draft)?;
-        placed?;
-        write_record(self, &(described + &path_digest(system, &self.path)?), system)
+        placed
     }
 
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
@@ -207,11 +235,11 @@ impl Converge for PackedArchive {
     }
 
     fn programs(&self) -> Vec<&str> {
-        vec![if self.compression().is_ok_and(str::is_empty) {
-            "zip"
-        } else {
-            "tar"
-        }]
+        match self.compression() {
+            Ok("") => vec!["zip"],
+            Ok("--no-auto-compress") | Err(_) => vec!["tar"],
+            Ok(option) => vec!["tar", option.trim_start_matches('-')],
+        }
     }
 
     fn effects(&self) -> Effects {

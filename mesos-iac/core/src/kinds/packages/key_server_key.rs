@@ -114,6 +114,16 @@ impl Converge for KeyServerKey {
             if system.is_simulated() {
                 return Err(unknowable_error(format!("the response of {}", self.server)));
             }
+            // A single key is the one before a rotation.
+            if current
+                .as_ref()
+                .is_some_and(|keyring| primary_fingerprints(keyring).is_none_or(|keys| keys.len() > 1))
+            {
+                return Err(Error::message(format!(
+                    "cannot write the keyring {}: it has other content than one key, which would be lost; give the key its own file",
+                    self.path
+                )));
+            }
             diff.push("key", current.map(|_| "other"), self.fingerprint.as_str());
             system.require_changeable(&self.path, PathChange::Write)?;
         }

@@ -8,20 +8,25 @@ fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("/var/lib/mesos-iac/records/{name}"))?)
 }
 
-/// Returns whether the record of a resource is `text`, or `None` if the resource has no record.
+/// Returns whether the record of a resource has `text`, or `None` if the resource has no record.
 pub(in crate::kinds) fn has_record(
     resource: &dyn Resource,
     text: &str,
     system: &dyn ReadSystem,
 ) -> Result<Option<bool>> {
-    Ok(system
-        .read(&record_path(resource)?)?
-        .map(|record| record == hex(&Sha256::digest(text)).as_bytes()))
+    let digest = hex(&Sha256::digest(text));
+    Ok(read_text(system, record_path(resource)?)?.map(|record| record.lines().any(|line| line == digest)))
 }
 
 /// Sets the record of a resource. Only a digest is stored, because the text may hold a token.
 pub(in crate::kinds) fn write_record(resource: &dyn Resource, text: &str, system: &dyn System) -> Result<()> {
+    write_records(resource, &[text], system)
+}
+
+/// Sets the record of a resource to several texts.
+pub(in crate::kinds) fn write_records(resource: &dyn Resource, texts: &[&str], system: &dyn System) -> Result<()> {
+    let digests: Vec<String> = texts.iter().map(|text| hex(&Sha256::digest(text))).collect();
     let path = record_path(resource)?;
     create_parents(system, &path)?;
-    Ok(system.write_file(&path, &FileWrite::new(hex(&Sha256::digest(text)).as_bytes()))?)
+    Ok(system.write_file(&path, &FileWrite::new(digests.join("\n").as_bytes()))?)
 }
