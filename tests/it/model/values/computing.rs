@@ -211,3 +211,22 @@ fn value_cannot_forge_a_reference_to_a_secret() {
     assert_contains(fakes.apply().failures().concat(), "expected no key that starts with");
     assert_eq!(file_text(&fakes, "web", "/out"), None);
 }
+
+#[test]
+fn variable_of_a_number_keeps_its_released_form() {
+    #[derive(Template)]
+    #[template(source = "{{ value + 1 }}")]
+    struct Next {
+        value: Observed<u8>,
+    }
+    let cluster = cluster(|cx| {
+        let value = cx.observe(input().parse::<u8>())?;
+        let reference = serde_json::json!(value);
+        assert_eq!(mesos_iac::template_value("value", &value)?, reference);
+        let next = Next { value };
+        assert_eq!(next.context()?, [("value", reference)]);
+        cx.add(file("/out").content(next));
+        Ok(())
+    });
+    assert_eq!(outcome(&cluster, "4"), "5");
+}

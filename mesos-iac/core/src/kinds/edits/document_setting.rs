@@ -66,7 +66,7 @@ pub(super) fn serialize_setting(value: &impl Serialize) -> Result<Json> {
             _ => true,
         }
     }
-    let json = crate::model::template_value("value", value)?;
+    let json = crate::model::typed_value("value", value)?;
     match is_finite(&Value::from(Serde(value))) {
         true => Ok(json),
         false => Err(Error::message(

@@ -1,7 +1,7 @@
 //! Renders templates in Ansible's dialect.
 
 use super::cache::render_cached;
-use super::deferred::{self, serializing_variable};
+use super::deferred;
 use super::error::{StopReason, convert_render_error};
 use super::inventory::{FieldReader, HostVariables};
 use super::render::is_out_of_fuel;
@@ -25,8 +25,7 @@ static PROGRAMS: LazyLock<Mutex<HashMap<SourceKey, Arc<Program>>>> = LazyLock::n
 /// # Errors
 /// The value can't be serialized.
 pub fn ansible_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<Json> {
-    let json = serializing_variable(|| mesos_iac_jinja::to_ordered_json(value));
-    Ok(json
+    Ok(mesos_iac_jinja::to_ordered_json(value)
         .map_err(|error| Error::message(format!("cannot serialize field `{field}`: {error}")))?
         .unwrap_or_else(absent))
 }

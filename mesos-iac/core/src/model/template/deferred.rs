@@ -98,7 +98,7 @@ impl DeferredTemplate {
     /// Renders the struct of a template, unless it needs the host that it is declared for.
     pub(crate) fn render_struct<T: Template>(template: &T) -> Result<Content> {
         if T::SOURCE.is_ansible() {
-            let context = template.context()?;
+            let context = serializing_variable(|| template.context())?;
             if !host_variables(&T::SOURCE, &context)?.is_empty() {
                 return Ok(Self::new(&T::SOURCE, &context, true).into());
             }

@@ -40,5 +40,6 @@ pub use error::TemplateError;
 pub(crate) use inventory::Inventory;
 #[cfg(feature = "testing")]
 pub(crate) use render::render_values;
+pub(crate) use source::typed_value;
 pub use source::{ANSIBLE_DIALECT, FILTER_OWNER, absent_field};
 pub use source::{AttributeTemplate, BUILT_INS, Template, TemplateRegistration, TemplateSource, template_value};

@@ -88,7 +88,7 @@ pub trait Template {
     /// # Errors
     /// A variable is undefined, or another error occurs in the template.
     fn render(&self) -> Result<Content> {
-        let context = self.context()?;
+        let context = serializing_variable(|| self.context())?;
         match ansible::host_variables(&Self::SOURCE, &context)?.first() {
             Some(name) => Err(Error::message(format!(
                 "cannot render template {} without a host: it uses `{name}`; pass the struct as the content of a resource",
@@ -159,8 +159,12 @@ impl AttributeTemplate {
 /// # Errors
 /// The value can't be serialized.
 pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<serde_json::Value> {
-    serializing_variable(|| serde_json::to_value(value))
-        .map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
+    serde_json::to_value(value).map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
+}
+
+/// Converts a value to JSON in which each observed value carries its type.
+pub(crate) fn typed_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<serde_json::Value> {
+    serializing_variable(|| template_value(field, value))
 }
 
 /// An entry in the registry of all templates in a program. `testing::render_every_template` finds the templates through
