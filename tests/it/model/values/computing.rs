@@ -81,6 +81,10 @@ fn wrong_steps_and_values_are_explained() {
         (computed(input().parse::<u8>().divided_by(0), "1"), "division by zero"),
         (computed(input().parse::<u8>().plus("x"), "1"), "expected integers"),
         (computed(input().parse::<u8>().plus(255), "1"), "256"),
+        (
+            computed(input().parse::<f64>().at_least(1), "NaN"),
+            "expected finite numbers",
+        ),
         (computed(input().field("a"), "<html>"), "expected JSON"),
         (computed(input().field("missing"), JSON), "set a fallback"),
         (computed(input().words().item(2), "a b"), "`item 2` found nothing"),
@@ -132,6 +136,10 @@ fn versions_compare_by_their_numbers() {
         ("v1.10.0", "new"),
         ("2:1.2-1", "old"),
         ("1.10~rc1", "old"),
+        ("1.9 (built 12:30)", "old"),
+        ("1.0_292", "old"),
+        ("1.el8", "old"),
+        ("1.10.0_1", "new"),
         ("none", "old"),
         ("10", "new"),
     ] {
@@ -229,4 +237,54 @@ fn variable_of_a_number_keeps_its_released_form() {
         Ok(())
     });
     assert_eq!(outcome(&cluster, "4"), "5");
+}
+
+#[test]
+fn field_keeps_its_spelling() {
+    let document = r#" { "version" : 1.10, "id":123456789012345678901234567890,"list": [ 1e3 , [], {"b":-0,"a":"],"}],
+        "k\u0065y": "line\n", "twice": 1, "twice": true, "a/~": {}} "#;
+    for (path, expected) in [
+        ("version", "1.10"),
+        ("id", "123456789012345678901234567890"),
+        ("list[0]", "1e3"),
+        ("list.2", r#"{"b":-0,"a":"],"}"#),
+        ("list.2.a", "],"),
+        ("key", "line\n"),
+        ("twice", "true"),
+        ("a/~", "{}"),
+        ("a/~.x", "missing"),
+        ("list.1.0", "missing"),
+        ("list.3", "missing"),
+        ("key.0", "missing"),
+    ] {
+        assert_eq!(
+            computed(input().field(path).or("missing"), document),
+            expected,
+            "{path}"
+        );
+    }
+}
+
+#[test]
+fn verbatim_value_keeps_its_line_ending() {
+    assert_eq!(computed(input().verbatim().split(":").item(1), "a:b\n"), "b\n");
+    let cluster = cluster(|cx| {
+        let whole = cx.observe(input().verbatim())?;
+        let copy = cx.observe(value_of(&whole))?;
+        cx.add(file("/out").content(copy));
+        Ok(())
+    });
+    assert_eq!(outcome(&cluster, "a\n"), "a\n");
+}
+
+#[test]
+fn operand_can_be_another_value() {
+    let cluster = cluster(|cx| {
+        let count = cx.observe(input().words().item(1).parse::<i32>())?;
+        let share = cx.observe(input().words().item(0).parse::<i32>().divided_by(&count))?;
+        cx.add(file("/out").content(share));
+        Ok(())
+    });
+    assert_eq!(outcome(&cluster, "12 -4"), "-3");
+    assert_contains(outcome(&cluster, "12 0"), "division by zero");
 }

@@ -72,7 +72,7 @@ pub fn value_of<T: ObservedType>(value: &Observed<T>) -> Observation<T> {
     let mut observation = Observation::new(Ok(Source::Value(Observed::new(value.value.clone()))));
     observation.options.is_secret = value.value.is_secret;
     observation.options.trim = Trim::Nothing;
-    observation.options.parse = Some(T::TYPE);
+    observation.options.parse = Some(T::TYPE).filter(|of_type| *of_type != ValueType::Text);
     observation
 }
 

@@ -77,11 +77,12 @@ impl ValueReader {
         const MISSING: &str = "\0missing";
         let source = Self {
             steps: Vec::new(),
-            parse: Some(ValueType::Text),
+            parse: None,
             fallback: self.fallback.as_ref().map(|_| MISSING.to_owned()),
             ..self.clone()
         };
-        let text = String::from_utf8_lossy(source.read(system)?.expose()).into_owned();
+        let text = String::from_utf8(source.read(system)?.expose().to_vec())
+            .map_err(|_| Error::message("invalid value: expected UTF-8 text to compute with"))?;
         let mut value = Some(text).filter(|text| self.fallback.is_none() || text != MISSING);
         for step in &self.steps {
             let Some(text) = value else { break };
@@ -222,6 +223,8 @@ impl ValueReader {
         let text = text.map_err(|_| invalid("expected UTF-8 text; for binary data, add `.verbatim()`"))?;
         let text = match self.trim {
             Trim::WhiteSpace => text.trim(),
+            // The source has already lost its last line ending. That of a field, such as a key, belongs to the value.
+            _ if !self.steps.is_empty() => text,
             _ => text
                 .strip_suffix("\r\n")
                 .or_else(|| text.strip_suffix('\n'))

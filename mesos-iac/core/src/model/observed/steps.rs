@@ -4,6 +4,7 @@ use super::types::ValueType;
 use super::{JsonDocument, Observation, ObservedNumber, find_placeholders};
 use crate::model::{Error, Result};
 use mesos_iac_jinja::compile_pattern;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::fmt;
@@ -113,7 +114,7 @@ impl Step {
 }
 
 fn select_field(text: &str, path: &str) -> std::result::Result<Option<String>, String> {
-    let document: Json = serde_json::from_str(text).map_err(|error| {
+    serde_json::from_str::<IgnoredAny>(text).map_err(|error| {
         format!(
             "expected JSON, found an error in line {}, column {}",
             error.line(),
@@ -131,8 +132,36 @@ fn select_field(text: &str, path: &str) -> std::result::Result<Option<String>, S
         )
         .replace("//", "/"),
     };
-    let field = document.pointer(&pointer).filter(|field| !field.is_null());
-    Ok(field.map(|field| field.as_str().map_or_else(|| field.to_string(), ToOwned::to_owned)))
+    let mut keys = pointer
+        .split('/')
+        .skip(1)
+        .map(|key| key.replace("~1", "/").replace("~0", "~"));
+    match keys.try_fold(text.trim(), |parent, key| find_member(parent, &key)) {
+        None | Some("null") => Ok(None),
+        Some(field) if field.starts_with('"') => {
+            serde_json::from_str(field).map_err(|_| "expected valid Unicode".to_owned())
+        }
+        Some(field) => Ok(Some(field.to_owned())),
+    }
+}
+
+/// Returns the source text of a member of a valid JSON list or object. Parsing would turn `1.10` into `1.1`.
+fn find_member<'t>(parent: &'t str, key: &str) -> Option<&'t str> {
+    let mut rest = parent;
+    // The items of a list, or the alternating keys and values of an object.
+    let mut parts = std::iter::from_fn(|| {
+        let start = rest.trim_start().strip_prefix(['[', '{', ',', ':'])?.trim_start();
+        let mut values = serde_json::Deserializer::from_str(start).into_iter::<IgnoredAny>();
+        values.next()?.ok()?;
+        rest = start.get(values.byte_offset()..)?;
+        start.get(..values.byte_offset())
+    });
+    if parent.starts_with('[') {
+        return parts.nth(key.parse().ok()?);
+    }
+    let entries = std::iter::from_fn(|| parts.next().zip(parts.next()));
+    let matching = entries.filter(|(name, _)| serde_json::from_str::<String>(name).is_ok_and(|name| name == key));
+    matching.last().map(|(_, value)| value)
 }
 
 fn calculate(
@@ -149,7 +178,8 @@ fn calculate(
             .parse::<f64>()
             .ok()
             .zip(operand.parse::<f64>().ok())
-            .ok_or("expected numbers")?;
+            .filter(|(x, y)| x.is_finite() && y.is_finite())
+            .ok_or("expected finite numbers")?;
         return Ok([x + y, x - y, x * y, x / y, x.max(y), x.min(y)][operation as usize].to_string());
     }
     let (x, y) = text
@@ -177,7 +207,7 @@ impl Observation {
     }
 
     /// Selects a field of JSON by a path such as `auth.token` or `items.0.name`. For keys with dots, use a JSON pointer
-    /// such as `/labels/app.name`. A list or object stays JSON, and `null` counts as missing.
+    /// such as `/labels/app.name`. A number, list or object keeps its spelling, and `null` counts as missing.
     pub fn field(self, path: impl Into<String>) -> Self {
         self.then(Step::Field(path.into()))
     }
