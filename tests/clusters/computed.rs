@@ -45,6 +45,22 @@ struct Quarter {
     kibibytes: Observed<u64>,
 }
 
+#[derive(Template)]
+#[template(source = "plain {{ user }} {{ 'x=' ~ login.word }} {{ login.word | b64encode }}")]
+struct PlainLogin {
+    user: &'static str,
+    login: Observed<JsonDocument>,
+}
+
+#[derive(Template)]
+#[template(
+    source = "dialect {{ login.pin }} {% filter upper %}{{ login.code }}{% endfilter %}",
+    dialect = "ansible"
+)]
+struct AnsibleLogin {
+    login: Observed<JsonDocument>,
+}
+
 #[derive(Role, Clone)]
 #[role(name = "client")]
 struct Client;
@@ -61,6 +77,16 @@ impl Declares for Client {
                         .without_digest()
                         .strip(1),
                 );
+            }
+            ("rejected", _) => {
+                let login = cx.observe(content_of("/srv/secret.json").secret().json())?;
+                let reject = command(["sh", "-c", "tr = ' ' >&2; exit 1"]).on_every_apply();
+                cx.add(reject.input(PlainLogin {
+                    user: "shop",
+                    login: login.clone(),
+                }));
+                let config = file("/srv/login").content(AnsibleLogin { login });
+                cx.add(config.validate(["sh", "-c", "cat $0 >&2; exit 1", "{}"]));
             }
             ("memory", _) => {
                 let saved = cx.facts()?.memory_mib() / 4;

@@ -73,11 +73,14 @@ pub struct Context {
     pub lazy: Option<Arc<dyn LazyVariables>>,
     /// Filters that add to or override the built-in ones.
     pub filters: Vec<(&'static str, CustomFilter)>,
+    /// A function that gets each printed text.
+    pub on_print: Option<fn(&str)>,
 }
 
 #[derive(Default)]
 pub(crate) struct Runtime {
     custom_filters: Vec<(&'static str, CustomFilter)>,
+    on_print: Option<fn(&str)>,
     created_bytes: AtomicUsize,
     printed_bytes: AtomicUsize,
     /// The last printed value that is not text, as it was printed.
@@ -118,8 +121,16 @@ impl Runtime {
         }
     }
 
-    fn print(&self, value: &Value) -> Result<String> {
+    fn spell(&self, value: &Value) -> Result<String> {
         let text = spelling::printed(value)?;
+        if let Some(on_print) = self.on_print {
+            on_print(&text);
+        }
+        Ok(text)
+    }
+
+    fn print(&self, value: &Value) -> Result<String> {
+        let text = self.spell(value)?;
         check_text_size(self.printed_bytes.fetch_add(text.len(), Ordering::Relaxed) + text.len())?;
         self.prints.fetch_add(1, Ordering::Relaxed);
         *lock(&self.last_object) = value.as_str().is_none().then(|| text.clone());
@@ -187,6 +198,7 @@ pub fn render(program: &Program, context: Context) -> Result<String> {
     variables.splice(..0, defaults);
     let runtime = Arc::new(Runtime {
         custom_filters: context.filters,
+        on_print: context.on_print,
         ..Runtime::default()
     });
     let mut environment = Environment::empty();
@@ -257,7 +269,8 @@ fn add_helpers(environment: &mut Environment<'_>, runtime: &Arc<Runtime>) {
         })
     });
     environment.add_filter("_iterate", |value: Value| items(&value).map(list));
-    environment.add_filter("_text", |value: Value| spelling::printed(&value));
+    let shared = Arc::clone(runtime);
+    environment.add_filter("_text", move |value: Value| shared.spell(&value));
     environment.add_filter("_condition", |value: Value| is_true(&value).map(|_| value));
     environment.add_filter("_not", |value: Value| is_true(&value).map(|is_true| !is_true));
     environment.add_filter("_item", |value: Value, key: Value| values::item(&value, &key));

@@ -16,6 +16,7 @@ pub(super) fn group() -> Group {
         ("setting_is_a_quarter_of_the_memory", setting_is_a_quarter_of_the_memory),
         ("changed_fact_stops_only_its_users", changed_fact_stops_only_its_users),
         ("token_from_json_reaches_other_host", token_from_json_reaches_other_host),
+        ("failures_hide_computed_secrets", failures_hide_computed_secrets),
         ("tree_reaches_other_host", tree_reaches_other_host),
     ];
     CASES
@@ -66,6 +67,17 @@ fn token_from_json_reaches_other_host(client: &Host<'_>) {
     client
         .program_for_all("token")
         .run(&["apply", "--detailed-exitcode"], 0);
+}
+
+fn failures_hide_computed_secrets(client: &Host<'_>) {
+    client.sh(r#"echo '{"word": "hunter2", "pin": 907153, "code": "zq!wx"}' >/srv/secret.json"#);
+    let ran = client.program("rejected").run(&["apply", "-vv"], 4);
+    ran.assert_output_contains("plain shop x «")
+        .assert_output_contains("dialect «");
+    let output = ran.stdout + &ran.stderr;
+    for secret in ["hunter2", "aHVudGVyMg", "907153", "ZQ!WX"] {
+        assert!(!output.contains(secret), "{output}");
+    }
 }
 
 fn tree_reaches_other_host(client: &Host<'_>) {

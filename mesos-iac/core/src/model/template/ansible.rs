@@ -108,6 +108,7 @@ pub(super) fn render(
         variables,
         lazy,
         filters: custom_filters::of_template(source),
+        on_print: Some(super::derived_secrets::record_printed),
     };
     let text = mesos_iac_jinja::render(&*translate(source)?, context).map_err(|error| {
         let first: &(dyn std::error::Error + 'static) = &error;

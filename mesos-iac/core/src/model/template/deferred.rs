@@ -1,13 +1,14 @@
 //! Templates that compute with observed values. The host renders them, because only the host knows these values.
 
 use super::ansible::{host_variables, render_for_host};
+use super::derived_secrets::{lines_in, recording_printed_lines};
 use super::render::render;
 use super::secret_guard::{PrintableSecret, without_order};
 use super::source::is_absent;
 use super::{FILTER_OWNER, Template, TemplateError, TemplateSource, absent_field};
 use crate::model::{Content, Error, HostView, ReadSystem, Result, SecretForm, hex};
-use crate::words::SecretSource;
 use crate::words::secret::{OBSERVED_VALUE_PREFIX, OWN_FIELDS};
+use crate::words::{SecretSource, SecretText, ValueRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
@@ -142,6 +143,56 @@ impl DeferredTemplate {
         self.sources().iter().any(SecretSource::is_secret)
     }
 
+    pub(crate) fn observed_values(&self) -> Vec<ValueRef> {
+        self.sources()
+            .iter()
+            .filter_map(SecretSource::as_observed_value)
+            .cloned()
+            .collect()
+    }
+
+    fn digest(&self) -> String {
+        hex(&Sha256::digest(serde_json::to_vec(self).unwrap_or_default()))
+    }
+
+    /// Returns the templates in a serialized resource.
+    pub(crate) fn all_in(json: &Json) -> Vec<Self> {
+        match json {
+            Json::Object(map) => match map.get("includes").and_then(|_| Self::deserialize(json).ok()) {
+                Some(template) => vec![template],
+                None => map.values().flat_map(Self::all_in).collect(),
+            },
+            Json::Array(items) => items.iter().flat_map(Self::all_in).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the texts that the template computes from secret values, as the lines of one further secret value.
+    pub(crate) fn derived_secret(&self, system: &dyn ReadSystem) -> Option<(ValueRef, SecretText)> {
+        let values = self.observed_values();
+        let mut derived = values.iter().find(|value| value.is_secret)?.clone();
+        derived.name = format!("{} | template {:.8}", derived.name, self.digest());
+        let (content, mut lines) = recording_printed_lines(|| self.render_on(system));
+        let output = content.ok()?.redacted()?;
+        let mut public: HashSet<_> = self.variables.iter().flat_map(|(_, json)| lines_in(json)).collect();
+        let mut fields = BTreeSet::new();
+        for value in values {
+            let bytes = system.reveal(&SecretSource::Observed(value.clone())).ok()?;
+            let text = String::from_utf8_lossy(bytes.expose());
+            let found = lines_in(&serde_json::from_str(&text).unwrap_or_else(|_| Json::from(&*text)));
+            match value.is_secret {
+                true => fields.extend(found),
+                false => public.extend(found),
+            }
+        }
+        let source = self.source();
+        lines.retain(|line| !public.contains(line) && !source.templates().any(|(_, text)| text.contains(line)));
+        // An expression may print a field together with other text, and a tool may then quote only the field.
+        fields.retain(|field| !lines.contains(field) && output.contains(field));
+        let lines: Vec<_> = lines.into_iter().chain(fields).collect();
+        Some((derived, SecretText::new(lines.join("\n").into())))
+    }
+
     /// Renders the template with the values that the host has observed. Secrets stay references.
     pub(crate) fn render_on(&self, system: &dyn ReadSystem) -> Result<Content> {
         let (mut context, mut failure) = (self.context(), None);
@@ -167,10 +218,7 @@ impl DeferredTemplate {
             })
         });
         failure.map_or(Ok(()), Err)?;
-        let has_secret_values = self
-            .sources()
-            .iter()
-            .any(|source| source.is_secret() && source.as_observed_value().is_some());
+        let has_secret_values = self.observed_values().iter().any(|value| value.is_secret);
         let content = render(&self.source(), &context).map_err(|error| match error {
             // The reason can quote a part of a value, which no redaction would recognize.
             TemplateError::Render { template, line, .. } if has_secret_values => TemplateError::Render {
@@ -187,7 +235,7 @@ impl DeferredTemplate {
 impl fmt::Display for DeferredTemplate {
     /// Names the template and its observed values. The digest makes each change visible in snapshots.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digest = hex(&Sha256::digest(serde_json::to_vec(self).unwrap_or_default()));
+        let digest = self.digest();
         let sources: Vec<_> = self.sources().iter().map(ToString::to_string).collect();
         write!(f, "«template {} {digest:.8} with {}»", self.name, sources.join(", "))
     }

@@ -22,6 +22,7 @@ mod ansible_facts;
 mod cache;
 mod custom_filters;
 mod deferred;
+mod derived_secrets;
 mod environment;
 mod error;
 mod filters;

@@ -1,3 +1,4 @@
+use super::derived_secrets::{is_recording, record_printed};
 use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
 use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
@@ -21,6 +22,10 @@ pub(super) fn print_value(
     value: &Value,
 ) -> Result<(), Error> {
     guard.count_printed_bytes(text_length(value))?;
+    // Spelling a secret would add a placeholder that the output lacks.
+    if is_recording() && !guard.has_stand_in() && (value.as_str().is_some() || guard.find_secret_in(value).is_none()) {
+        record_printed(&value.to_string());
+    }
     match value.kind() {
         ValueKind::Bool => Ok(out.write_str(if value.is_true() { "true" } else { "false" })?),
         ValueKind::None => {

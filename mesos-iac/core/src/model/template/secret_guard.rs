@@ -137,6 +137,10 @@ impl RenderGuard {
         self.holds_secrets
     }
 
+    pub(super) const fn has_stand_in(&self) -> bool {
+        self.stand_in.is_some()
+    }
+
     /// Records why the rendering must stop, unless a reason is already recorded.
     fn record_stop(&self, stop: StopReason) {
         lock(&self.stop).get_or_insert(stop);
