@@ -88,6 +88,10 @@ impl Declares for Client {
                 let config = file("/srv/login").content(AnsibleLogin { login });
                 cx.add(config.validate(["sh", "-c", "cat $0 >&2; exit 1", "{}"]));
             }
+            ("route", _) => {
+                let route = format!("{:?}", cx.facts()?.default_ipv6());
+                cx.add(file("/srv/route").content(route));
+            }
             ("memory", _) => {
                 let saved = cx.facts()?.memory_mib() / 4;
                 cx.add(file("/srv/saved").content(format!("{saved}\n")));

@@ -15,6 +15,7 @@ pub(super) fn group() -> Group {
     const TESTS: &[Test] = &[
         ("setting_is_a_quarter_of_the_memory", setting_is_a_quarter_of_the_memory),
         ("changed_fact_stops_only_its_users", changed_fact_stops_only_its_users),
+        ("address_on_loopback_is_no_route", address_on_loopback_is_no_route),
         ("token_from_json_reaches_other_host", token_from_json_reaches_other_host),
         ("failures_hide_computed_secrets", failures_hide_computed_secrets),
         ("tree_reaches_other_host", tree_reaches_other_host),
@@ -50,6 +51,13 @@ fn changed_fact_stops_only_its_users(client: &Host<'_>) {
     client.program("addresses").run(&["facts", "--save"], 0);
     client.apply("addresses");
     client.sh("grep '192.0.2.9 issuer' /srv/addresses");
+}
+
+fn address_on_loopback_is_no_route(client: &Host<'_>) {
+    client.sh("ip address add 2001:db8::9/128 dev lo");
+    client.program_for_all("route").run(&["facts", "--save"], 0);
+    client.apply("route");
+    assert_eq!(client.sh("cat /srv/route; ip -6 route show default"), "None");
 }
 
 fn token_from_json_reaches_other_host(client: &Host<'_>) {

@@ -11,6 +11,12 @@ struct Choice {
     variant: u8,
 }
 
+#[derive(Template)]
+#[template(source = "{{ ansible_facts.eth0.ipv4.address }}:{{ port }}", dialect = "ansible")]
+struct Listener {
+    port: Observed,
+}
+
 #[derive(Role, Clone)]
 #[role(name = "sized-by-facts")]
 struct SizedByFacts;
@@ -21,6 +27,9 @@ impl Declares for SizedByFacts {
         let out = match cx.get(Choice::VARIANT)? {
             0 => out.content((cx.facts()?.memory_mib() / 4).to_string()),
             1 => out.content(template!(source = "{% for disk in facts.disks if not disk.is_system %}{{ disk.path }}{% endfor %}", Choice)),
+            3 => out.content(template!(source = "{{ ansible_facts.virtualization_type | d }}", Choice, dialect = "ansible")),
+            4 => out.content(template!(source = "{{ ansible_facts.eth1 is defined }}", Choice, dialect = "ansible")),
+            5 => out.content(Listener { port: cx.observe(content_of("/port"))? }),
             _ => out.content(template!(
                 source = "{{ ansible_default_ipv4.netmask }} {{ ansible_facts.processor_vcpus }} {{ ansible_domain }} {{ hostvars.web.ansible_eth0.ipv4.address }}",
                 Choice, dialect = "ansible"
@@ -50,11 +59,22 @@ fn code_and_templates_read_saved_facts() {
 }
 
 #[test]
+fn default_does_not_hide_an_unsupported_fact() {
+    assert_contains(with_facts(SAVED, 3, rendered), "unsupported fact `virtualization_type`");
+}
+
+#[test]
+fn template_with_observed_value_has_the_interfaces() {
+    assert_contains(with_facts(SAVED, 5, rendered), "192.0.2.7:");
+}
+
+#[test]
 fn catalog_holds_only_the_used_facts() {
     let catalog = |cluster: &Cluster| {
         serde_json::to_string(&mesos_iac::compile::compile(cluster).unwrap().hosts[0].catalog).unwrap()
     };
     assert_contains(with_facts(SAVED, 0, catalog), r#""values":{"memory_mib":8000}"#);
+    assert_contains(with_facts(SAVED, 4, catalog), r#""values":{"interfaces":"#);
     let disks = with_facts(SAVED, 1, catalog);
     assert!(disks.contains("size_bytes") && !disks.contains("memory_mib"), "{disks}");
 }

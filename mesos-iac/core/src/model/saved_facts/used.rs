@@ -114,7 +114,7 @@ fn describe_change(name: &str, saved: &Json, now: &Json) -> String {
             .collect::<Json>()
     };
     match (saved.as_array(), now.as_array()) {
-        (Some(saved), Some(now)) => format!(
+        (Some(saved), Some(now)) if only_in(saved, now) != only_in(now, saved) => format!(
             "`{name}` lost {} and gained {}",
             only_in(saved, now),
             only_in(now, saved)
@@ -130,5 +130,16 @@ impl Converge for UsedFacts {
 
     fn apply(&self, _: &dyn System, _: &Diff) -> Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reordered_list_is_shown_in_full() {
+        let change = describe_change("addresses", &[1, 2].into(), &[2, 1].into());
+        assert_eq!(change, "`addresses` was [1,2] and is [2,1]");
     }
 }

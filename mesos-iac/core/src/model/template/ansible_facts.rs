@@ -1,7 +1,7 @@
 //! The facts of a host under Ansible's names.
 
 use crate::model::{
-    DefaultRoute, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
+    DefaultRoute, Error, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
 };
 use ipnet::IpNet;
 use serde_json::{Value as Json, json};
@@ -22,6 +22,17 @@ const DISTRIBUTIONS: [(&str, &str, &str); 12] = [
     ("sles", "SLES", "Suse"),
     ("ubuntu", "Ubuntu", "Debian"),
 ];
+
+/// The first words of facts that Ansible always has. If they were undefined, `default` would hide the difference.
+const UNSUPPORTED: &str = "apparmor bios board chassis cmdline date device distribution dns effective env fips form is \
+    kernel loadavg lsb lvm machine memfree memory proc processor product python real swapfree system uptime user \
+    userspace virtualization";
+
+/// Returns whether Ansible has a fact of this name, given that mesos-iac lacks it.
+fn is_unsupported(name: &str) -> bool {
+    let is_connection_variable = ["user", "python_interpreter"].contains(&name);
+    !is_connection_variable && UNSUPPORTED.split(' ').any(|word| name.split('_').next() == Some(word))
+}
 
 /// Returns an entry of `ansible_facts`. The system and the architecture of the definition need no saved facts.
 pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
@@ -55,6 +66,11 @@ pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
             Some(arch) => arch.to_string().into(),
             None => host.facts()?.arch().to_string().into(),
         },
+        _ if !mesos_iac_jinja::FACT_NAMES.contains(&name) && is_unsupported(name) => {
+            return Err(Error::message(format!(
+                "unsupported fact `{name}`: pass an attribute or an observed value as a field"
+            )));
+        }
         _ => return Ok(saved(&host.facts()?, name)),
     }))
 }
@@ -105,8 +121,8 @@ fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
             SelinuxState::Disabled => json!({ "status": "disabled" }),
             mode => json!({ "status": "enabled", "mode": mode }),
         },
-        // The facts of other names would count as used for nothing.
-        _ if !facts.has_interface(name) => return None,
+        // The absence of `eth1` is a use of the interfaces, but that of a variable such as `ansible_port` is not.
+        _ if !facts.has_interface(name) && !name.contains(|c: char| c.is_ascii_digit()) => return None,
         _ => interface(
             facts
                 .interfaces()

@@ -130,7 +130,18 @@ impl HostVariables<'_> {
         match path {
             ["hostvars"] => Ok(self.members("all").unwrap_or_default()),
             [.., "groups"] => Ok(index_of(self.host.cluster()).groups.keys().cloned().collect()),
-            [.., "ansible_facts"] => Ok(mesos_iac_jinja::FACT_NAMES.map(ToOwned::to_owned).into()),
+            [.., "ansible_facts"] => {
+                let mut names = Vec::from(mesos_iac_jinja::FACT_NAMES.map(ToOwned::to_owned));
+                if let Answer::Value(Json::Array(interfaces)) = self.get(&[path, &["interfaces"]].concat())? {
+                    names.extend(
+                        interfaces
+                            .iter()
+                            .filter_map(Json::as_str)
+                            .map(|name| name.replace('-', "_")),
+                    );
+                }
+                Ok(names)
+            }
             _ => Err(Error::message(
                 "cannot list all variables of a host in `hostvars`: name the variable",
             )),

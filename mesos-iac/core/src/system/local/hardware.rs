@@ -159,6 +159,7 @@ fn read_disks(mounts: &[(String, MountedFilesystem)]) -> Vec<Disk> {
         let device = Path::new(&mount.device).canonicalize().unwrap_or_default();
         add_underlying_disks(&Path::new("/sys/dev/block").join(numbers), &mut system);
         add_underlying_disks(&Path::new("/sys/class/block").join(name_of(&device)), &mut system);
+        add_btrfs_disks(Path::new("/sys/fs/btrfs"), &name_of(&device), &mut system);
     }
     let is_disk = |path: &PathBuf| {
         path.join("device").exists()
@@ -177,6 +178,19 @@ fn read_disks(mounts: &[(String, MountedFilesystem)]) -> Vec<Disk> {
         is_system: system.contains(&name_of(&path)),
     };
     list("/sys/block").into_iter().filter(is_disk).map(describe).collect()
+}
+
+/// Adds all disks of the Btrfs file system on `device`. A mount names only one of them.
+fn add_btrfs_disks(filesystems: &Path, device: &str, disks: &mut BTreeSet<String>) {
+    let members = list(filesystems)
+        .into_iter()
+        .map(|filesystem| list(filesystem.join("devices")));
+    for member in members
+        .filter(|members| members.iter().any(|member| name_of(member) == device))
+        .flatten()
+    {
+        add_underlying_disks(&member, disks);
+    }
 }
 
 /// Follows a partition, logical volume or array down to its disks.
@@ -206,6 +220,17 @@ mod tests {
         );
         let paths: Vec<_> = mounts.iter().map(|(_, mount)| mount.path.as_str()).collect();
         assert_eq!(paths, ["/", "/home", "/srv/my data"]);
+    }
+
+    #[test]
+    fn btrfs_mirror_in_fake_sysfs_has_both_disks() {
+        let root = tempfile::tempdir().unwrap();
+        for path in ["system/devices/sda", "system/devices/sdb", "data/devices/sdc"] {
+            std::fs::create_dir_all(root.path().join(path)).unwrap();
+        }
+        let mut disks = BTreeSet::new();
+        add_btrfs_disks(root.path(), "sda", &mut disks);
+        assert_eq!(Vec::from_iter(disks), ["sda", "sdb"]);
     }
 
     #[test]

@@ -85,7 +85,8 @@ impl Network {
     /// Finds the default route in the text of `/proc/net/ipv6_route`.
     pub(super) fn default_ipv6(&self, table: &str) -> Option<DefaultRoute> {
         self.best_route(table, |fields| match fields {
-            [_, "00", _, _, gateway, metric, _, _, _, interface] => Some((
+            // The kernel lists the route that rejects all packets with the interface `lo`.
+            [_, "00", _, _, gateway, metric, _, _, _, interface] if *interface != "lo" => Some((
                 u32::from_str_radix(metric, 16).ok()?,
                 *interface,
                 Ipv6Addr::from(u128::from_str_radix(gateway, 16).ok()?).into(),
