@@ -86,7 +86,7 @@ impl Declares for Client {
                     login: login.clone(),
                 }));
                 let config = file("/srv/login").content(AnsibleLogin { login });
-                cx.add(config.validate(["sh", "-c", "cat $0 >&2; exit 1", "{}"]));
+                cx.add(config.verify(["sh", "-c", "cat $0 >&2; exit 1", "{}"]));
             }
             ("route", _) => {
                 let route = format!("{:?}", cx.facts()?.default_ipv6());
