@@ -9,6 +9,7 @@
 mod arguments;
 mod error;
 mod filters;
+mod formatting;
 mod functions;
 mod host_variables;
 mod jinja_tests;

@@ -2,7 +2,8 @@
 
 use crate::arguments::{Arguments, Call, Function, find, moving, reading, typing};
 use crate::error::{Result, check_item_count, check_text_size, invalid};
-use crate::operators::{format_text, position_of, sort_by_key};
+use crate::formatting::format_text;
+use crate::operators::{position_of, sort_by_key};
 use crate::runtime::Runtime;
 use crate::values::{
     Dict, List, as_text, check_key, check_readable, dict, entries, is_list, is_map, is_missing, item, items, list,

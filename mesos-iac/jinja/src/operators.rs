@@ -1,13 +1,14 @@
 //! Python's operators.
 
 use crate::error::{Result, check_item_count, check_text_size, invalid};
+use crate::formatting::format_text;
+use crate::spelling;
 use crate::values::{
     as_float, as_integer, as_text, check_defined, check_public, check_readable, entries, integer, is_list, is_map,
-    is_missing, item, items, list, tuple, type_name, walk, wrong_type,
+    is_missing, item, items, list, tuple, type_name, wrong_type,
 };
-use crate::{MARK, spelling};
 use minijinja::Value;
-use minijinja::formatting::{FormatStyle, format};
+use minijinja::formatting::FormatStyle;
 use std::cmp::Ordering;
 
 /// Returns whether two values are equal. Both have passed [`check_readable`].
@@ -192,51 +193,6 @@ fn calculate(one: &Value, operator: &str, two: &Value) -> Result<Value> {
         "//" => ((x - as_float(&calculate(one, "%", two)?)?) / y).round(),
         _ => x.powf(y),
     }))
-}
-
-/// Formats with `%` or `str.format`. A secret is allowed only if no field pads, cuts or quotes its argument.
-pub(crate) fn format_text(style: FormatStyle, template: &Value, arguments: &[Value]) -> Result<Value> {
-    check_public(template, &"`format`")?;
-    let text = as_text(template)?;
-    let is_plain = match style {
-        FormatStyle::Printf => text
-            .replace("%%", "")
-            .split('%')
-            .skip(1)
-            .all(|field| field.starts_with(['s', 'd'])),
-        FormatStyle::StrFormat => text
-            .split('{')
-            .skip(1)
-            .all(|field| !field.split('}').next().unwrap_or("").contains([':', '!', '['])),
-    };
-    let mut size = 0;
-    for argument in arguments {
-        walk(argument, &mut |part| {
-            size += part.as_str().map_or(8, str::len);
-            check_defined(part)
-        })?;
-        if !is_plain || argument.as_str().is_none() && !argument.is_kwargs() {
-            check_readable(argument, &"`format`")?;
-        }
-    }
-    let widths = text
-        .split(|c: char| !c.is_ascii_digit())
-        .filter(|_| !is_plain)
-        .filter_map(|word| word.parse().ok());
-    check_text_size(widths.fold(
-        size.saturating_mul(text.matches(['{', '%']).count()),
-        usize::saturating_add,
-    ))?;
-    // minijinja would give a float without a precision only six digits.
-    let spell = |value: &Value| match is_plain && !text.contains("%d") && type_name(value) == "float" {
-        true => spelling::text(value).map(Value::from),
-        false => Ok(value.clone()),
-    };
-    let formatted = format(style, text, &arguments.iter().map(spell).collect::<Result<Vec<_>>>()?)?;
-    match formatted.matches(MARK).count() % 2 {
-        0 => Ok(formatted.into()),
-        _ => Err(invalid("`format` cuts a secret")),
-    }
 }
 
 /// Returns `value[start:stop:step]`.

@@ -104,6 +104,10 @@ pub(super) const FILTERS: &[Function] = &[
 ];
 
 fn merge(c: &Call<'_>, old: &Value, new: &Value) -> Result<Value> {
+    // Ansible does not append the lists of equal maps to each other.
+    if ["append", "prepend"].contains(&c.text_or("list_merge", "")?) && compare(old, "==", new).unwrap_or(false) {
+        return entries(new).map(dict);
+    }
     let mut merged: IndexMap<Value, Value> = entries(old)?.into_iter().collect();
     for (key, value) in entries(new)? {
         let value = match merged.get(&key) {

@@ -127,8 +127,16 @@ pub(super) const FILTERS: &[Function] = &[
     }),
 ];
 
+/// Removes the underscores of a number. Each must be between two digits.
+fn without_separators(text: &str) -> Option<String> {
+    text.trim()
+        .split('_')
+        .map(|part| (!part.is_empty()).then_some(part))
+        .collect()
+}
+
 fn parse_integer(text: &str, base: i128) -> Option<i128> {
-    let text = text.trim().to_lowercase().replace('_', "");
+    let text = without_separators(text)?.to_lowercase();
     let prefix = [(2, "0b"), (8, "0o"), (16, "0x")]
         .into_iter()
         .find(|(radix, prefix)| [0, *radix].contains(&base) && text.trim_start_matches(['+', '-']).starts_with(prefix));
@@ -141,10 +149,9 @@ fn parse_integer(text: &str, base: i128) -> Option<i128> {
 }
 
 fn to_float(value: &Value) -> Option<f64> {
-    value.as_str().map_or_else(
-        || as_float(value).ok(),
-        |text| text.trim().replace('_', "").parse().ok(),
-    )
+    value
+        .as_str()
+        .map_or_else(|| as_float(value).ok(), |text| without_separators(text)?.parse().ok())
 }
 
 #[expect(
@@ -160,7 +167,8 @@ fn round(c: &Call<'_>) -> Result<Value> {
     let digits = i32::try_from(c.integer_or("precision", 0)?.clamp(-38, 300)).map_err(invalid)?;
     let scale = 10_f64.powi(digits);
     let rounded = match (c.text_or("method", "common")?, usize::try_from(digits)) {
-        ("ceil", _) => return Ok(((number * scale).ceil() / scale).into()),
+        // Adding zero removes the sign of -0.0.
+        ("ceil", _) => return Ok(((number * scale).ceil() / scale + 0.0).into()),
         ("floor", _) => return Ok(((number * scale).floor() / scale).into()),
         // Formatting rounds the exact binary value, as Python does.
         ("common", Ok(digits)) => format!("{number:.digits$}").parse().map_err(invalid)?,

@@ -129,9 +129,11 @@ fn expand(mut rest: &str, regex: &Regex, groups: &Captures<'_, str>, result: &mu
         result.push_str(before);
         let digits = escape.chars().take(2).take_while(char::is_ascii_digit).count();
         let named = escape.strip_prefix("g<").and_then(|rest| rest.split_once('>'));
-        if let Some((name, after)) =
-            named.or_else(|| (digits > 0 && !escape.starts_with('0')).then(|| escape.split_at(digits)))
-        {
+        let octal = escape.chars().take(3).take_while(|c| c.is_digit(8)).count();
+        if octal == 3 || escape.starts_with('0') {
+            result.push(u8::from_str_radix(&escape[..octal], 8).map_err(invalid)?.into());
+            rest = &escape[octal..];
+        } else if let Some((name, after)) = named.or_else(|| (digits > 0).then(|| escape.split_at(digits))) {
             result.push_str(find_group(regex, groups, name)?.unwrap_or_default());
             rest = after;
         } else {
@@ -139,8 +141,8 @@ fn expand(mut rest: &str, regex: &Regex, groups: &Captures<'_, str>, result: &mu
                 .chars()
                 .next()
                 .ok_or_else(|| invalid("the replacement ends with a backslash"))?;
-            match "0abfnrtv\\".find(first) {
-                Some(index) => result.push(char::from(b"\0\x07\x08\x0c\n\r\t\x0b\\"[index])),
+            match "abfnrtv\\".find(first) {
+                Some(index) => result.push(char::from(b"\x07\x08\x0c\n\r\t\x0b\\"[index])),
                 None if first.is_ascii_alphabetic() => {
                     return Err(invalid(format!("unknown escape `\\{first}` in the replacement")));
                 }

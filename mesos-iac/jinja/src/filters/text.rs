@@ -1,7 +1,7 @@
 use crate::arguments::{Call, Function, moving, reading, typing};
 use crate::error::{Result, check_text_size, invalid};
+use crate::formatting::format_text;
 use crate::methods::{self, capitalize_words, split_lines};
-use crate::operators::format_text;
 use crate::spelling;
 use crate::values::{as_text, dict, is_list, list, tuple};
 use minijinja::Value;
@@ -108,6 +108,10 @@ pub(super) const FILTERS: &[Function] = &[
 ];
 
 fn indent(c: &Call<'_>) -> Result<Value> {
+    // The purpose is then to indent the lines of the secret itself, such as a key, and those are unknown.
+    if matches!(c.input()?.split(crate::MARK).collect::<Vec<_>>()[..], ["", _, ""]) {
+        crate::values::check_public(c.value, &"filter `indent`")?;
+    }
     let prefix = match c.optional("width").and_then(Value::as_str) {
         Some(prefix) => prefix.to_owned(),
         None => " ".repeat(c.size_or("width", 4)?),

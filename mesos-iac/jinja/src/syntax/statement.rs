@@ -52,7 +52,7 @@ impl Translator {
             "filter" => {
                 let first = self.filter()?;
                 self.open(ScopeKind::Plain, &[]);
-                self.filters_and_tests(first)?[1..].to_owned() + "|_text"
+                self.filters_and_tests(first)?[1..].to_owned() + "|_text %}{% with"
             }
             "block" => {
                 self.open(ScopeKind::Deferred, &["super"]);
@@ -68,7 +68,12 @@ impl Translator {
                 ));
             }
             "extends" | "import" | "from" => self.include(&keyword)?,
-            "endif" | "endfor" | "endset" | "endwith" | "endmacro" | "endcall" | "endfilter" | "endblock" => {
+            // The body is inside a `with`, so that its variables end with it.
+            "endset" | "endfilter" => {
+                self.close();
+                return Ok(format!("endwith %}}{{% {keyword}"));
+            }
+            "endif" | "endfor" | "endwith" | "endmacro" | "endcall" | "endblock" => {
                 if keyword == "endblock" {
                     self.tokens.clear();
                 }
@@ -113,7 +118,7 @@ impl Translator {
         let targets = self.targets(&mut names)?;
         let is_block = !self.accept("=");
         let value = if is_block {
-            self.filters_and_tests(String::new())?
+            self.filters_and_tests(String::new())? + " %}{% with"
         } else {
             format!(" = {}", self.tuple()?)
         };
@@ -125,16 +130,21 @@ impl Translator {
     }
 
     fn with_block(&mut self) -> Result<String> {
-        let (mut names, mut assignments) = (Vec::new(), Vec::new());
+        let (mut names, mut targets, mut values) = (Vec::new(), Vec::new(), Vec::new());
         while !self.tokens.is_empty() {
-            let targets = self.targets(&mut names)?;
+            targets.push(format!("({})", self.targets(&mut names)?));
             self.expect("=")?;
-            assignments.push(format!("{targets} = {}", self.expression()?));
+            values.push(self.expression()?);
             self.accept(",");
         }
         self.open(ScopeKind::Plain, &[]);
         names.iter().for_each(|name| self.define(name));
-        Ok(assignments.join(","))
+        // One assignment evaluates all values before it sets a variable.
+        Ok(match values.len() {
+            0 => String::new(),
+            1 => format!("{} = {}", targets[0], values[0]),
+            _ => format!("({}) = [{}]", targets.join(","), values.join(",")),
+        })
     }
 
     /// Parses the left side of an assignment, and adds the variables that it sets to `names`.

@@ -179,6 +179,8 @@ fn templates_filter_test_and_loop_over_values() {
         dialect = "ansible"
     );
     assert_eq!(outcome(&json, JSON), "['z', 'items', 'none'] 12 web");
+    let indented = cluster_with_template!(String, input(), source = "{{ value | indent(2) }}", dialect = "ansible");
+    assert_eq!(outcome(&indented, "a\nb\n"), "a\n  b");
     let fields = cluster_with_template!(JsonDocument, input().json(), source = "{{ value.z.token }}");
     assert_eq!(outcome(&fields, JSON), "hunter2");
 
