@@ -1,9 +1,11 @@
 //! The guard: a process on the host that reverts a `--confirm` run if no confirmation arrives.
 
+use super::recorder::record_revert;
 use super::serve::Machinery;
 use crate::converge::{Event, RESTORED, UndoOptions, undo_log};
 use crate::kinds::File;
 use crate::model::{AfterFailure, Kind as _, LedgerRecord, RefreshAction, RefreshCause, System, Timing, invoke};
+use crate::state::history::HistoryDirectory;
 use crate::state::{Armed, Hold, KeptReport, Reports, UndoLog, UndoStep, take_back_and_record};
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
@@ -100,6 +102,9 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
         let messages = undo_log(&log, &*system, options, &mut |ledger| {
             take_back_and_record(state, ledger, &reruns)
         });
+        if let Some(summary) = messages.first() {
+            record_revert(&HistoryDirectory::new(state, !system.is_simulated()), summary);
+        }
         // A log that is still armed would revert and reboot again at each boot.
         needs_reboot =
             is_boot && messages.iter().any(|line| restores_early_file(line)) && matches!(log.armed(), Ok(None));

@@ -7,7 +7,9 @@ pub(crate) mod exchange;
 mod frame;
 mod guard;
 mod handshake;
+pub(crate) mod history_request;
 mod protocol;
+mod recorder;
 mod serve;
 mod unreported;
 pub(crate) mod uploads;
@@ -21,6 +23,8 @@ pub use handshake::{GREETING, PROTOCOL, kinds_digest, refuse};
 pub use protocol::{
     Answer, Confirm, Hello, Mode, Refusal, Request, RunOptions, SecretValue, Welcome, decode_answer, encode_requests,
 };
+#[cfg(feature = "controller")]
+pub(crate) use recorder::Recording;
 pub use serve::{Machinery, serve};
 #[cfg(any(feature = "controller", feature = "testing"))]
 pub(crate) use work::{RunContext, execute_run};

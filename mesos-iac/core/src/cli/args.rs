@@ -90,6 +90,10 @@ pub(super) enum Command {
     Orphans(InspectArguments),
     /// Stop managing resources that were removed from the definition, without deleting them
     Forget(commands::ForgetArguments),
+    /// List earlier runs: time, person, commit, changes and result
+    History(commands::HistoryArguments),
+    /// List the names of the secrets that hosts have ever held
+    HeldSecrets(commands::HeldSecretsArguments),
     /// Show host facts: operating system, architecture, addresses, init system
     Facts(commands::FactsArguments),
     /// Run a command on the hosts
@@ -176,6 +180,8 @@ impl Command {
             | Self::Status(inspect)
             | Self::Pending(inspect)
             | Self::Orphans(inspect) => (&mut inspect.hosts.hosts, &mut inspect.target.selection),
+            Self::History(command) => (&mut command.hosts.hosts, &mut command.target.selection),
+            Self::HeldSecrets(command) => (&mut command.hosts.hosts, &mut command.target.selection),
             Self::Deploy(command) => (&mut command.hosts.hosts, &mut command.target.selection),
             Self::Check(_)
             | Self::Launch(_)

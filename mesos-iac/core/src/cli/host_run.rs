@@ -9,10 +9,12 @@ use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
 use super::only;
 use super::plan_file::{self, PlanFileUsage};
+use super::run_origin::describe_run;
 use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
+use crate::agent::history_request::{HistoryRequest, encode_hello};
 use crate::agent::{
     FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, deflate_frames, encode_requests, kinds_digest,
 };
@@ -26,6 +28,7 @@ use crate::fleet::{
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
 use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_planned_turn};
+use crate::state::history::RunOrigin;
 use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, escape_each_line, fold_names};
 use base64::Engine as _;
@@ -141,6 +144,7 @@ pub(super) struct HostRun<'r> {
 struct HostsAndSecrets<'r> {
     roster: Roster<'r>,
     secrets: Secrets,
+    origin: Option<RunOrigin>,
 }
 
 impl HostRun<'_> {
@@ -219,7 +223,12 @@ impl HostRun<'_> {
             self.secrets.clone(),
             &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
         )?;
-        Ok(HostsAndSecrets { roster, secrets })
+        let origin = describe_run(self.session.terminal.environment, request, &secrets);
+        Ok(HostsAndSecrets {
+            roster,
+            secrets,
+            origin,
+        })
     }
 
     fn prepare_host_access(&self, roster: &Roster<'_>) -> Result<Access, CliError> {
@@ -279,6 +288,7 @@ impl HostRun<'_> {
                 .map(|host| (host.name(), self.options_for_host(host)))
                 .collect(),
             secrets: &hosts.secrets,
+            origin: hosts.origin.as_ref(),
             stop,
         };
         run.execute(&hosts.roster, on_event);
@@ -307,7 +317,7 @@ impl HostRun<'_> {
         let may_deflate = options.agents.iter().all(|agent| agent.has_same_sources);
         let (mut tasks, mut queued_bytes) = (Vec::new(), 0);
         for host in participants {
-            tasks.push(self.build_ssh_task(host, &hosts.secrets, may_deflate, &mut queued_bytes)?);
+            tasks.push(self.build_ssh_task(host, hosts, may_deflate, &mut queued_bytes)?);
         }
         raise_open_file_limit(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
@@ -324,7 +334,7 @@ impl HostRun<'_> {
     fn build_ssh_task(
         &self,
         participant: &Participant<'_>,
-        secrets: &Secrets,
+        hosts: &HostsAndSecrets<'_>,
         may_deflate: bool,
         queued_bytes: &mut usize,
     ) -> Result<QueuedTask, CliError> {
@@ -334,10 +344,10 @@ impl HostRun<'_> {
                 .encode(may_deflate)
                 .map_err(|error| encoding_error(participant.name(), &error))
         };
-        let run = self.agent_requests(participant, secrets, self.request.mode)?;
+        let run = self.agent_requests(participant, hosts, self.request.mode)?;
         let confirm = match &self.request.options.confirm {
             Some(confirm) => Some((
-                self.agent_requests(participant, secrets, Mode::Confirm)?,
+                self.agent_requests(participant, hosts, Mode::Confirm)?,
                 confirm.within.0,
             )),
             None => None,
@@ -373,25 +383,29 @@ impl HostRun<'_> {
         })
     }
 
-    fn agent_requests(&self, host: &Participant<'_>, secrets: &Secrets, mode: Mode) -> Result<AgentRequests, CliError> {
+    fn agent_requests(
+        &self,
+        host: &Participant<'_>,
+        hosts: &HostsAndSecrets<'_>,
+        mode: Mode,
+    ) -> Result<AgentRequests, CliError> {
         let catalog = &*host.catalog;
         let resources = host.catalog_with_update_resources();
         let kinds = plan_file::kind_versions(&resources);
         // A host receives only the secrets that its own catalog uses.
         let secrets = resources.secrets()?.into_iter().filter_map(|source| {
-            let base64 = BASE64.encode(secrets.get(&source)?.expose());
+            let base64 = BASE64.encode(hosts.secrets.get(&source)?.expose());
             Some(SecretValue { source, base64 })
         });
-        let opening = [
-            Request::Hello(Hello {
-                protocol: PROTOCOL,
-                version: env!("CARGO_PKG_VERSION").to_owned(),
-                kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
-                kinds,
-                declared: catalog.declared.clone(),
-            }),
-            Request::Secrets(secrets.collect()),
-        ];
+        let hello = Hello {
+            protocol: PROTOCOL,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
+            kinds,
+            declared: catalog.declared.clone(),
+        };
+        let hello = encode_hello(&hello, hosts.origin.clone().map(HistoryRequest::Record).as_ref());
+        let secrets = [Request::Secrets(secrets.collect())];
         let extras = match mode == Mode::Confirm || !host.has_coordination_data() {
             true => Ok(Vec::new()),
             false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
@@ -401,7 +415,7 @@ impl HostRun<'_> {
             catalog: catalog.clone(),
             options: self.options_for_host(host),
         };
-        let opening = extras.and_then(|extras| Ok([encode_requests(&opening)?, extras].concat()));
+        let opening = extras.and_then(|extras| Ok([hello?, encode_requests(&secrets)?, extras].concat()));
         Ok(AgentRequests {
             opening: opening.map_err(|error| encoding_error(&catalog.host, &error))?,
             run: [run],

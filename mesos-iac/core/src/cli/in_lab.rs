@@ -130,6 +130,8 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Run(command) => (&None, &mut command.connection, &command.selection),
         Command::Apply(command) => parts_of(&mut command.target),
         Command::Deploy(command) => parts_of(&mut command.target),
+        Command::History(command) => parts_of(&mut command.target),
+        Command::HeldSecrets(command) => parts_of(&mut command.target),
         Command::Forget(command) => parts_of(&mut command.target),
         Command::Plan(command) => parts_of(&mut command.inspect.target),
         Command::Status(inspect) | Command::Pending(inspect) | Command::Orphans(inspect) => {

@@ -277,6 +277,8 @@ fn run_built_in_command(
         ),
         Command::Apply(command) => commands::apply(terminal, define()?, &command),
         Command::Deploy(command) => commands::deploy(&compiled(define()?)?, &command),
+        Command::History(command) => commands::show_history(terminal, define()?, &command),
+        Command::HeldSecrets(command) => commands::list_held_secrets(terminal, define()?, &command),
         Command::Facts(command) => commands::show_facts(terminal, define()?, &command),
         Command::Run(command) => commands::run(&limited(define()?, &command.selection)?, command),
         Command::Fetch(command) => commands::fetch(&limited(define()?, &command.selection)?, &command),

@@ -26,6 +26,9 @@ pub(crate) struct RunSettings {
     /// True if the run deploys workloads for a cluster scheduler. Such a run involves only the selected hosts, and has
     /// no rolling updates.
     pub(crate) is_deployment: bool,
+    /// Text of `--note`, for the history of the hosts.
+    #[cfg(feature = "controller")]
+    pub(crate) note: Option<String>,
 }
 
 /// A host in a run. The host is either selected by the user, or added as a supporting host because the run needs its

@@ -1,10 +1,11 @@
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::stop::Stop;
-use crate::agent::{Mode, RunContext, RunOptions, execute_run};
+use crate::agent::{Mode, Recording, RunContext, RunOptions, execute_run};
 use crate::converge::Event;
 use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
 use crate::model::{Catalog, Redactor};
+use crate::state::history::RunOrigin;
 use crate::system::Sandbox;
 use crate::words::{HostName, SecretSource, SecretText};
 use std::collections::BTreeMap;
@@ -34,6 +35,7 @@ pub fn run_sandboxes(
         mode,
         options,
         secrets,
+        origin: None,
         stop,
     };
     run.execute(&Roster::from_catalogs(catalogs, mode, &settings), emit);
@@ -46,6 +48,7 @@ pub(crate) struct SandboxRun<'r> {
     /// Options of each host in the roster.
     pub(crate) options: BTreeMap<&'r HostName, RunOptions>,
     pub(crate) secrets: &'r BTreeMap<SecretSource, SecretText>,
+    pub(crate) origin: Option<&'r RunOrigin>,
     pub(crate) stop: &'r Stop,
 }
 
@@ -88,10 +91,21 @@ impl SandboxRun<'_> {
         let is_writable = !self.mode.only_looks() && !host.participant.is_read_only();
         let sandbox = Sandbox::open(self.directory, catalog, is_writable)?.with_secrets(self.secrets.clone());
         let state = sandbox.state_directory();
+        let secrets = (is_writable && !self.secrets.is_empty()).then(|| {
+            host.participant
+                .catalog_with_update_resources()
+                .secrets()
+                .unwrap_or_default()
+        });
         let context = RunContext {
             system: &sandbox,
             state: Some(&*state).filter(|_| !options.leaves_state || host.exchange.extras().is_supporting_update()),
             memory: None,
+            recording: Some(Recording {
+                state: &state,
+                origin: self.origin,
+                secrets: secrets.iter().flatten().map(ToString::to_string).collect(),
+            }),
             machine: None,
             redactor,
             exchange: &host.exchange,

@@ -3,6 +3,7 @@
 mod batches;
 mod declared;
 mod graph;
+pub(crate) mod history;
 mod json;
 mod live;
 mod markdown;

@@ -7,6 +7,7 @@
 
 mod disk;
 mod error;
+pub(crate) mod history;
 mod journal;
 mod key;
 mod ledger;

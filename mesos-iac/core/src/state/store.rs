@@ -1,5 +1,6 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
+use super::history::{LogEntry, RunLog};
 use super::journal::Journal;
 use super::key::HostDigestKey;
 use super::ledger::{LedgerFile, read_ledger};
@@ -10,6 +11,7 @@ use super::undo::{Armed, UndoLog};
 use crate::model::{Ledger, LedgerRecord};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Default state directory of a host.
 pub const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
@@ -30,6 +32,7 @@ pub struct Store {
     was_interrupted: bool,
     unconfirmed: Option<Armed>,
     unfinished_roles: UnfinishedRoles,
+    run_log: Option<Arc<RunLog>>,
 }
 
 #[derive(Debug)]
@@ -52,6 +55,7 @@ impl Store {
             was_interrupted: false,
             unconfirmed: None,
             unfinished_roles: UnfinishedRoles::default(),
+            run_log: None,
         }
     }
 
@@ -120,6 +124,7 @@ impl Store {
             key: None,
             unconfirmed,
             unfinished_roles: UnfinishedRoles::read(directory),
+            run_log: None,
         };
         if decision == StoredStateAction::Discard {
             store.ledger = Ledger {
@@ -167,6 +172,17 @@ impl Store {
         }
         self.unfinished_roles = roles;
         Ok(())
+    }
+
+    pub(crate) fn set_run_log(&mut self, log: Arc<RunLog>) {
+        self.run_log = Some(log);
+    }
+
+    /// Adds progress that has no event to the run's record in the history.
+    pub(crate) fn add_to_history(&self, entry: LogEntry) {
+        if let Some(log) = &self.run_log {
+            log.append(entry);
+        }
     }
 
     /// Returns the key for digests of secrets. The key is empty for an in-memory host.

@@ -298,6 +298,7 @@ fn run_on_fake_host(
         system: &fake.system,
         state: None,
         memory: Some(&mut fake.store),
+        recording: None,
         machine: None,
         redactor: &Redactor::default(),
         exchange: &host.exchange,

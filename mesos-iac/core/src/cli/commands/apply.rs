@@ -5,7 +5,7 @@ use crate::cli::host_run::{RunRequest, execute};
 use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::session::OutputSettings;
-use crate::cli::{limited_compile, selection};
+use crate::cli::{limited_compile, run_origin, selection};
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
 use crate::report::View;
@@ -34,6 +34,9 @@ pub(in crate::cli) struct ApplyArguments {
     pub(in crate::cli) force: bool,
     #[command(flatten)]
     pub(in crate::cli) only: OnlyArgument,
+    /// Reason for the run, which the hosts record in their history
+    #[arg(long, value_name = "TEXT", value_parser = run_origin::parse_note)]
+    pub(in crate::cli) note: Option<String>,
     /// Stop all hosts at the first failure. By default, only resources that depend on the failed one are skipped
     #[arg(long)]
     pub(in crate::cli) fail_fast: bool,
@@ -82,6 +85,7 @@ pub(in crate::cli) fn apply(
         exit_code,
         ..
     } = arguments;
+    run_origin::prefetch_commit();
     let saved = arguments.plan.as_deref().map(|file| {
         let hosts = cluster.hosts();
         let is_host = hosts.iter().any(|host| file.as_os_str() == host.name().as_str());
@@ -118,6 +122,7 @@ pub(in crate::cli) fn apply(
                 allowed_down: arguments.rolling.allow_down,
                 pause_after: arguments.rolling.pause_after.map(NonZeroUsize::get),
             },
+            note: arguments.note.clone(),
             ..RunSettings::default()
         },
         plan: saved.map_or(PlanFileUsage::None, PlanFileUsage::Obey),

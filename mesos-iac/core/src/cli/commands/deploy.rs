@@ -215,7 +215,7 @@ impl DeployRun<'_> {
     }
 }
 
-/// Returns the run request for a deployment. The run does not touch the host's state directory, because a deployment
+/// Returns the run request for a deployment. The run stores only its history on the host, because a deployment
 /// changes the scheduler and not the host.
 fn deploy_request(mode: Mode) -> RunRequest<'static> {
     RunRequest {

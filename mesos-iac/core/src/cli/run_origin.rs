@@ -1,0 +1,97 @@
+//! Determines the person, the commit and the note that hosts record with a run.
+
+use super::environment::Environment;
+use super::host_run::{RunRequest, Secrets};
+use super::in_lab::non_empty_variable;
+use crate::model::Redactor;
+use crate::state::history::{Commit, RunOrigin};
+use std::io::Read as _;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+const MAX_NOTE_CHARS: usize = 1000;
+const MAX_NAME_CHARS: usize = 200;
+const GIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+static COMMIT: LazyLock<Option<Commit>> = LazyLock::new(|| match name_from_variable("MESOS_IAC_COMMIT") {
+    Some(id) => Some(Commit {
+        is_dirty: id.ends_with("-dirty"),
+        id: id.trim_end_matches("-dirty").to_owned(),
+    }),
+    None => ask_git(),
+});
+
+/// Starts to look up the commit, so that Git works while the definition compiles.
+pub(super) fn prefetch_commit() {
+    // Without the thread, the first use looks up the commit.
+    std::thread::Builder::new().spawn(|| LazyLock::force(&COMMIT)).ok();
+}
+
+pub(super) fn parse_note(text: &str) -> Result<String, String> {
+    match text.chars().count() {
+        0..=MAX_NOTE_CHARS => Ok(text.trim().to_owned()),
+        count => Err(format!("expected at most {MAX_NOTE_CHARS} characters, found {count}")),
+    }
+}
+
+/// Returns the origin of a run that starts now, or `None` if the run only reads.
+pub(super) fn describe_run(
+    environment: &Environment,
+    request: &RunRequest<'_>,
+    secrets: &Secrets,
+) -> Option<RunOrigin> {
+    if request.mode.only_looks() {
+        return None;
+    }
+    let person = name_from_variable("MESOS_IAC_PERSON").unwrap_or_else(|| environment.user_at_machine());
+    let note = request.settings.note.clone().filter(|note| !note.is_empty());
+    Some(RunOrigin {
+        commit: COMMIT.clone(),
+        // Hosts cannot redact the note, because each one knows only its own secrets.
+        note: note.map(|note| Redactor::new(secrets).text(note)),
+        ..RunOrigin::new(request.command, person)
+    })
+}
+
+fn name_from_variable(variable: &str) -> Option<String> {
+    Some(non_empty_variable(variable)?.chars().take(MAX_NAME_CHARS).collect())
+}
+
+/// Returns the commit of the package that `cargo run` has started, or else of the working directory.
+fn ask_git() -> Option<Commit> {
+    let package = non_empty_variable("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    let directory = package.or_else(|| std::env::current_dir().ok())?;
+    directory.ancestors().find(|parent| parent.join(".git").exists())?;
+    let mut git = Command::new("git")
+        .args(["--no-optional-locks", "status", "--porcelain=v2", "--branch"])
+        .args(["--no-ahead-behind", "--no-renames", "--untracked-files=no"])
+        .current_dir(&directory)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .ok()?;
+    let (stdout, (sender, output)) = (git.stdout.take(), channel());
+    std::thread::spawn(move || {
+        let mut start = Vec::new();
+        stdout?.take(16 << 10).read_to_end(&mut start).ok()?;
+        sender.send(start).ok()
+    });
+    let output = output.recv_timeout(GIT_TIMEOUT).unwrap_or_default();
+    git.kill().ok();
+    git.wait().ok();
+    let status = String::from_utf8_lossy(&output);
+    let Some(id) = status.lines().find_map(|line| line.strip_prefix("# branch.oid ")) else {
+        Environment::print_to_stderr(
+            "warning: `git status` failed or timed out, so the history gets no commit; set MESOS_IAC_COMMIT to name one\n",
+        );
+        return None;
+    };
+    (id != "(initial)").then(|| Commit {
+        id: id.to_owned(),
+        is_dirty: status.lines().any(|line| !line.starts_with('#')),
+    })
+}

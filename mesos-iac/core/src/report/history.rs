@@ -1,0 +1,184 @@
+//! Joins the records of many hosts to one list of runs, and prints it.
+
+use super::paint::Paint;
+use crate::state::history::{RecordedChange, RunOrigin, RunRecord, RunResult};
+use crate::words::{HostName, fold_names, visible};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+
+/// Number of plain changes that a group of hosts lists without `-v`.
+const MAX_LISTED_CHANGES: usize = 10;
+
+/// The newest runs of a cluster.
+pub(crate) struct Timeline {
+    cluster: String,
+    max_runs: usize,
+    /// The runs, oldest first.
+    pub(crate) runs: BTreeMap<RunOrigin, HostGroups>,
+    pub(crate) has_older_runs: bool,
+}
+
+/// The hosts of a run, grouped by equal outcome. Problems come last.
+pub(crate) type HostGroups = BTreeMap<RunOutcome, BTreeMap<HostName, HostTimes>>;
+
+/// The part of a [`RunRecord`] that hosts can have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RunOutcome {
+    pub(crate) result: RunResult,
+    pub(crate) changes: Vec<RecordedChange>,
+    pub(crate) omitted: usize,
+    pub(crate) step: Option<String>,
+    /// The former `CLUSTER/HOST` of a host that was renamed, adopted or cloned after the run.
+    pub(crate) recorded_as: Option<String>,
+}
+
+pub(crate) struct HostTimes {
+    pub(crate) started: u64,
+    pub(crate) ended: Option<u64>,
+}
+
+impl Timeline {
+    pub(crate) fn new(cluster: &str, max_runs: usize) -> Self {
+        Self {
+            cluster: cluster.to_owned(),
+            max_runs,
+            runs: BTreeMap::new(),
+            has_older_runs: false,
+        }
+    }
+
+    /// Adds a record that `host` has provided. Records may arrive in any order.
+    pub(crate) fn add(&mut self, host: &HostName, record: RunRecord) {
+        let is_foreign = record.host != *host || record.cluster != self.cluster;
+        let outcome = RunOutcome {
+            result: record.result,
+            changes: record.changes,
+            omitted: record.omitted,
+            step: record.step,
+            recorded_as: is_foreign.then(|| format!("{}/{}", record.cluster, record.host)),
+        };
+        let times = HostTimes {
+            started: record.started,
+            ended: record.ended,
+        };
+        let groups = self.runs.entry(record.origin).or_default();
+        groups.entry(outcome).or_default().insert(host.clone(), times);
+        if self.runs.len() > self.max_runs {
+            self.runs.pop_first();
+            self.has_older_runs = true;
+        }
+    }
+
+    pub(crate) fn write_text(&self, out: &mut impl Write, paint: Paint, verbose: bool) -> io::Result<()> {
+        let mut separator = "";
+        if self.has_older_runs {
+            writeln!(out, "{}", paint.dim("older runs are not shown; `--last N` shows more"))?;
+            separator = "\n";
+        }
+        for (origin, groups) in &self.runs {
+            let commit = origin
+                .commit
+                .as_ref()
+                .map(|commit| format!("  {commit}"))
+                .unwrap_or_default();
+            let time = format_time(origin.time);
+            let title = format!("{time}  {} {:.8}  {}{commit}", origin.command, origin.id, origin.person);
+            writeln!(out, "{separator}{}", paint.bold(&visible(&title)))?;
+            separator = "\n";
+            for line in origin.note.iter().flat_map(|note| note.lines()) {
+                writeln!(out, "  note: {}", visible(line))?;
+            }
+            for (outcome, hosts) in groups {
+                write!(out, "  {}  ", fold_names(hosts.keys()))?;
+                outcome.write_text(out, paint, verbose)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn to_json(&self) -> Value {
+        let host = |(host, times): (&HostName, &HostTimes)| json!({ "host": host, "started": format_time(times.started), "ended": times.ended.map(format_time) });
+        let runs = self.runs.iter().map(|(origin, groups)| {
+            let groups = groups.iter().map(|(outcome, hosts)| {
+                json!({
+                    "hosts": hosts.iter().map(host).collect::<Value>(),
+                    "result": outcome.result,
+                    "changes": outcome.changes,
+                    "omitted": outcome.omitted,
+                    "step": outcome.step,
+                    "recorded_as": outcome.recorded_as,
+                })
+            });
+            json!({
+                "id": origin.id,
+                "time": format_time(origin.time),
+                "command": origin.command,
+                "person": origin.person,
+                "commit": origin.commit,
+                "note": origin.note,
+                "groups": groups.collect::<Value>(),
+            })
+        });
+        json!({ "format": 1, "runs": runs.collect::<Value>(), "has_older_runs": self.has_older_runs })
+    }
+}
+
+impl RunOutcome {
+    fn write_text(&self, out: &mut impl Write, paint: Paint, verbose: bool) -> io::Result<()> {
+        let mut parts = vec![match self.result {
+            RunResult::Succeeded => paint.green(self.result.name()),
+            result if result.is_problem() => paint.red(result.name()),
+            result => paint.yellow(result.name()),
+        }];
+        let is_idle = self.result == RunResult::Succeeded && self.changes.is_empty() && self.omitted == 0;
+        parts.extend(is_idle.then(|| "no changes".to_owned()));
+        parts.extend(self.step.iter().map(|step| format!("last step: {}", visible(step))));
+        parts.extend(
+            self.recorded_as
+                .iter()
+                .map(|name| format!("recorded as {}", visible(name))),
+        );
+        writeln!(out, "{}", parts.join(", "))?;
+        let mut plain = 0;
+        for change in &self.changes {
+            let is_always_listed = verbose || change.action.is_refresh_or_failure();
+            plain += usize::from(!is_always_listed);
+            if is_always_listed || plain <= MAX_LISTED_CHANGES {
+                writeln!(
+                    out,
+                    "    {:<10} {}",
+                    change.action.name(),
+                    visible(&describe_change(change))
+                )?;
+            }
+        }
+        if plain > MAX_LISTED_CHANGES {
+            writeln!(out, "    and {} more; `-v` lists them", plain - MAX_LISTED_CHANGES)?;
+        }
+        if self.omitted > 0 {
+            writeln!(out, "    changes that did not fit into the record: {}", self.omitted)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns a text such as `file[/etc/motd]  content, mode: 0600 → 0644`.
+pub(crate) fn describe_change(change: &RecordedChange) -> String {
+    let properties = change
+        .properties
+        .iter()
+        .map(|property| match (&property.from, &property.to) {
+            (Some(from), Some(to)) => format!("{}: {from} → {to}", property.name),
+            _ => property.name.clone(),
+        });
+    let line = format!("{}  {}", change.resource, properties.collect::<Vec<_>>().join(", "));
+    line.trim_end().to_owned()
+}
+
+/// Formats a time of the history in whole seconds, such as `2026-03-01T09:30:00Z`.
+pub(crate) fn format_time(milliseconds: u64) -> String {
+    let time = Timestamp::from_second((milliseconds / 1000).cast_signed());
+    time.unwrap_or(Timestamp::MAX).to_string()
+}

@@ -1,0 +1,228 @@
+//! The record of one run on one host. All times are milliseconds since 1970.
+
+use crate::model::hex;
+use crate::words::HostName;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Version of all formats of the history. A new field with a default needs no new version.
+pub(super) const HISTORY_FORMAT: u32 = 1;
+
+/// Returns the current time in milliseconds since 1970.
+pub(crate) fn now() -> u64 {
+    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The part of a record that is equal on all hosts of a run. Origins sort by time.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct RunOrigin {
+    /// Start of the run by the clock of the cluster program, so that all hosts agree on the order of runs.
+    pub(crate) time: u64,
+    pub(crate) id: String,
+    pub(crate) command: String,
+    pub(crate) person: String,
+    pub(crate) commit: Option<Commit>,
+    pub(crate) note: Option<String>,
+}
+
+impl RunOrigin {
+    /// Creates the origin of a run that starts now, with a new ID.
+    pub(crate) fn new(command: &str, person: String) -> Self {
+        let time = now();
+        Self {
+            time,
+            id: hex(&crate::random::bytes().unwrap_or(time.to_le_bytes())),
+            command: command.to_owned(),
+            person,
+            commit: None,
+            note: None,
+        }
+    }
+}
+
+/// The commit of a definition.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Commit {
+    pub(crate) id: String,
+    /// True if tracked files differed from the commit.
+    pub(crate) is_dirty: bool,
+}
+
+impl fmt::Display for Commit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_digest = self.id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let id = self.id.get(..10).filter(|_| is_digest).unwrap_or(&self.id);
+        write!(f, "commit {id}{}", if self.is_dirty { " (dirty)" } else { "" })
+    }
+}
+
+/// One run on one host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunRecord {
+    pub(crate) format: u32,
+    pub(crate) origin: RunOrigin,
+    pub(crate) cluster: String,
+    pub(crate) host: HostName,
+    /// Start of the run by the clock of the host.
+    pub(crate) started: u64,
+    /// End of the run or of its revert. `None` if the run has not reached its end.
+    pub(crate) ended: Option<u64>,
+    pub(crate) result: RunResult,
+    /// Last step of a run that has not reached its end, such as `packages`.
+    pub(crate) step: Option<String>,
+    pub(crate) changes: Vec<RecordedChange>,
+    /// Number of changes that did not fit into the record.
+    pub(crate) omitted: usize,
+}
+
+impl RunRecord {
+    pub(crate) fn new(origin: RunOrigin, cluster: String, host: HostName) -> Self {
+        Self {
+            format: HISTORY_FORMAT,
+            origin,
+            cluster,
+            host,
+            started: now(),
+            ended: None,
+            result: RunResult::Running,
+            step: None,
+            changes: Vec::new(),
+            omitted: 0,
+        }
+    }
+
+    /// Returns whether the run has changed the host, or was interrupted during a change.
+    pub(super) fn has_changes(&self) -> bool {
+        let is_change = |change: &RecordedChange| !matches!(change.action, Action::Failed | Action::Pending);
+        self.omitted > 0 || self.changes.iter().any(is_change)
+    }
+
+    /// Returns whether the run has succeeded without a change.
+    pub(super) fn is_idle(&self) -> bool {
+        self.result == RunResult::Succeeded && !self.has_changes()
+    }
+}
+
+/// The result of a run on one host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RunResult {
+    Succeeded,
+    Running,
+    Rebooting,
+    Unconfirmed,
+    Stopped,
+    Reverted,
+    PartlyReverted,
+    Interrupted,
+    Failed,
+}
+
+impl RunResult {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Succeeded => "succeeded",
+            Self::Running => "running",
+            Self::Rebooting => "rebooting",
+            Self::Unconfirmed => "unconfirmed",
+            Self::Stopped => "stopped",
+            Self::Reverted => "reverted",
+            Self::PartlyReverted => "partly reverted",
+            Self::Interrupted => "interrupted",
+            Self::Failed => "failed",
+        }
+    }
+
+    pub(crate) const fn is_problem(self) -> bool {
+        !matches!(
+            self,
+            Self::Succeeded | Self::Running | Self::Rebooting | Self::Unconfirmed
+        )
+    }
+}
+
+/// A change, a refresh or a failure.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct RecordedChange {
+    pub(crate) action: Action,
+    /// The resource as `kind[key]`, or `role=NAME` for a turn in a rolling update.
+    pub(crate) resource: String,
+    pub(crate) properties: Vec<PropertyChange>,
+}
+
+impl RecordedChange {
+    pub(crate) fn new(action: Action, resource: impl ToString) -> Self {
+        Self {
+            action,
+            resource: resource.to_string(),
+            properties: Vec::new(),
+        }
+    }
+}
+
+/// The effect of a run on a resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Action {
+    Changed,
+    /// The run changed a resource that had drifted.
+    Repaired,
+    Removed,
+    /// The run stopped managing the resource.
+    Released,
+    Restarted,
+    Reloaded,
+    Reran,
+    /// A refresh stayed pending.
+    Pending,
+    /// The run began a change, whose outcome is unknown.
+    Unfinished,
+    Failed,
+    /// The run reverted a failed turn of a rolling update.
+    Reverted,
+}
+
+impl Action {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Changed => "changed",
+            Self::Repaired => "repaired",
+            Self::Removed => "removed",
+            Self::Released => "released",
+            Self::Restarted => "restarted",
+            Self::Reloaded => "reloaded",
+            Self::Reran => "reran",
+            Self::Pending => "pending",
+            Self::Unfinished => "unfinished",
+            Self::Reverted => "reverted",
+            Self::Failed => "failed",
+        }
+    }
+
+    /// Returns whether a shortened list prefers this action to plain changes.
+    pub(crate) const fn is_refresh_or_failure(self) -> bool {
+        matches!(
+            self,
+            Self::Restarted | Self::Reloaded | Self::Reran | Self::Pending | Self::Failed | Self::Reverted
+        )
+    }
+}
+
+/// A changed property. The values are `None` if they could contain a secret.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct PropertyChange {
+    pub(crate) name: String,
+    pub(crate) from: Option<String>,
+    pub(crate) to: Option<String>,
+}
+
+/// A secret that a host has held, with the times of the first and the last run that used it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HeldSecret {
+    pub(crate) format: u32,
+    pub(crate) name: String,
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+}
