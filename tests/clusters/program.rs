@@ -8,6 +8,7 @@ mod computed;
 mod coordinated;
 mod families;
 mod haproxy;
+mod history;
 mod inventories;
 mod kernel;
 mod kills;
@@ -42,6 +43,7 @@ fn selected_cluster() -> Result<Cluster> {
         "coordinated" => coordinated::cluster(),
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),
+        "history" => history::cluster(),
         "inventories" => inventories::cluster(),
         "kernel" => kernel::cluster(),
         "kills" => kills::cluster(),

@@ -119,7 +119,7 @@ impl<'b> Program<'b> {
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
-        if let (Some(agent), "plan" | "apply" | "facts") = (&self.agent, *subcommand) {
+        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "held-secrets") = (&self.agent, *subcommand) {
             command.arg("--agent").arg(agent);
         }
         command

@@ -86,6 +86,9 @@ fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
             assert!(!first.succeeds(&format!("grep -r --exclude-dir=agents {secret} /var/lib/mesos-iac")));
         }
     }
+    host.program("tokens")
+        .run(&["held-secrets"], 0)
+        .assert_output_contains("] of peer-2");
     program_for_both_peers(host, "tokens").run(&["plan", "--parallel=1", "--detailed-exitcode"], 0);
 }
 

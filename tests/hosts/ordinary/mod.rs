@@ -3,6 +3,7 @@
 mod accounts;
 mod exchange;
 mod files;
+mod history;
 mod login;
 pub(crate) mod order;
 pub(crate) mod packages;
@@ -24,6 +25,9 @@ pub(crate) fn groups() -> Vec<Group> {
         CASES.group("packages", &["packages"], packages::TESTS).quick(),
         CASES.group("login", &["login"], login::TESTS).quick(),
         CASES.group("reboots", &["node-1", "node-2"], reboots::TESTS).quick(),
+        history::CASES
+            .group("history", &["web-1", "web-2"], history::TESTS)
+            .quick(),
         CASES.group("accounts", &["accounts"], accounts::TESTS).quick(),
         CASES.group("exchange", &["peer-1", "peer-2"], exchange::TESTS).quick(),
         CASES.group("order", &["order"], order::TESTS).quick(),

@@ -33,7 +33,7 @@ true";
 
 /// Script that lists all core dumps. It also lists every log line or file that contains a secret, except for the file
 /// that is meant to hold the secrets.
-const FIND_LEAKS_IN_FILES: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
+const FIND_LEAKS_IN_FILES: &str = "journalctl --quiet --no-pager --all --output=export 2>/dev/null | grep -e 'canary-[efcs]'
 grep -rl -e 'canary-[efcs]' /var /run /tmp /root /home /opt /usr/local /etc --exclude-dir=journal | grep -vx /etc/canary/all
 find / -xdev -type f '(' -name core -o -name 'core.[0-9]*' ')' -size +0
 true";
@@ -107,7 +107,22 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
         bed.run_on(host, "find /var/lib/mesos-iac/undo -type f -size +0 ! -name confirmed"),
         ""
     );
-    canary.run(&["apply"], 0);
+    canary.run(&["apply", "--note", &format!("rotated {environment}")], 0);
+    for (words, expected) in [
+        (&["history", "--all", "-v", "--last=100"][..], "command[leak]"),
+        (&["history", "--last=1"], "rotated «env:CANARY_ENVIRONMENT»"),
+        (&["held-secrets"], "file:canary.secret"),
+    ] {
+        for format in ["human", "json"] {
+            let ran = canary.run(&[words, &["--format", format]].concat(), 0);
+            ran.assert_output_contains(expected);
+            write!(printed, "{}{}", ran.stdout, ran.stderr).unwrap();
+        }
+    }
+    bed.run_on(
+        host,
+        "journalctl --sync && journalctl -t mesos-iac | grep -q 'note: rotated'",
+    );
     assert_eq!(bed.run_on(host, "stat -c %a /etc/canary/all"), "600\n");
     assert_eq!(bed.run_on(host, FIND_LEAKS_IN_FILES), "");
     assert!(
@@ -121,7 +136,7 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
     let samples = samples.into_inner();
     assert!(samples > 20, "the processes were checked only {samples} times");
     format!(
-        "3 secrets in 16 runs over both transports, a saved plan, and an unconfirmed run: found in 0 of {lines} lines of output, \
+        "3 secrets in 16 runs over both transports, a saved plan, the history, and an unconfirmed run: found in 0 of {lines} lines of output, \
          in 0 processes during {samples} checks, and in 0 other files (pattern: {SECRET_PATTERN})"
     )
 }

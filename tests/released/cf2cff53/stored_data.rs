@@ -75,6 +75,30 @@ fn pending_refreshes_are_run() {
     assert_totals(&site, &format!("apply {options}"), 0, 0);
 }
 
+#[test]
+fn history_begins_with_the_next_run() {
+    let site = Frozen::new("cf2cff53/site").with("cf2cff53/stored/pending");
+    let read_runs = || {
+        let ran = site.expect(0, "history --all --sandbox pending --format json");
+        serde_json::from_str::<Value>(&ran.stdout).unwrap()["runs"]
+            .as_array()
+            .unwrap()
+            .clone()
+    };
+    assert_eq!(read_runs().len(), 0);
+    assert_totals(
+        &site,
+        "apply --sandbox pending --set site.release=2 --note upgraded",
+        1,
+        4,
+    );
+    let runs = read_runs();
+    assert_eq!(runs.len(), 1);
+    assert_eq!(runs[0]["note"], "upgraded");
+    let groups = runs[0]["groups"].as_array().unwrap().iter();
+    assert_eq!(groups.flat_map(|group| group["changes"].as_array().unwrap()).count(), 5);
+}
+
 /// All resources of `app-1` are converged, so only its open turn puts that host into a batch.
 #[test]
 fn open_turn_is_continued() {
