@@ -18,6 +18,9 @@ pub(crate) const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 pub(crate) const TESTS: &[Test] = &[
     ("no_request_fails_during_a_release", no_request_fails_during_a_release),
     ("broken_release_stops_at_first_host", broken_release_stops_at_first_host),
+    ("reverted_canary_serves_again", reverted_canary_serves_again),
+    ("killed_revert_is_finished_later", killed_revert_is_finished_later),
+    ("failed_revert_keeps_the_drain", failed_revert_keeps_the_drain),
     ("drain_survives_reload_and_restart", drain_survives_reload_and_restart),
     (
         "killed_updates_keep_enough_apps_available",
@@ -73,6 +76,20 @@ impl<'b> LoadBalancedSite<'b> {
     fn apply_broken_release(&self) {
         self.program("broken")
             .run(&["apply", "--set", "demo.start_seconds=1"], 4);
+    }
+
+    fn reverting_program(&self) -> Program<'b> {
+        self.program("broken")
+            .with_options(["--revert-failed", "--set", "demo.start_seconds=10"])
+    }
+
+    /// Makes the first app run `script` before each start of a working release. Returns the current release.
+    fn before_good_start(&self, script: &str) -> String {
+        self.apps[0].sh(&format!(
+            r"cd /etc/systemd/system && echo 'grep -q broken /etc/systemd/system/app.service || {{ {script}; }}' >/run/hook &&
+            printf '[Service]\nExecStartPre=+/bin/sh /run/hook\n' >app.service.d/hook.conf && systemctl daemon-reload"
+        ));
+        release_of(&self.apps[0]).unwrap()
     }
 
     fn ask_haproxy(&self, command: &str) -> String {
@@ -196,6 +213,57 @@ fn broken_release_stops_at_first_host(balancer: &Host<'_>) {
         site.program("4").run(&["apply"], 0);
     });
     site.assert_serves("4");
+}
+
+fn reverted_canary_serves_again(balancer: &Host<'_>) {
+    let site = LoadBalancedSite::new(balancer);
+    let release = release_of(&site.apps[0]).unwrap();
+    site.run_under_load(1, || {
+        for words in [&["apply"][..], &["apply", "--confirm", "60s"]] {
+            site.reverting_program()
+                .run(words, 4)
+                .assert_output_contains("app-1: the update of demo-app failed and was reverted");
+            site.assert_serves(&release);
+            site.apps[0].sh("cd /var/lib/mesos-iac && test ! -e turn-undo && test ! -e undo/armed.json");
+        }
+    });
+    assert_converged(&site.program(&release));
+    site.run_under_load(2, || {
+        site.program("6").run(&["apply", "--revert-failed"], 0);
+    });
+    site.assert_serves("6");
+}
+
+fn killed_revert_is_finished_later(balancer: &Host<'_>) {
+    let site = LoadBalancedSite::new(balancer);
+    // The hook kills the agent, whose process ID is in the lock file, between the restored file and the restart.
+    let release =
+        site.before_good_start(r#"kill -KILL $(grep -o "pid.:[0-9]*" /var/lib/mesos-iac/lock | cut -d: -f2); false"#);
+    site.run_under_load(1, || {
+        site.reverting_program().run(&["apply"], 5);
+        assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);
+        site.apps[0].sh(": >/run/hook");
+        site.reverting_program().run(&["apply"], 4);
+    });
+    site.assert_serves(&release);
+    assert_converged(&site.program(&release));
+}
+
+fn failed_revert_keeps_the_drain(balancer: &Host<'_>) {
+    let site = LoadBalancedSite::new(balancer);
+    let release = site.before_good_start("false");
+    site.run_under_load(1, || {
+        site.reverting_program()
+            .run(&["apply"], 4)
+            .assert_output_contains("revert of demo-app  cannot restart service[app]");
+        assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);
+        site.program(&release)
+            .run(&["pending"], 0)
+            .assert_output_contains("app-1  restart service[app]");
+        site.apps[0].sh(": >/run/hook");
+        site.program(&release).run(&["apply"], 0);
+    });
+    site.assert_serves(&release);
 }
 
 fn drain_survives_reload_and_restart(balancer: &Host<'_>) {

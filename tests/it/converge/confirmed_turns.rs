@@ -244,3 +244,28 @@ fn turn_is_not_confirmed_if_disk_flush_fails() {
     assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");
     assert!(ran.stdout.contains(r#"{"Failed":"cannot flush the disk"#), "{ran}");
 }
+
+#[test]
+fn reverted_turn_is_confirmed_before_its_drain_ends() {
+    let lab = Lab::of_cluster("coordinated");
+    let options = [
+        "--confirm=60s",
+        "--revert-failed",
+        "--set=release=broken",
+        "--format=json",
+    ];
+    let ran = run_apply_with_fake_ssh(&lab, &options, None).expect(4);
+    let position = |text| ran.stdout.find(text).unwrap();
+    assert!(position("turn_confirmed") < position("DrainFinished"), "{ran}");
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
+}
+
+#[test]
+fn reverted_host_stays_drained_if_it_is_unconfirmed() {
+    let lab = Lab::of_cluster("coordinated");
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s", "--revert-failed"], Some("app-1")).expect(5);
+    for text in ["restored /etc/release", "app-1: still drained by lb"] {
+        assert!(ran.stdout.contains(text), "{ran}");
+    }
+    assert!(pending_revert(&lab, "app-1").is_some());
+}

@@ -1,6 +1,8 @@
 //! Tests rolling updates on fake hosts and in sandboxes. An update consists of turns. In each turn, one host updates
 //! one role.
 
+mod reverts;
+
 use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
 use mesos_iac::prelude::*;

@@ -130,6 +130,20 @@ pub enum TurnOutcome {
     Paused,
 }
 
+/// The result of reverting a failed turn.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RevertedTurn {
+    /// Names of the roles of the turn.
+    pub roles: Vec<String>,
+    /// The completed actions, such as `restored /etc/app.conf`.
+    pub actions: Vec<String>,
+    /// Resources that the turn changed or tried to change, and that cannot be reverted.
+    pub kept: Vec<ResourceId>,
+    /// The reason why the turn stays open and the host stays drained. `None` if the host is healthy again.
+    pub failure: Option<String>,
+}
+
 /// The position of a host in a planned rolling update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -1,4 +1,4 @@
-use super::coordination::{Drain, MissingValue, PlannedTurn, Turn, TurnOutcome, TurnResult, Wait};
+use super::coordination::{Drain, MissingValue, PlannedTurn, RevertedTurn, Turn, TurnOutcome, TurnResult, Wait};
 use crate::model::{ChangeCause, Diff, Ownership, RefreshAction};
 use crate::plan::Plan;
 use crate::words::{HumanDuration, ResourceId};
@@ -107,6 +107,8 @@ pub enum Event {
     /// The user did not select this host. It takes part in the run only to provide values, health checks and drains for
     /// the selected hosts.
     Supporting,
+    /// The host reverted a turn, or tried to (see `--revert-failed`). Follows the `TurnFinished` of the failed turn.
+    TurnReverted(RevertedTurn),
 }
 
 impl Event {
@@ -286,6 +288,7 @@ impl Summary {
             | Event::Resumed
             | Event::TurnConfirmed { .. }
             | Event::TurnStarted(_)
+            | Event::TurnReverted(_)
             | Event::TurnPlanned(_)
             | Event::DrainStarted(_)
             | Event::DrainFinished(_)

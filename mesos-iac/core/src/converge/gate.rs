@@ -62,7 +62,7 @@ impl<'c> TurnGate<'c> {
     /// Returns whether the resource may change during a turn of `roles`. Restarting a shared service interrupts every
     /// role that contains it, so all of those must be in `roles`. Changing another shared resource, such as a package,
     /// interrupts no role by itself, so one of its roles is enough.
-    fn may_change_during(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
+    pub(super) fn may_change_during(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
         let owners = self.owning_roles(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
         match owners.is_empty() || entry.is_reboot() || !entry.refresh_on.is_empty() || owners.iter().any(is_service) {

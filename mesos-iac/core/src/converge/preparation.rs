@@ -68,7 +68,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// With `--confirm`, saves the steps that undo a change of this resource. The steps record the current state of
+    /// If a revert may follow, saves the steps that undo a change of this resource. They record the current state of
     /// everything that the change will affect, including the resources that it will refresh.
     fn record_undo_steps(
         &mut self,
@@ -76,6 +76,7 @@ impl<'c> Run<'c, '_> {
         resource: &dyn Resource,
         change: Option<&Diff>,
     ) -> Result<(), String> {
+        self.log_turn_change(id, resource, change)?;
         let Some(log) = self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) else {
             return Ok(());
         };

@@ -19,6 +19,7 @@ impl<'c> Run<'c, '_> {
             self.clean_up_interrupted_run(catalog);
         }
         self.revert_unconfirmed();
+        self.recover_turn_log();
         self.boot = self.system.boot().unwrap_or_default();
         if self.store.ledger().owed.is_empty() {
             return;

@@ -43,6 +43,11 @@ impl Redactor {
                 TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.redact_in_place(reason),
                 TurnOutcome::Healthy | TurnOutcome::Paused => {}
             },
+            Event::TurnReverted(turn) => {
+                for text in turn.actions.iter_mut().chain(&mut turn.failure) {
+                    self.redact_in_place(text);
+                }
+            }
             Event::RunStarted { .. }
             | Event::Armed(_)
             | Event::Working(_)

@@ -159,6 +159,7 @@ impl<'c> Run<'c, '_> {
         } else {
             let preparation = self
                 .prepare()
+                .and_then(|()| self.log_turn_refresh(entry, &pending))
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
             // A revert (`--confirm`) cannot undo the rerun of a command, or a refresh that an earlier run left pending

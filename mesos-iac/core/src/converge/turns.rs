@@ -27,7 +27,7 @@ const LONGEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The state of the rolling updates on a host. The default value has no updates.
 #[derive(Default)]
 pub(super) struct Turns<'c> {
-    updates: &'c [RoleUpdate],
+    pub(super) updates: &'c [RoleUpdate],
     pub(super) drain_rules: &'c [DrainRule],
     pub(super) gate: TurnGate<'c>,
     pub(super) status: TurnStatus,
@@ -80,7 +80,7 @@ impl Turns<'_> {
             .collect()
     }
 
-    fn role_name(&self, role: usize) -> String {
+    pub(super) fn role_name(&self, role: usize) -> String {
         short_role_name(&self.updates[role].role).to_owned()
     }
 
@@ -231,7 +231,7 @@ impl<'c> Run<'c, '_> {
         self.postpone_abandoned_resources()
     }
 
-    fn handle_scheduler_reply(&mut self, reply: TurnReply, catalog: &Catalog) {
+    fn handle_scheduler_reply(&mut self, reply: TurnReply, catalog: &'c Catalog) {
         match reply {
             TurnReply::Sleep(role) => {
                 let pause = self.turns.updates[role].rules.pause;
@@ -296,7 +296,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn start_turn(&mut self, batches: &[usize], catalog: &Catalog) {
+    fn start_turn(&mut self, batches: &[usize], catalog: &'c Catalog) {
         let roles = std::mem::take(&mut self.turns.status.requested);
         for (role, batch) in roles.iter().zip(batches) {
             self.emit(Event::TurnStarted(Turn::new(self.turns.role_name(*role), *batch)));
@@ -310,11 +310,14 @@ impl<'c> Run<'c, '_> {
             .iter()
             .filter(|_| has_work)
             .flat_map(|role| &updates[*role].rules.before_turn);
-        let recorded = self.set_turn_open(&roles, true);
+        let recorded = self
+            .begin_turn_log(&roles, catalog)
+            .and_then(|()| self.set_turn_open(&roles, true));
         if let Err(error) =
             recorded.and_then(|()| preparations.try_for_each(|entry| self.apply_and_report_standalone(entry).map(drop)))
         {
-            return self.fail_turn(&roles, &error);
+            self.fail_turn(&roles, &error);
+            return self.revert_turn(&roles, catalog);
         }
         self.turns.gate.granted = roles.into_iter().collect();
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
@@ -327,10 +330,11 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn end_turn(&mut self, catalog: &Catalog) {
+    fn end_turn(&mut self, catalog: &'c Catalog) {
         let roles: Vec<usize> = std::mem::take(&mut self.turns.gate.granted).into_iter().collect();
         if let Err(error) = self.verify_and_close_turn(&roles, catalog) {
-            return self.fail_turn(&roles, &error);
+            self.fail_turn(&roles, &error);
+            return self.revert_turn(&roles, catalog);
         }
         for role in roles {
             self.emit(Event::TurnFinished(TurnResult::new(
@@ -341,13 +345,17 @@ impl<'c> Run<'c, '_> {
     }
 
     fn verify_and_close_turn(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
-        let updates = self.turns.updates;
         if self.options.control.is_stopped() {
             return Err(Error::message("the run was stopped"));
         }
         if let Some(root) = roles.iter().find_map(|role| self.find_failure_in_role(*role)) {
             return Err(Error::message(format!("{root} failed")));
         }
+        self.close_turn_if_healthy(roles, catalog)
+    }
+
+    pub(super) fn close_turn_if_healthy(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
+        let updates = self.turns.updates;
         for &role in roles {
             let timeout = updates[role].rules.timeout;
             self.check_health(role, true)
@@ -357,7 +365,9 @@ impl<'c> Run<'c, '_> {
             self.apply_and_report_standalone(entry)?;
         }
         self.confirm_turn(catalog)?;
-        self.set_turn_open(roles, false)
+        self.set_turn_open(roles, false)?;
+        self.end_turn_log(roles);
+        Ok(())
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {

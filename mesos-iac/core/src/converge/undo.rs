@@ -133,8 +133,38 @@ impl Default for UndoOptions {
 /// Restores the files and units to the state recorded in `steps`. Calling this function again is safe: a second call
 /// changes nothing, but may restart the same services again.
 pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Undone {
+    let rollback = roll_back(steps, system, options, RefreshOrder::ById);
+    Undone {
+        is_whole: !rollback.is_incomplete,
+        lines: rollback.done.into_iter().chain(rollback.failed).collect(),
+    }
+}
+
+/// Like [`undo`], but performs the refreshes in the order of `steps`. Returns the completed actions and the errors.
+pub(super) fn undo_in_order(
+    steps: &[UndoStep],
+    system: &dyn System,
+    options: UndoOptions,
+) -> (Vec<String>, Vec<String>) {
+    let rollback = roll_back(steps, system, options, RefreshOrder::AsListed);
+    (rollback.done, rollback.failed)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RefreshOrder {
+    ById,
+    AsListed,
+}
+
+fn roll_back<'s>(
+    steps: &[UndoStep],
+    system: &'s dyn System,
+    options: UndoOptions,
+    order: RefreshOrder,
+) -> Rollback<'s> {
     let mut rollback = Rollback {
         system,
+        order,
         is_boot: options.is_boot,
         done: Vec::new(),
         failed: Vec::new(),
@@ -152,10 +182,7 @@ pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Un
         rollback.is_incomplete = false;
         rollback.restore_all(steps);
     }
-    Undone {
-        is_whole: !rollback.is_incomplete,
-        lines: rollback.done.into_iter().chain(rollback.failed).collect(),
-    }
+    rollback
 }
 
 /// Reverts the run that `log` records, restores the ledger by calling `restore_ledger`, and closes the log. Returns a
@@ -242,6 +269,7 @@ type VerbForms = (&'static str, &'static str);
 
 struct Rollback<'a> {
     system: &'a dyn System,
+    order: RefreshOrder,
     is_boot: bool,
     done: Vec<String>,
     failed: Vec<String>,
@@ -298,6 +326,8 @@ impl Rollback<'_> {
     fn record_result(&mut self, (past, infinitive): VerbForms, object: &str, result: Result<bool>) -> bool {
         match result {
             Ok(false) => false,
+            // A sandbox runs no commands, so the reverted run has not run this one either.
+            Err(Error::System(SystemError::Unknowable { .. })) if self.system.is_simulated() => false,
             Ok(true) => {
                 self.done.push(format!("{past} {object}"));
                 true
@@ -344,16 +374,20 @@ impl Rollback<'_> {
     /// Restarts, reloads or reruns the target of each `UndoStep::Refresh`, at most once per target. Skips the units in
     /// `stopped`, which were not running before the reverted run.
     fn refresh_targets(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
-        let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction)>::new();
-        for step in steps {
+        let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction, usize)>::new();
+        for (position, step) in steps.iter().enumerate() {
             if let UndoStep::Refresh { target, action } = step
                 && let Ok(id) = target.id()
             {
-                let entry = targets.entry(id).or_insert((&**target, *action));
+                let entry = targets.entry(id).or_insert((&**target, *action, position));
                 entry.1 = entry.1.max(*action);
             }
         }
-        for (id, (target, action)) in targets {
+        let mut targets = Vec::from_iter(targets);
+        if self.order == RefreshOrder::AsListed {
+            targets.sort_by_key(|(_, (.., position))| *position);
+        }
+        for (id, (target, action, _)) in targets {
             if self.refreshed.contains(&id) {
                 continue;
             }

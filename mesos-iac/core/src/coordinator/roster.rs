@@ -95,7 +95,7 @@ impl<'c> Roster<'c> {
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());
             if let Some(updates) = &mut participant.extras.turns
-                && settings.needs_confirmation
+                && (settings.needs_confirmation || settings.turns.reverts_failed_turns)
             {
                 add_triggers_to_updates(updates, &participant.catalog);
             }
@@ -131,6 +131,7 @@ impl<'c> Roster<'c> {
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
+                reverts_failed_turns: settings.turns.reverts_failed_turns,
                 ..RunExtras::default()
             },
         };
@@ -222,7 +223,8 @@ impl<'c> Roster<'c> {
 
 /// Adds each role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
 /// resource outside the role whose change restarts or reloads the role. Reverting an unconfirmed run also fires the
-/// triggers. Without turns, that revert could restart the role on all hosts at once.
+/// triggers. Without turns, that revert could restart the role on all hosts at once. The revert of a failed turn
+/// must restore the triggers too.
 fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

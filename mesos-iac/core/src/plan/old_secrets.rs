@@ -39,13 +39,14 @@ impl OldSecrets {
     }
 
     /// Adds the files that have a secret to the host's list, and removes those whose whole content has been replaced.
-    pub(crate) fn update_list(catalog: &Catalog, ledger: &Ledger, system: &dyn System) -> Result<()> {
+    /// Removes none unless the content `is_final`, because a revert would restore the secret.
+    pub(crate) fn update_list(catalog: &Catalog, ledger: &Ledger, system: &dyn System, is_final: bool) -> Result<()> {
         let old = read_list(system);
         let mut files = old.clone();
         for entry in catalog
             .entries
             .iter()
-            .filter(|entry| old.contains(entry.id.key.as_str()))
+            .filter(|entry| is_final && old.contains(entry.id.key.as_str()))
         {
             let is_whole =
                 |file: &File| !file.is_present() || file.content().is_some() && !file.writes_only_if_missing();

@@ -4,7 +4,9 @@ use super::paint::Paint;
 use super::plan::write_plans;
 use super::state::{View, write_orphans, write_pending_refreshes, write_status};
 use super::{Overview, Reporter, Tally};
-use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult, Wait, WaitReason};
+use crate::converge::{
+    Event, OrphanOutcome, Outcome, RefreshOutcome, RevertedTurn, TurnOutcome, TurnResult, Wait, WaitReason,
+};
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{ChangeCause, Ownership};
 use crate::plan::{Plan, change_text};
@@ -383,6 +385,7 @@ impl<W: Write> RunReporter<W> {
                 self.print_update_step(host, &paint.cyan("updating"), &text)
             }
             Event::TurnFinished(result) => self.report_turn_result(host, result),
+            Event::TurnReverted(turn) => self.report_reverted_turn(host, turn),
             Event::DrainStarted(drain) => self.print_update_step(host, &paint.yellow("drained "), drain.host.as_str()),
             Event::DrainFinished(drain) => self.print_update_step(host, &paint.green("restored"), drain.host.as_str()),
             Event::Supporting => {
@@ -409,6 +412,20 @@ impl<W: Write> RunReporter<W> {
                 self.queue_line(host, &paint.red("stopped "), &text)
             }
             TurnOutcome::Paused => self.queue_line(host, &paint.cyan("paused  "), &format!("update of {role}")),
+        }
+    }
+
+    fn report_reverted_turn(&mut self, host: &HostName, turn: &RevertedTurn) -> io::Result<()> {
+        let (paint, roles) = (self.paint, visible(&turn.roles.join(", ")));
+        for action in &turn.actions {
+            self.print_update_step(host, &paint.yellow("revert  "), &visible(action))?;
+        }
+        for id in &turn.kept {
+            self.print_update_step(host, &paint.cyan("kept    "), &format!("{id}  cannot be reverted"))?;
+        }
+        match &turn.failure {
+            Some(reason) => self.print_failure(host, &format!("revert of {roles}"), reason),
+            None => self.print_update_step(host, &paint.green("healthy "), &format!("{roles}  after the revert")),
         }
     }
 

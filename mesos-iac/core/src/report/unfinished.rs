@@ -19,6 +19,7 @@ const MAX_NAMED_RESOURCES: usize = 3;
 #[serde(rename_all = "snake_case")]
 enum UnfinishedReason {
     Failed,
+    Reverted,
     Interrupted,
     Stopped,
     Paused,
@@ -89,6 +90,12 @@ impl UnfinishedWork {
                     TurnOutcome::Paused => self.turns.insert(turn, UnfinishedReason::Paused),
                 };
             }
+            Event::TurnReverted(turn) if turn.failure.is_none() => {
+                for role in &turn.roles {
+                    self.turns
+                        .insert((role.clone(), host.clone()), UnfinishedReason::Reverted);
+                }
+            }
             Event::DrainStarted(drain) => {
                 let holders = self.drains.entry((drain.role.clone(), drain.host.clone()));
                 holders.or_default().insert(host.clone());
@@ -141,6 +148,7 @@ impl UnfinishedWork {
             let hosts = fold_names(hosts);
             match reason {
                 UnfinishedReason::Failed => format!("{hosts}: the update of {role} failed"),
+                UnfinishedReason::Reverted => format!("{hosts}: the update of {role} failed and was reverted"),
                 UnfinishedReason::Interrupted => format!("{hosts}: the update of {role} was interrupted"),
                 UnfinishedReason::Stopped => format!("{hosts}: not updated, because the update of {role} stopped"),
                 UnfinishedReason::Paused => format!("{hosts}: not updated, because the update of {role} is paused"),

@@ -32,6 +32,38 @@ pub(super) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), Stat
     })
 }
 
+/// Appends lines to an existing file and flushes them.
+pub(super) fn append(path: &Path, text: &[u8]) -> Result<(), StateError> {
+    let append = || -> io::Result<()> {
+        let mut file = OpenOptions::new().append(true).mode(0o600).open(path)?;
+        let length = file.metadata()?.len();
+        let written = file.write_all(text).and_then(|()| file.sync_data());
+        if written.is_err() {
+            // Remove the partly written line, because the next appended line would be joined to it and become
+            // unreadable.
+            file.set_len(length)?;
+        }
+        written
+    };
+    append().map_err(|error| io_error("write", path, &error))
+}
+
+/// Serializes each item as one line.
+pub(super) fn json_lines(items: &[impl serde::Serialize]) -> serde_json::Result<Vec<u8>> {
+    let mut text = Vec::new();
+    for item in items {
+        serde_json::to_writer(&mut text, item)?;
+        text.push(b'\n');
+    }
+    Ok(text)
+}
+
+/// Removes a file and flushes its directory.
+pub(super) fn remove(path: &Path) -> Result<(), StateError> {
+    let removed = std::fs::remove_file(path).and_then(|()| sync_parent_directory(path));
+    removed.map_err(|error| io_error("remove", path, &error))
+}
+
 /// Maximum number of backup copies that are kept of a damaged file.
 const MAX_DAMAGED_COPIES: usize = 9;
 

@@ -15,6 +15,7 @@ mod lock;
 mod owner;
 mod reports;
 mod store;
+mod turn_log;
 mod turns;
 mod undo;
 
@@ -25,5 +26,6 @@ pub use owner::{HostIdentity, Takeover};
 pub use reports::{KeptReport, Reports};
 pub(crate) use store::take_back_and_record;
 pub use store::{STATE_DIRECTORY, Store, take_back};
+pub(crate) use turn_log::{TurnAction, TurnRecord};
 pub(crate) use turns::UnfinishedRoles;
 pub use undo::{Armed, PathBefore, UndoLog, UndoStep, Waiting};

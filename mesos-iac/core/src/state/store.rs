@@ -6,9 +6,12 @@ use super::key::HostDigestKey;
 use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK_FILE, Lock};
 use super::owner::{self, HostIdentity, StoredStateAction, Takeover};
+use super::turn_log::TurnLog;
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
-use crate::model::{Ledger, LedgerRecord};
+use crate::model::{Ledger, LedgerRecord, OwnedResource};
+use crate::words::ResourceId;
+use std::collections::BTreeMap;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -33,6 +36,7 @@ pub struct Store {
     unconfirmed: Option<Armed>,
     unfinished_roles: UnfinishedRoles,
     run_log: Option<Arc<RunLog>>,
+    pub(crate) turn_log: TurnLog,
 }
 
 #[derive(Debug)]
@@ -56,6 +60,7 @@ impl Store {
             unconfirmed: None,
             unfinished_roles: UnfinishedRoles::default(),
             run_log: None,
+            turn_log: TurnLog::default(),
         }
     }
 
@@ -125,6 +130,7 @@ impl Store {
             unconfirmed,
             unfinished_roles: UnfinishedRoles::read(directory),
             run_log: None,
+            turn_log: TurnLog::of(directory),
         };
         if decision == StoredStateAction::Discard {
             store.ledger = Ledger {
@@ -271,6 +277,20 @@ impl Store {
     pub fn take_back(&mut self, before: Ledger) -> Result<(), StateError> {
         self.ledger.owned = before.owned;
         self.ledger.catalog = before.catalog;
+        self.merge_journal()
+    }
+
+    /// Resets some entries in the list of managed resources. `None` removes the entry.
+    pub(crate) fn restore_managed(
+        &mut self,
+        entries: BTreeMap<ResourceId, Option<OwnedResource>>,
+    ) -> Result<(), StateError> {
+        for (id, entry) in entries {
+            match entry {
+                Some(entry) => self.ledger.owned.insert(id, entry),
+                None => self.ledger.owned.remove(&id),
+            };
+        }
         self.merge_journal()
     }
 

@@ -131,6 +131,12 @@ impl FakeCluster {
         self
     }
 
+    /// Reverts the failed turns of the next run, like `--revert-failed`.
+    pub const fn revert_failed(&mut self) -> &mut Self {
+        self.settings.turns.reverts_failed_turns = true;
+        self
+    }
+
     /// Pauses the rolling updates of the next run after this many batches, like `--pause-after`.
     ///
     /// # Panics

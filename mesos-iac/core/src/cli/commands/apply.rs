@@ -68,6 +68,9 @@ pub(in crate::cli) struct RollingArguments {
     #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
     #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
     pub(in crate::cli) pause_after: Option<NonZeroUsize>,
+    /// Revert the files and units of a failed turn, and end its drain if the host is healthy again
+    #[arg(long, conflicts_with_all = ["fail_fast", "no_rolling"], help_heading = "Rolling updates")]
+    pub(in crate::cli) revert_failed: bool,
     /// Change all hosts at once, without health checks and drains. For emergencies
     #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
     pub(in crate::cli) no_rolling: bool,
@@ -121,6 +124,7 @@ pub(in crate::cli) fn apply(
                 max_failures: arguments.rolling.max_failures,
                 allowed_down: arguments.rolling.allow_down,
                 pause_after: arguments.rolling.pause_after.map(NonZeroUsize::get),
+                reverts_failed_turns: arguments.rolling.revert_failed,
             },
             note: arguments.note.clone(),
             ..RunSettings::default()

@@ -48,6 +48,7 @@ pub(crate) enum Reading {
 /// not sent if all fields have their default values.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub(crate) struct RunExtras {
     /// Values that the host receives from other hosts.
     pub(crate) imports: BTreeSet<ValueId>,
@@ -65,6 +66,9 @@ pub(crate) struct RunExtras {
     pub(crate) plans_first: bool,
     /// True if the run applies a catalog that contains a reboot.
     pub(crate) may_reboot: bool,
+    /// True with `--revert-failed`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) reverts_failed_turns: bool,
 }
 
 impl RunExtras {
