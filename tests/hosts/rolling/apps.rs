@@ -237,8 +237,8 @@ fn reverted_canary_serves_again(balancer: &Host<'_>) {
 fn killed_revert_is_finished_later(balancer: &Host<'_>) {
     let site = LoadBalancedSite::new(balancer);
     // The hook kills the agent, whose process ID is in the lock file, between the restored file and the restart.
-    let release =
-        site.before_good_start(r#"kill -KILL $(grep -o "pid.:[0-9]*" /var/lib/mesos-iac/lock | cut -d: -f2); false"#);
+    let release = site
+        .before_good_start(r#"kill -KILL $(grep -o "process.:[0-9]*" /var/lib/mesos-iac/lock | cut -d: -f2); false"#);
     site.run_under_load(1, || {
         site.reverting_program().run(&["apply"], 5);
         assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);

@@ -218,7 +218,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Restores the files, the units and the ledger. Adds a line for each action to `actions`.
-    fn restore_host(&mut self, work: RevertWork, catalog: &Catalog, actions: &mut Vec<String>) -> Result<()> {
+    fn restore_host(&mut self, mut work: RevertWork, catalog: &Catalog, actions: &mut Vec<String>) -> Result<()> {
         // If the revert is killed, a run with the previous release finds no changed file, but must still restart.
         let mut records = vec![LedgerRecord::Began];
         for id in work.changed {
@@ -237,6 +237,11 @@ impl<'c> Run<'c, '_> {
         let (done, errors) = undo_in_order(&work.steps, self.system, options);
         actions.extend(done);
         if !errors.is_empty() {
+            // The old entries tell which restored files hold secrets. New resources may still exist, so they stay managed.
+            work.managed.retain(|_, entry| entry.is_some());
+            self.store
+                .restore_managed(work.managed)
+                .map_err(|error| state_error(&error))?;
             return Err(Error::message(errors.join("\n")));
         }
         self.system.sync_commands()?;
