@@ -83,8 +83,14 @@ fn declare_service_without_enabling(cx: &mut Cx<'_>, command: &str) -> Result<()
 }
 
 fn declare_service_that_crashes_late(cx: &mut Cx<'_>) -> Result<()> {
-    cx.add(unit_file("late").exec_start(["/bin/sh", "-c", "sleep 2; echo no license; exit 1"]));
-    cx.add(service("late").running().watch_for(std::time::Duration::from_secs(60)));
+    let unit =
+        cx.add(unit_file("late").exec_start(["/bin/sh", "-c", "echo loading; sleep 2; echo no license; exit 1"]));
+    cx.add(
+        service("late")
+            .running()
+            .restart_on(unit)
+            .watch_for(std::time::Duration::from_secs(60)),
+    );
     Ok(())
 }
 

@@ -158,7 +158,12 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
 }
 
 fn late_service_crash_fails_apply(host: &Host<'_>) {
-    host.assert_apply_fails("late-crash", "no license");
+    host.assert_apply_fails("late-crash", "  no license\n")
+        .assert_output_contains("  loading\n")
+        .assert_output_contains("pending  restart service[late]");
+    host.program("late-crash")
+        .run(&["pending"], 0)
+        .assert_output_contains("restart service[late]");
 }
 
 fn restart_error_shows_the_real_cause(host: &Host<'_>) {

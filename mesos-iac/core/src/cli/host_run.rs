@@ -211,6 +211,7 @@ impl HostRun<'_> {
         let settings = RunSettings {
             plans_first: request.options.must_plan_first() || matches!(request.plan, PlanFileUsage::Obey(_)),
             needs_confirmation: request.options.confirm.is_some(),
+            lists_all_pending: request.view == View::Pending,
             ..request.settings.clone()
         };
         let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);

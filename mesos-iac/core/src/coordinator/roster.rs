@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Options that coordinate the hosts of a run, or that differ between hosts.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub(crate) struct RunSettings {
     pub(crate) turns: RollingUpdateOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
@@ -29,6 +30,8 @@ pub(crate) struct RunSettings {
     /// Text of `--note`, for the history of the hosts.
     #[cfg(feature = "controller")]
     pub(crate) note: Option<String>,
+    /// True for the command `pending`.
+    pub(crate) lists_all_pending: bool,
 }
 
 /// A host in a run. The host is either selected by the user, or added as a supporting host because the run needs its
@@ -131,6 +134,7 @@ impl<'c> Roster<'c> {
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
+                lists_all_pending: settings.lists_all_pending,
                 reverts_failed_turns: settings.turns.reverts_failed_turns,
                 ..RunExtras::default()
             },

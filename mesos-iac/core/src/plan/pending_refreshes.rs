@@ -1,6 +1,8 @@
 //! Decides which pending refreshes from earlier runs are still needed.
 
 use super::call_kind::call_kind_catching_panics;
+use super::planner::pending_refreshes;
+use super::types::{Certainty, Plan, PlannedRefresh};
 use crate::model::{Catalog, Entry, Ledger, LedgerRecord, OwedRefresh, ReadSystem, RefreshCause, Timing};
 use crate::words::{ResourceId, join_list};
 use std::collections::HashMap;
@@ -64,6 +66,25 @@ pub(crate) fn reevaluate_pending_refreshes(
         }
     }
     result
+}
+
+impl Plan {
+    /// Adds the pending refreshes that a run would not perform, such as the restart of a failed service that the run
+    /// would start anyway.
+    pub(crate) fn with_all_pending(mut self, catalog: &Catalog, system: &dyn ReadSystem, ledger: &Ledger) -> Self {
+        for (target, pending) in pending_refreshes(catalog, system, ledger) {
+            if self.refreshes.iter().all(|refresh| refresh.target != target) {
+                self.refreshes.push(PlannedRefresh {
+                    target,
+                    action: pending.action,
+                    certainty: Certainty::Pending,
+                    because: pending.because.into_keys().collect(),
+                    held: None,
+                });
+            }
+        }
+        self
+    }
 }
 
 /// Returns journal records that mark the entry's refreshes as pending, as if every resource that it watches had

@@ -69,6 +69,9 @@ pub(crate) struct RunExtras {
     /// True with `--revert-failed`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reverts_failed_turns: bool,
+    /// True if the plan must also list the pending refreshes that `apply` would not need to perform.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lists_all_pending: bool,
 }
 
 impl RunExtras {

@@ -243,8 +243,7 @@ impl Systemd {
                 let journal = journal_entries(name, Some(since), 3);
                 let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
                 return Err(SystemError::Other(format!(
-                    "{name} failed right after its start: {}",
-                    reason.replace('\n', "; ")
+                    "{name} failed right after its start:\n{reason}"
                 )));
             }
             if active != Value::Text("active".to_owned()) || is_over {
