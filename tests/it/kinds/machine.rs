@@ -395,3 +395,30 @@ fn mirror_sized_in_percent_is_not_extended() {
     );
     assert_eq!(planned(mirror), Planned::NoChange);
 }
+
+#[test]
+fn changed_zone_and_name_leave_no_orphan() {
+    #[derive(Role, Clone)]
+    #[role(name = "machine-names")]
+    struct Names(Option<&'static str>);
+    impl Declares for Names {
+        fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+            if let Some(name) = self.0 {
+                cx.add(timezone(name));
+                cx.add(hostname(name.to_lowercase()));
+            }
+            Ok(())
+        }
+    }
+    let cluster = |name| Cluster::new("x").hosts(host("a").role(Names(name))).build().unwrap();
+    let mut fake = mesos_iac::testing::FakeCluster::new(&cluster(Some("UTC"))).unwrap();
+    for (name, expected) in [(Some("CET"), &[][..]), (None, &["cet", "CET"])] {
+        assert_eq!(fake.apply().changes().len(), 2);
+        let run = fake.redefine(&cluster(name)).unwrap().plan();
+        let orphans = run.plan("a").unwrap().orphans.iter();
+        assert_eq!(
+            orphans.map(|orphan| orphan.id.key.as_str()).collect::<Vec<_>>(),
+            expected
+        );
+    }
+}

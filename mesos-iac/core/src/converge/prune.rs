@@ -253,6 +253,9 @@ impl Run<'_, '_> {
 
     /// Removes the orphans if this was requested and nothing failed. Otherwise only reports them.
     pub(super) fn prune_or_report_orphans(&mut self, catalog: &Catalog) {
+        for id in self.store.ledger().replaced(catalog) {
+            self.record_in_journal(vec![LedgerRecord::Forgotten { id }]);
+        }
         let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
         let mut remaining = RemainingPaths::default();
         let bounds = self.options.bounds.as_ref();

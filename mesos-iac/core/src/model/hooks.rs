@@ -108,6 +108,12 @@ pub trait Pruning {
         false
     }
 
+    /// Returns whether a host has only one object of this kind, such as its time zone. The resource then replaces an
+    /// earlier one with another key, which does not become an orphan.
+    fn is_one_per_host(&self) -> bool {
+        false
+    }
+
     /// Returns whether the resource manages the entries below its path too.
     fn is_tree(&self) -> bool {
         false

@@ -94,7 +94,17 @@ impl Converge for Hostname {
         Ok(false)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         Effects::none().write(Effect::Path(self.file.path().clone()))
+    }
+}
+
+impl Pruning for Hostname {
+    fn is_one_per_host(&self) -> bool {
+        true
     }
 }

@@ -98,9 +98,19 @@ impl Converge for Timezone {
         changed_files(diff)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().read(Effect::Package("tzdata".to_owned()));
         effects.writes.extend(path_effect(LOCALTIME_LINK));
         effects
+    }
+}
+
+impl Pruning for Timezone {
+    fn is_one_per_host(&self) -> bool {
+        true
     }
 }

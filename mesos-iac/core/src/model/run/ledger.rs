@@ -1,3 +1,4 @@
+use crate::model::hooks::Pruning;
 use crate::model::{AfterFailure, Catalog, Damage, Entry, RefreshAction, Resource, Timing};
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
@@ -118,8 +119,9 @@ impl Ledger {
     #[must_use]
     pub fn orphans(&self, catalog: &Catalog) -> Vec<Orphan> {
         let desired: BTreeSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();
+        let replaced = self.replaced(catalog);
         let is_orphan = |(id, owned): &(&ResourceId, &OwnedResource)| {
-            owned.ownership != Ownership::Transient && !desired.contains(id)
+            owned.ownership != Ownership::Transient && !desired.contains(id) && !replaced.contains(id)
         };
         let mut orphans: Vec<_> = self.owned.iter().filter(is_orphan).collect();
         orphans.sort_by(|(id, owned), (other, others)| (others.place, *other).cmp(&(owned.place, *id)));
@@ -129,6 +131,20 @@ impl Ledger {
             inverse: owned.inverse.clone(),
         };
         orphans.into_iter().map(orphan).collect()
+    }
+
+    /// Returns the managed resources whose place another resource of the catalog takes, such as a previous time zone.
+    pub(crate) fn replaced(&self, catalog: &Catalog) -> Vec<ResourceId> {
+        let is_single = |entry: &&Entry| {
+            entry
+                .resource
+                .behavior()
+                .pruning()
+                .is_some_and(Pruning::is_one_per_host)
+        };
+        let singles = catalog.entries.iter().filter(is_single);
+        let same_kind = singles.flat_map(|entry| self.owned.keys().filter(|id| id.kind == entry.id.kind));
+        same_kind.filter(|id| catalog.entry(id).is_none()).cloned().collect()
     }
 
     /// Applies one journal record to the ledger.
