@@ -1,8 +1,10 @@
 //! Tests that `apply --confirm` reverts the changes of a run that is not confirmed.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo, undo_log};
+use mesos_iac::fleet::FleetEvent;
 use mesos_iac::plan::{lasting, lasting_text, plan};
 use mesos_iac::prelude::*;
+use mesos_iac::report::{Paint, Reporter as _, RunReporter};
 use mesos_iac::state::{Armed, HostIdentity, StateError, Store, Takeover, UndoLog};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{HostName, HumanDuration, Ledger, Mode as Bits, UnitAction};
@@ -138,6 +140,33 @@ fn irreversible_changes_are_listed_in_the_plan() {
     );
     let text = lasting_text(&catalog, &plan).unwrap();
     assert!(text.starts_with("`--confirm` cannot revert these changes: "), "{text}");
+    for (command, is_verbose, expected) in [
+        ("apply", false, ": 5 resources; `-v` lists them"),
+        ("apply", true, &text),
+        ("plan", false, &text),
+    ] {
+        let (mut out, host) = (Vec::new(), HostName::new("a").unwrap());
+        let event = Event::Noted(text.clone());
+        RunReporter::new(&mut out, Paint::plain(), &[], is_verbose, command, false)
+            .take(&FleetEvent::Host { host, event })
+            .unwrap();
+        assert!(String::from_utf8(out).unwrap().contains(expected), "{command}");
+    }
+}
+
+#[test]
+fn failed_change_is_not_listed_as_staying() {
+    let mut failures = 0;
+    for nth in 1..20 {
+        let directory = tempfile::tempdir().unwrap();
+        let events = apply_without_confirming(directory.path(), &host_before_run().failing_at(nth));
+        let is_failed_package = |event: &Event| matches!(event, Event::ResourceFinished { id, outcome: Outcome::Failed(_), .. } if id.key == "nftables" && id.kind.as_str() == "core.package");
+        if events.iter().any(is_failed_package) {
+            failures += 1;
+            assert!(!format!("{events:?}").contains("these changes stay"), "{events:?}");
+        }
+    }
+    assert!(failures > 0);
 }
 
 #[test]

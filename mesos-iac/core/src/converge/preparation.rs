@@ -5,6 +5,7 @@ use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
 use super::undo::undo_steps;
 use crate::model::{Diff, Entry, Inverse, Orphan, RefreshAction, Resource};
+use crate::plan::{CHANGES_STAY, COMMANDS_RERUN};
 use crate::state::UndoStep;
 use crate::words::ResourceId;
 
@@ -130,15 +131,10 @@ impl<'c> Run<'c, '_> {
 
     /// Reports the changes that are kept even if the run is reverted.
     pub(super) fn report_irreversible(&mut self) {
+        self.irreversible.retain(|id| self.failed.get(id) != Some(&id));
         for (ids, text) in [
-            (
-                std::mem::take(&mut self.irreversible),
-                "these changes stay even if the host reverts the run",
-            ),
-            (
-                std::mem::take(&mut self.rerun),
-                "if the host reverts the run, it runs these commands again",
-            ),
+            (std::mem::take(&mut self.irreversible), CHANGES_STAY),
+            (std::mem::take(&mut self.rerun), COMMANDS_RERUN),
         ] {
             let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
             if !ids.is_empty() {

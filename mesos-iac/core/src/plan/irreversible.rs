@@ -3,6 +3,10 @@ use crate::model::{Catalog, Diff, Effect, Entry, RefreshAction, Step};
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
+pub(crate) const CANNOT_REVERT: &str = "`--confirm` cannot revert these changes";
+pub(crate) const CHANGES_STAY: &str = "these changes stay even if the host reverts the run";
+pub(crate) const COMMANDS_RERUN: &str = "if the host reverts the run, it runs these commands again";
+
 /// Returns the resources whose planned changes cannot be reverted, such as packages, users and commands. With
 /// `--confirm`, an unconfirmed run is reverted, but these changes remain. Each resource is listed once, in the order of
 /// the plan.
@@ -48,5 +52,5 @@ pub fn lasting_text(catalog: &Catalog, plan: &Plan) -> Option<String> {
         }
     };
     let ids: Vec<String> = lasting(catalog, plan).iter().map(describe).collect();
-    (!ids.is_empty()).then(|| format!("`--confirm` cannot revert these changes: {}", ids.join(", ")))
+    (!ids.is_empty()).then(|| format!("{CANNOT_REVERT}: {}", ids.join(", ")))
 }

@@ -8,6 +8,7 @@ mod json;
 mod live;
 mod markdown;
 mod merge_lines;
+mod notes;
 mod overview;
 mod paint;
 mod plan;

@@ -1,5 +1,6 @@
 use super::live::{LiveLines, print_above_live_lines};
 use super::merge_lines::{Line, LineMerger};
+use super::notes::shorten_note;
 use super::paint::Paint;
 use super::plan::write_plans;
 use super::state::{View, write_orphans, write_pending_refreshes, write_status};
@@ -337,7 +338,10 @@ impl<W: Write> RunReporter<W> {
                     OrphanOutcome::Failed(reason) => self.print_failure(host, &id.to_string(), reason),
                 }
             }
-            Event::Noted(text) => self.queue_line(host, &paint.cyan("note    "), &visible(text)),
+            Event::Noted(text) => {
+                let short = shorten_note(text).filter(|_| !self.verbose && self.command == "apply");
+                self.queue_line(host, &paint.cyan("note    "), &visible(short.as_ref().unwrap_or(text)))
+            }
             Event::Damaged(damage) => {
                 let text = format!("stored state is corrupt, a copy was saved: {}", visible(damage));
                 self.print_host_line(host, &paint.red("DAMAGED "), &text)
