@@ -50,6 +50,14 @@ fn format_is_detected_in_files_from_windows() {
 }
 
 #[test]
+fn playbook_is_rejected_by_name() {
+    let error = ansible::parse("site.yml", "- hosts: all\n  roles: [web]\n")
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("cannot import a playbook"), "{error}");
+}
+
+#[test]
 fn skipped_parts_are_reported() {
     let warnings = SAMPLES.map(|name| ansible::read(sample_path(name)).unwrap().warnings().to_string());
     assert_snapshot(
