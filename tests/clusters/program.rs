@@ -23,6 +23,7 @@ mod mistakes;
 mod ordinary;
 mod os;
 mod plans;
+mod secret_stores;
 mod server_roles;
 mod storage_profiles_before;
 mod verdicts;
@@ -57,6 +58,7 @@ fn selected_cluster() -> Result<Cluster> {
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
         "plans" => plans::cluster(),
+        "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
         "verdicts" => verdicts::cluster(),

@@ -10,6 +10,7 @@
 
 mod haproxy;
 mod kills;
+mod secrets;
 mod sshd;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]

@@ -20,6 +20,10 @@ pub(super) const CASES: &[Case] = &[
     ("check-1", |cx| declare_check_after_restart(cx, "1\n")),
     ("check-2", |cx| declare_check_after_restart(cx, "2\n")),
     ("secret-file", declare_secret_file),
+    ("passwords", |cx| {
+        cx.add(user("operator1").password(Secret::from_env("PASSWORD")));
+        add(cx, user("operator2").initial_password(Secret::from_env("PASSWORD")))
+    }),
     ("private-data", declare_command_with_secrets),
 ];
 

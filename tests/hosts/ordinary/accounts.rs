@@ -19,6 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
         command_reruns_after_service_restart,
     ),
     ("rotated_secret_is_not_drift", rotated_secret_is_not_drift),
+    ("hashed_password_allows_login", hashed_password_allows_login),
     ("commands_receive_secrets_privately", commands_receive_secrets_privately),
 ];
 
@@ -105,6 +106,17 @@ fn rotated_secret_is_not_drift(host: &Host<'_>) {
     assert!(!rotated.stdout.contains("drift"), "{}", rotated.stdout);
     host.sh("echo x >/srv/secret");
     apply("second").assert_output_contains("drift");
+}
+
+fn hashed_password_allows_login(host: &Host<'_>) {
+    let logs_in = |user: &str, password: &str| {
+        host.succeeds(&format!("echo '{password}' | runuser -u nosudo -- su {user} -c true"))
+    };
+    host.with_env_var("PASSWORD", "first: pä$$").apply("passwords");
+    assert!(logs_in("operator1", "first: pä$$"));
+    host.with_env_var("PASSWORD", "second").apply("passwords");
+    assert!(logs_in("operator1", "second") && !logs_in("operator1", "first: pä$$"));
+    assert!(logs_in("operator2", "first: pä$$"));
 }
 
 fn commands_receive_secrets_privately(host: &Host<'_>) {

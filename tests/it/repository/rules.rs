@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 25] = [
+const LAYERS: [(&str, u8); 26] = [
     ("words", 0),
     ("file_lock", 0),
     ("http", 0),
@@ -19,6 +19,7 @@ const LAYERS: [(&str, u8); 25] = [
     ("mirror", 15),
     ("compile", 20),
     ("import", 20),
+    ("secret_stores", 20),
     ("lint", 20),
     ("plan", 20),
     ("system", 30),

@@ -71,6 +71,9 @@ pub(super) enum Command {
     Render(commands::RenderArguments),
     /// Print the resource graph
     Graph(commands::GraphArguments),
+    /// List, edit or generate secrets
+    #[command(subcommand)]
+    Secrets(commands::SecretsCommand),
     /// Lock, verify or export a directory of packages for hosts without the internet
     #[command(subcommand)]
     Mirror(commands::MirrorCommand),
@@ -191,6 +194,7 @@ impl Command {
             | Self::Lab(_)
             | Self::Show(_)
             | Self::Mirror(_)
+            | Self::Secrets(_)
             | Self::Apply(_)
             | Self::BuildAgent(_)
             | Self::Forget(_) => return self,

@@ -23,7 +23,7 @@ use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, QueuedTask, SandboxRun, SecretError,
-    Stop, resolve_secrets, run_hosts_with_coordinator,
+    Stop, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
@@ -632,7 +632,7 @@ fn load_additional_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Resul
         sources.extend(catalog.secrets()?);
     }
     sources.retain(|source| !secrets.contains_key(source));
-    match super::in_lab::run_outside_lab(|| resolve_secrets(&sources, Environment::variable))? {
+    match super::in_lab::run_outside_lab(|| super::secret_access::read_secrets(&sources))? {
         Ok(values) => {
             secrets.extend(values);
             if !secrets.is_empty() {

@@ -266,6 +266,7 @@ fn run_built_in_command(
         ),
         Command::Show(command) => commands::show(&terminal, &command.plan, command.language),
         Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
+        Command::Secrets(command) => commands::run_secrets_command(&terminal, &command, || compiled(define()?)),
         Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
         Command::Status(arguments) => inspect(define()?, arguments, View::Status),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),

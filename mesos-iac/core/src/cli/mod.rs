@@ -22,6 +22,7 @@ mod password;
 mod plan_file;
 mod registered;
 mod run_origin;
+mod secret_access;
 mod selection;
 mod session;
 mod signals;

@@ -37,7 +37,7 @@ pub(crate) use mirrors::Mirrors;
 pub use program::{AgentProgram, AgentPrograms, ProgramError};
 pub(crate) use sandboxes::SandboxRun;
 pub use sandboxes::run_sandboxes;
-pub(crate) use secrets::resolve as resolve_secret;
 pub use secrets::{SecretError, resolve_secrets};
+pub(crate) use secrets::{resolve as resolve_secret, resolve_secrets_in};
 pub use stop::Stop;
 pub(crate) use sudo_password::SudoPassword;

@@ -1,5 +1,6 @@
 //! Conversion of imported values to the types of attributes.
 
+use super::ansible::vault;
 use super::source::error_at;
 use super::{Data, Variable};
 use crate::model::{AttributeSpec, Code, Problem, Value};
@@ -19,7 +20,23 @@ pub(super) struct ConvertedValue {
 /// value that Ansible reads, or that value with its strings parsed as numbers or booleans. As a last resort, reads the
 /// numbers `1` and `0` as booleans too.
 pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
-    let Variable { name, value: data, at } = variable;
+    let Variable {
+        name, value: data, at, ..
+    } = variable;
+    if let Some(secrets) = vault::with_secrets(variable) {
+        return convert_to_attribute_type(&secrets, spec).map_err(|problem| match problem.code {
+            Code::WrongType => {
+                let message = format!(
+                    "variable `{name}` with encrypted values does not fit the attribute `{}` of type {}",
+                    spec.name,
+                    spec.type_name()
+                );
+                Problem { message, ..problem }
+                    .hint("use the type `Secret` for each encrypted value, or store the value unencrypted")
+            }
+            _ => problem,
+        });
+    }
     if let Some(content) = data.unsupported() {
         return Err(error_at(
             at,

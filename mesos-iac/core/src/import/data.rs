@@ -15,6 +15,8 @@ pub struct Variable {
     pub value: Data,
     /// File and line where the variable is set.
     pub at: Location,
+    /// `FILE#KEY` of the variable, if it contains encrypted values that a run can read from a file.
+    pub(super) secret_address: Option<Box<str>>,
 }
 
 impl Variable {
@@ -23,6 +25,7 @@ impl Variable {
             name: name.into(),
             value,
             at: at.clone(),
+            secret_address: None,
         }
     }
 
@@ -73,7 +76,7 @@ pub enum Data {
     },
     /// Text that contains Jinja syntax. Assigning it to an attribute is an error.
     Template(String),
-    /// A value encrypted with Ansible Vault. Assigning it to an attribute is an error.
+    /// A value encrypted with Ansible Vault. Only an attribute of the type `Secret` can take it.
     Encrypted,
     /// A list.
     List(Vec<Item>),
@@ -101,8 +104,7 @@ impl Data {
         })
     }
 
-    /// Returns `a Jinja template` or `an encrypted value` if the value contains one. Neither can be assigned to an
-    /// attribute.
+    /// Returns `a Jinja template` or `an encrypted value` if the value contains one. Neither is a plain value.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {

@@ -1,6 +1,7 @@
 //! Assigns imported variables to the attributes of a cluster.
 
 use super::Variable;
+use super::ansible::vault::aliased_secret;
 use super::convert::{ConvertedValue, convert_to_attribute_type};
 use super::source::{add_problem_within_limit, error_at, imported_host_name};
 use crate::model::{
@@ -145,7 +146,7 @@ impl<'a> Mapping<'a> {
     ///
     /// # Errors
     /// Returns all problems at once. Examples are a variable that matches no attribute, a host that is not in the
-    /// cluster, a value of the wrong type, a Jinja template, and encrypted data.
+    /// cluster, a value of the wrong type, a Jinja template, and a file that was not decrypted.
     pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
         let hosts = cluster.hosts().iter().zip(0..);
         let mut import = ImportState {
@@ -160,8 +161,9 @@ impl<'a> Mapping<'a> {
         import.register_mapped_attributes();
         import.warn_about_unknown_variables();
         for at in self.encrypted_files {
-            let problem = error_at(at, "cannot read a file that is encrypted with Ansible Vault")
-                .hint("skip it with `.ignore_encrypted_files()`, and declare its values as secrets in the definition");
+            let problem = error_at(at, "cannot read a file that is encrypted with Ansible Vault").hint(
+                "read the inventory with `ansible::read_encrypted`, or skip the file with `.ignore_encrypted_files()`",
+            );
             add_problem_within_limit(&mut import.problems, problem);
         }
         for section in &self.sections {
@@ -313,10 +315,16 @@ impl<'a> ImportState<'a> {
         let mut assignments = Vec::new();
         let mut names = BTreeSet::new();
         let mut setters = BTreeMap::new();
+        let aliased = |variable: &Variable| aliased_secret(variable, &section.variables);
+        let aliased_names: BTreeSet<_> = section
+            .variables
+            .iter()
+            .filter_map(|variable| Some(&aliased(variable)?.name))
+            .collect();
         for &variable in section.variables.iter().rev() {
             let is_effective = names.insert(&variable.name);
             let keys = self.attributes_set_by(&variable.name);
-            if keys.is_empty() && is_effective {
+            if keys.is_empty() && is_effective && !aliased_names.contains(&variable.name) {
                 self.report_unmapped_variable(variable);
             }
             for key in keys {
@@ -331,7 +339,11 @@ impl<'a> ImportState<'a> {
                         problem.hint("map only one of them, and ignore the other"),
                     );
                 }
-                assignments.extend(self.convert_to_assignment(variable, key, is_effective));
+                assignments.extend(self.convert_to_assignment(
+                    aliased(variable).unwrap_or(variable),
+                    key,
+                    is_effective,
+                ));
             }
         }
         assignments.reverse();

@@ -16,9 +16,21 @@ pub(super) const MAX_DEPTH: usize = 64;
 /// Maximum number of problems to report. Further problems are replaced by a single notice.
 const MAX_PROBLEMS: usize = 100;
 
+/// The origin of a text, which decides how its `!vault` values are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Text from the program. A run cannot find its values again.
+    Text,
+    /// A file. Its values become references.
+    File,
+    /// A file from which a run reads secrets. Its values keep their encrypted text.
+    SecretStore,
+}
+
 /// The text of a file, without a byte order mark and with `\n` as its only line ending.
 pub(super) struct Source {
     name: String,
+    pub(super) origin: Origin,
     pub(super) text: String,
     /// A warning if the encoding is a guess.
     pub(super) warning: Option<Problem>,
@@ -38,6 +50,7 @@ impl Source {
             None => Ok(Self {
                 name: name.to_owned(),
                 text,
+                origin: Origin::Text,
                 warning: None,
             }),
         }
@@ -62,6 +75,7 @@ impl Source {
         });
         Ok(Self {
             warning,
+            origin: Origin::File,
             ..Self::new(&name, &text)?
         })
     }

@@ -28,6 +28,16 @@ pub enum SecretSource {
     /// A value that is read on a host during the run. Unlike other secrets, this value is hidden in plans and reports
     /// only if it was declared as secret.
     Observed(ValueRef),
+    /// A file that is encrypted with age, as `PATH` or `PATH#KEY`.
+    Age(String),
+    /// A file that is encrypted with sops, as `PATH` or `PATH#KEY`.
+    Sops(String),
+    /// A file or a `!vault` value of Ansible Vault, as `PATH` or `PATH#KEY`.
+    AnsibleVault(String),
+    /// A field in Vault's KV store, as `MOUNT/PATH#KEY`.
+    Vault(String),
+    /// The hash of a password for `/etc/shadow`. The fields are the name of the user and the source of the password.
+    PasswordHash(String, Box<Self>),
 }
 
 impl SecretSource {
@@ -55,7 +65,7 @@ impl SecretSource {
 /// An error in the text or command that specifies the source of a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretSourceError {
-    /// The text does not start with `env:`, `file:` or `command:`. The error message omits the text, which may be the
+    /// The text does not start with a known prefix such as `env:`. The error message omits the text, which may be the
     /// secret itself.
     NoSource,
     /// The name, path or command after the colon is empty or contains a NUL byte.
@@ -68,7 +78,7 @@ impl fmt::Display for SecretSourceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoSource => f.write_str(
-                "invalid source of a secret: expected `env:NAME`, `file:PATH` or `command:PROGRAM ARGUMENT…`, never the value itself",
+                "invalid source of a secret: expected `env:NAME`, `file:PATH`, `command:PROGRAM ARGUMENT…`, or `PATH#KEY` after `age:`, `sops:`, `ansible-vault:` or `vault:`, never the value itself",
             ),
             Self::Empty(source) => write!(f, "invalid source of a secret: missing or invalid text after `{source}:`"),
             Self::Command(error) => error.fmt(f),
@@ -85,6 +95,11 @@ impl fmt::Display for SecretSource {
             Self::File(path) => write!(f, "file:{path}"),
             Self::Command(command) => write!(f, "command:{command}"),
             Self::Observed(value) => value.fmt(f),
+            Self::Age(address) => write!(f, "age:{address}"),
+            Self::Sops(address) => write!(f, "sops:{address}"),
+            Self::AnsibleVault(address) => write!(f, "ansible-vault:{address}"),
+            Self::Vault(address) => write!(f, "vault:{address}"),
+            Self::PasswordHash(user, password) => write!(f, "{password} (hashed for {user})"),
         }
     }
 }
@@ -92,7 +107,7 @@ impl fmt::Display for SecretSource {
 impl FromStr for SecretSource {
     type Err = SecretSourceError;
 
-    /// Parses `env:NAME`, `file:PATH` or `command:PROGRAM ARGUMENT…`. Commands are split at white space.
+    /// Parses a source such as `env:NAME` or `age:PATH#KEY`. Commands are split at white space.
     fn from_str(text: &str) -> Result<Self, SecretSourceError> {
         let checked = |source, rest: &str| {
             if rest.is_empty() || rest.contains('\0') {
@@ -106,6 +121,10 @@ impl FromStr for SecretSource {
             Some(("command", words)) => CommandLine::new(checked("command", words)?.split_whitespace())
                 .map(Self::Command)
                 .map_err(SecretSourceError::Command),
+            Some(("age", address)) => checked("age", address).map(Self::Age),
+            Some(("sops", address)) => checked("sops", address).map(Self::Sops),
+            Some(("ansible-vault", address)) => checked("ansible-vault", address).map(Self::AnsibleVault),
+            Some(("vault", address)) => checked("vault", address).map(Self::Vault),
             _ => Err(SecretSourceError::NoSource),
         }
     }
@@ -139,6 +158,34 @@ impl Secret<String> {
     #[must_use]
     pub fn from_file(path: impl Into<String>) -> Self {
         Self::from_source(SecretSource::File(path.into()))
+    }
+
+    /// Creates a secret from a file that is encrypted with age. The address is `PATH` or `PATH#KEY`,
+    /// such as `secrets.yaml.age#database.password`.
+    #[must_use]
+    pub fn from_age(address: impl Into<String>) -> Self {
+        Self::from_source(SecretSource::Age(address.into()))
+    }
+
+    /// Creates a secret from a file that is encrypted with sops. The address is `PATH` or `PATH#KEY`,
+    /// such as `secrets.yaml#database.password`.
+    #[must_use]
+    pub fn from_sops(address: impl Into<String>) -> Self {
+        Self::from_source(SecretSource::Sops(address.into()))
+    }
+
+    /// Creates a secret from a file or a `!vault` value of Ansible Vault. The address is `PATH` or `PATH#KEY`,
+    /// such as `group_vars/all/vault.yml#password`.
+    #[must_use]
+    pub fn from_ansible_vault(address: impl Into<String>) -> Self {
+        Self::from_source(SecretSource::AnsibleVault(address.into()))
+    }
+
+    /// Creates a secret from a field in Vault's KV store. The address is `MOUNT/PATH#KEY`,
+    /// such as `secret/shop#password`.
+    #[must_use]
+    pub fn from_vault(address: impl Into<String>) -> Self {
+        Self::from_source(SecretSource::Vault(address.into()))
     }
 
     /// Creates a secret from the output of a command, such as `pass show db`. The command runs on the same machine as

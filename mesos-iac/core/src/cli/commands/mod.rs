@@ -22,6 +22,7 @@ mod plan;
 mod reference;
 mod render;
 mod run;
+mod secrets;
 mod show;
 mod trust;
 
@@ -45,5 +46,6 @@ pub(super) use plan::{PlanArguments, run_read_only_command};
 pub(super) use reference::list_kinds;
 pub(super) use render::{RenderArguments, render};
 pub(super) use run::{RunArguments, run};
+pub(super) use secrets::{SecretsCommand, run_secrets_command};
 pub(super) use show::{ShowArguments, show};
 pub(super) use trust::{TrustArguments, trust};

@@ -229,6 +229,7 @@ impl InventoryBuilder {
             groups: self.groups,
             group_files: Vec::new(),
             encrypted_files: Vec::new(),
+            passwords: None,
             warnings: self.warnings,
         })
     }

@@ -3,10 +3,11 @@
 
 use super::builder::{InventoryBuilder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};
-use super::{Inventory, ini, json, yaml};
+use super::{Inventory, VaultPasswords, ini, json, vault, yaml};
 use crate::import::Variable;
 use crate::import::source::{Source, add_problem_within_limit, check_depth, error_at, read_error, start_of};
 use crate::model::{Problem, Problems};
+use crate::secret_stores::ansible_vault::is_encrypted;
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,9 +19,12 @@ const VARIABLE_FILE_EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
 const SKIPPED_EXTENSIONS: [&str; 11] = [
     ".bak", ".cfg", ".md", ".orig", ".pyc", ".pyo", ".retry", ".rpm", ".rst", ".swp", ".txt",
 ];
-const VAULT_HEADER: &str = "$ANSIBLE_VAULT";
 
-pub(super) fn add_inventory_files(builder: &mut InventoryBuilder, path: &Path) -> Result<(), Problem> {
+pub(super) fn add_inventory_files(
+    builder: &mut InventoryBuilder,
+    path: &Path,
+    passwords: Option<&VaultPasswords>,
+) -> Result<(), Problem> {
     let mut is_inventory = |path: &Path| {
         let is_reserved = ["group_vars", "host_vars", "vars_plugins"]
             .iter()
@@ -28,7 +32,11 @@ pub(super) fn add_inventory_files(builder: &mut InventoryBuilder, path: &Path) -
         !is_reserved && !SKIPPED_EXTENSIONS.contains(&extension(path).as_str())
     };
     for file in list_files_recursively(path, 0, &mut is_inventory)? {
-        add_inventory_source(builder, &Source::read(&file)?)?;
+        let mut source = Source::read(&file)?;
+        if let Some(passwords) = passwords.filter(|_| is_encrypted(source.text.as_bytes())) {
+            source = vault::decrypt(&source, passwords)?;
+        }
+        add_inventory_source(builder, &source)?;
     }
     Ok(())
 }
@@ -49,9 +57,11 @@ pub(super) fn add_inventory_source(builder: &mut InventoryBuilder, source: &Sour
         .unwrap_or_default();
     let is_yaml = word.starts_with(['-', '%', '{']) || word.ends_with(':') && !word.starts_with(';');
     match extension(Path::new(&at.file)).as_str() {
-        _ if source.text.starts_with(VAULT_HEADER) => {
-            unsupported("cannot read an inventory that is encrypted with Ansible Vault")
-        }
+        _ if is_encrypted(source.text.as_bytes()) => Err(error_at(
+            &at,
+            "cannot read an inventory that is encrypted with Ansible Vault",
+        )
+        .hint("read it with `ansible::read_encrypted` in the definition")),
         _ if source
             .text
             .strip_prefix("#!")
@@ -76,6 +86,7 @@ pub(super) fn add_variable_directories(inventory: &mut Inventory, directory: &Pa
     let mut reader = VariableReader {
         warnings: &mut inventory.warnings,
         encrypted_files: &mut inventory.encrypted_files,
+        passwords: inventory.passwords.as_ref(),
     };
     let groups = reader.read_directory(directory, "group", inventory.groups.iter().map(|group| &group.name))?;
     inventory.group_files.push(groups);
@@ -90,6 +101,7 @@ pub(super) fn add_variable_directories(inventory: &mut Inventory, directory: &Pa
 struct VariableReader<'a> {
     warnings: &'a mut Problems,
     encrypted_files: &'a mut Vec<Location>,
+    passwords: Option<&'a VaultPasswords>,
 }
 
 impl VariableReader<'_> {
@@ -144,12 +156,20 @@ impl VariableReader<'_> {
                 .warning
                 .iter()
                 .for_each(|warning| add_problem_within_limit(self.warnings, warning.clone()));
-            if source.text.starts_with(VAULT_HEADER) {
-                self.encrypted_files.push(source.at(1));
-            } else {
-                let root = yaml::parse(&source, self.warnings)?;
-                variables.extend(structured::require_map_entries(root.value, "variable file", &root.at)?);
-            }
+            let root = match (is_encrypted(source.text.as_bytes()), self.passwords) {
+                (false, _) => yaml::parse(&source, self.warnings)?,
+                (true, Some(passwords)) => {
+                    let mut root = yaml::parse(&vault::decrypt(&source, passwords)?, self.warnings)?;
+                    vault::hide_values(&mut root.value);
+                    root
+                }
+                (true, None) => {
+                    self.encrypted_files.push(source.at(1));
+                    continue;
+                }
+            };
+            let root = vault::with_addresses(root, &source);
+            variables.extend(structured::require_map_entries(root.value, "variable file", &root.at)?);
         }
         for variable in variables.iter().filter(|variable| variable.name == PRIORITY_VARIABLE) {
             let problem = error_at(

@@ -1,6 +1,6 @@
 //! Stores a parsed inventory, and resolves the precedence of its variables.
 
-use super::{connection, files};
+use super::{VaultPasswords, connection, files};
 use crate::import::Variable;
 use crate::import::mapping::{Mapping, Target, TargetVariables};
 use crate::import::source::{collect_hosts, read_error};
@@ -24,6 +24,7 @@ pub struct Inventory {
     /// variables. Later directories override earlier ones.
     pub(super) group_files: Vec<BTreeMap<usize, Vec<Variable>>>,
     pub(super) encrypted_files: Vec<Location>,
+    pub(super) passwords: Option<VaultPasswords>,
     pub(super) warnings: Problems,
 }
 

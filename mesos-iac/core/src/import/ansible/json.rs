@@ -1,7 +1,7 @@
 //! Reads JSON, and keeps the line number and the original spelling of each value.
 
-use super::scalars;
 use super::yaml::deduplicate_with_warnings;
+use super::{scalars, vault};
 use crate::import::json::{Lines, describe_json_error, parse_json, scan_json};
 use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, error_at};
 use crate::import::{Data, Item, Variable};
@@ -88,7 +88,9 @@ impl Converter<'_> {
         }
         if let [entry] = &entries[..] {
             match (entry.name.as_str(), &entry.value) {
-                ("__ansible_vault", _) => return Ok(Data::Encrypted),
+                ("__ansible_vault", value) => {
+                    return Ok(vault::encrypted_value(self.source, value.text().unwrap_or_default()));
+                }
                 ("__ansible_unsafe", Data::Text(text) | Data::Template(text)) => return Ok(Data::Text(text.clone())),
                 _ => {}
             }

@@ -15,6 +15,7 @@
 
 mod builder;
 mod connection;
+pub(crate) mod document;
 mod files;
 mod ini;
 mod inventory;
@@ -23,9 +24,11 @@ mod python;
 mod ranges;
 mod scalars;
 mod structured;
+pub(super) mod vault;
 mod yaml;
 mod yaml_events;
 
+pub use crate::secret_stores::ansible_vault::VaultPasswords;
 pub use inventory::{Inventory, InventoryGroup, InventoryHost};
 
 use super::source::{Source, start_of};
@@ -40,10 +43,23 @@ use std::path::Path;
 /// A file is unreadable or invalid, or the inventory has no hosts. Inventory scripts and plugin configuration files are
 /// also rejected.
 pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
-    let path = path.as_ref();
+    read_files(path.as_ref(), None)
+}
+
+/// Reads an inventory as [`read`] does, including the files that are encrypted with Ansible Vault. Each value of an
+/// encrypted file in `group_vars` or `host_vars` becomes a reference to a secret.
+///
+/// # Errors
+/// [`read`] would fail, or no password decrypts a file.
+pub fn read_encrypted(path: impl AsRef<Path>, passwords: &VaultPasswords) -> Result<Inventory, Problems> {
+    read_files(path.as_ref(), Some(passwords))
+}
+
+fn read_files(path: &Path, passwords: Option<&VaultPasswords>) -> Result<Inventory, Problems> {
     let mut builder = InventoryBuilder::new(&start_of(path));
-    files::add_inventory_files(&mut builder, path)?;
+    files::add_inventory_files(&mut builder, path, passwords)?;
     let mut inventory = builder.finish()?;
+    inventory.passwords = passwords.cloned();
     let directory = path.parent().filter(|_| !path.is_dir()).unwrap_or(path);
     files::add_variable_directories(&mut inventory, directory)?;
     Ok(inventory)

@@ -2,6 +2,7 @@
 //! inventory scripts print.
 
 use super::builder::InventoryBuilder;
+use super::vault::with_addresses;
 use super::{json, yaml};
 use crate::import::source::{Source, error_at};
 use crate::import::{Data, Item, Variable};
@@ -13,12 +14,12 @@ const GROUP_KEYS: [&str; 3] = ["hosts", "vars", "children"];
 pub(super) const EXPORT_HINT: &str = "run `ansible-inventory -i SOURCE --list --output hosts.json`, and read that file";
 
 pub(super) fn add_yaml(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
-    let root = yaml::parse(source, &mut builder.warnings)?;
+    let root = with_addresses(yaml::parse(source, &mut builder.warnings)?, source);
     add_nested_inventory(builder, root)
 }
 
 pub(super) fn add_json(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
-    let root = json::parse(source, &mut builder.warnings)?;
+    let root = with_addresses(json::parse(source, &mut builder.warnings)?, source);
     let is_list = |entry: &Variable| matches!(entry.value, Data::List(_));
     let is_flat = |group: &Variable| {
         group.name == "_meta" || is_list(group) || GROUP_KEYS.iter().filter_map(|key| group.value.get(key)).any(is_list)
@@ -153,7 +154,7 @@ fn add_flat_inventory(builder: &mut InventoryBuilder, groups: Vec<Variable>, at:
         );
         return Ok(());
     };
-    for Variable { name, value, at } in require_map_entries(hosts.value, "`hostvars`", &hosts.at)? {
+    for Variable { name, value, at, .. } in require_map_entries(hosts.value, "`hostvars`", &hosts.at)? {
         let variables: Vec<_> = require_map_entries(value, "host variables", &at)?
             .into_iter()
             .map(Arc::new)
@@ -188,7 +189,10 @@ fn add_flat_group(builder: &mut InventoryBuilder, group: Variable) -> Result<(),
             }]
         }
     };
-    for Variable { name: key, value, at } in sections {
+    for Variable {
+        name: key, value, at, ..
+    } in sections
+    {
         if key == "vars" {
             for variable in require_map_entries(value, "`vars`", &at)? {
                 builder.set_group_variable(index, variable)?;

@@ -1,7 +1,7 @@
 //! Parses YAML as Ansible does: with YAML 1.1 scalars, anchors, merge keys, and the tags `!unsafe` and `!vault`.
 
 use super::yaml_events::{self, Event, EventKind};
-use super::{json, scalars};
+use super::{json, scalars, vault};
 use crate::import::source::{Source, add_problem_within_limit, check_depth, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
@@ -80,6 +80,7 @@ impl Reader<'_> {
             (EventKind::Scalar { text, is_plain }, tag) => {
                 match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag_error(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
+                    Data::Encrypted => vault::encrypted_value(self.source, text),
                     value => value,
                 }
             }
@@ -133,6 +134,7 @@ impl Reader<'_> {
                 name,
                 value: item.value,
                 at: key.at,
+                secret_address: None,
             });
         }
         merged.extend(deduplicate_with_warnings(own, self.warnings));

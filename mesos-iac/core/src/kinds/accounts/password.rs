@@ -1,6 +1,7 @@
 //! Passwords of local users, in `/etc/shadow`.
 
 use crate::kinds::prelude::*;
+use crate::words::SecretSource;
 
 /// Name of the diff property for the password.
 pub(super) const PASSWORD_PROPERTY: &str = "password";
@@ -69,6 +70,14 @@ impl Password {
     }
 }
 
+/// Returns the secret whose value is the hash of `password`.
+pub(super) fn hash_of(password: &Secret, user: &str) -> Secret {
+    Secret::from_source(SecretSource::PasswordHash(
+        user.to_owned(),
+        Box::new(password.source().clone()),
+    ))
+}
+
 /// Returns the password hash that `secret` contains. Rejects a plain-text password. Also rejects text that would inject
 /// fields or lines into the input of `chpasswd`.
 fn reveal_hash(secret: &Secret, user: &str, system: &dyn ReadSystem) -> Result<String> {
@@ -82,7 +91,7 @@ fn reveal_hash(secret: &Secret, user: &str, system: &dyn ReadSystem) -> Result<S
     }
     Err(Error::message(format!(
         "invalid password hash of user {user} in {}: expected a hash such as `$6$SALT$HASH`; create one with \
-         `openssl passwd -6`",
+         `openssl passwd -6`, or use `.password(…)`",
         secret.source()
     )))
 }

@@ -1,6 +1,6 @@
 use super::group_member::{absent_membership_effect, membership_effect};
 use super::home;
-use super::password::{PASSWORD_PROPERTY, Password};
+use super::password::{PASSWORD_PROPERTY, Password, hash_of};
 use crate::kinds::prelude::*;
 use crate::model::{AccountChange, Observed};
 
@@ -82,6 +82,18 @@ impl UserBuilder {
             names
         });
         self
+    }
+
+    /// Sets the password. The cluster program hashes it, and the host receives only the hash. Unmanaged by default.
+    pub fn password(self, password: Secret) -> Self {
+        let hash = hash_of(&password, &self.resource.name);
+        self.password_hash(hash)
+    }
+
+    /// Sets the password only if the user has none yet. A password that the user sets later is kept.
+    pub fn initial_password(self, password: Secret) -> Self {
+        let hash = hash_of(&password, &self.resource.name);
+        self.initial_password_hash(hash)
     }
 
     /// Sets the password hash, such as the output of `openssl passwd -6`. The hash never appears in command-line

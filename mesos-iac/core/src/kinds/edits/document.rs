@@ -12,7 +12,7 @@ type Result<T> = std::result::Result<T, String>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Format {
+pub(crate) enum Format {
     Json,
     Yaml,
 }
@@ -195,7 +195,7 @@ impl Format {
 
     /// Returns the text with `value` at `keys`, or without that key if `value` is `None`. Returns `None` if the text
     /// needs no change.
-    pub(super) fn change(self, text: &str, keys: &[String], value: Option<&Json>) -> Result<Option<String>> {
+    pub(crate) fn change(self, text: &str, keys: &[String], value: Option<&Json>) -> Result<Option<String>> {
         let old = self.parse(text)?;
         let mut intended = old.clone();
         change_data(&mut intended, keys, value)?;

@@ -13,6 +13,8 @@ pub(super) mod text;
 mod yaml_data;
 
 pub use block::{BlockBuilder, block};
+#[cfg(feature = "controller")]
+pub(crate) use document::Format as DocumentFormat;
 pub use document_setting::{DocumentSettingBuilder, json_setting, yaml_setting};
 pub use edit::Edit;
 pub use hosts_entry::{HostsEntryBuilder, hosts_entry};

@@ -1,0 +1,75 @@
+//! Stores random values as secrets.
+
+use super::{Address, EncryptedFile, Result, Store, Variables, random_bytes, sops, vault};
+use crate::import::Data;
+use crate::import::ansible::document::Document;
+use crate::kinds::DocumentFormat;
+
+/// Stores a random value. Returns `false` if the secret has a value, and `replaces` is not set.
+pub(crate) fn generate(address: Address<'_>, length: usize, replaces: bool, variables: Variables<'_>) -> Result<bool> {
+    let value = random_word(length)?;
+    if address.store == Store::Vault {
+        return vault::Client::new(variables)?.write(address.path, address.require_key()?, &value, replaces);
+    }
+    let file = EncryptedFile::open(address, variables)?;
+    let old = file.text.trim_ascii();
+    let text = match address.key {
+        _ if sops::is_dotenv_or_ini(&file.plain_name()) => {
+            return Err("unsupported format: expected YAML or JSON; use `secrets edit`".into());
+        }
+        Some(key) => match set_key(&file, key, &value, replaces)? {
+            Some(text) => text,
+            None => return Ok(false),
+        },
+        None if file.is_document() || old.contains(&b'\n') || Document::parse(old).is_ok_and(|old| old.is_map()) => {
+            return Err("missing key: expected `PATH#KEY`, because the file can hold several values".into());
+        }
+        None if !old.is_empty() && !replaces => return Ok(false),
+        None => format!("{value}\n"),
+    };
+    let stored = file.encrypt(text.as_bytes())?;
+    if memchr::memmem::find(&stored, value.as_bytes()).is_some() {
+        return Err("the rules of sops leave this key unencrypted; choose another key".into());
+    }
+    file.replace(&stored)?;
+    Ok(true)
+}
+
+/// Returns the text of the file with the value, or `None` if the key keeps its value.
+fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> Result<Option<String>> {
+    let keys = match Document::parse(&file.text)?.find(key)? {
+        Some((_, Data::Map(_) | Data::List(_))) => return Err("the key has a map or a list: expected one value".into()),
+        Some((_, old)) if !replaces && *old != Data::Null && old.text() != Some("") => return Ok(None),
+        Some((keys, _)) => keys,
+        None => key.split('.').map(str::to_owned).collect(),
+    };
+    if keys.len() > 32 || keys.iter().any(String::is_empty) {
+        return Err("invalid key: expected at most 32 names with dots between them".into());
+    }
+    let old = String::from_utf8_lossy(&file.text);
+    let is_json = file.has_extension(&["json"]) || serde_json::from_str::<serde_json::Value>(&old).is_ok();
+    let format = if is_json {
+        DocumentFormat::Json
+    } else {
+        DocumentFormat::Yaml
+    };
+    // The original error may quote the text.
+    format.change(&old, &keys, Some(&value.into())).map_err(|_| {
+        "cannot set the key: expected maps as its parents, and no aliases or tags; use `secrets edit`".into()
+    })
+}
+
+/// Returns letters and digits, which need no escaping in any format.
+fn random_word(length: usize) -> Result<String> {
+    let mut word = String::new();
+    while word.len() < length {
+        word.extend(
+            random_bytes::<256>()?
+                .into_iter()
+                .filter(u8::is_ascii_alphanumeric)
+                .map(char::from),
+        );
+    }
+    word.truncate(length);
+    Ok(word)
+}

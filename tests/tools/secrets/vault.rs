@@ -1,0 +1,82 @@
+//! Uses a real Vault server with TLS on the loopback interface.
+
+use super::Project;
+use std::net::TcpListener;
+use std::process::Child;
+
+struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // `timeout` passes the signal on to the server.
+        rustix::process::kill_process(rustix::process::Pid::from_child(&self.0), rustix::process::Signal::TERM).ok();
+        self.0.wait().ok();
+    }
+}
+
+#[test]
+#[ignore = "installs tools"]
+fn vault_entries_are_read_and_written() {
+    let mut project = Project::with_tools();
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    project.variables = vec![
+        ("VAULT_ADDR", format!("https://{address}")),
+        ("VAULT_TOKEN", "canary-token".into()),
+        ("VAULT_CACERT", "tls/vault-ca.pem".into()),
+        // Otherwise a library in Vault may start a session bus.
+        ("DBUS_SESSION_BUS_ADDRESS", "disabled:".into()),
+    ];
+    let start = format!(
+        "mkdir tls; unset VAULT_CACERT; exec timeout 300 vault server -dev-tls -dev-tls-cert-dir=tls \
+         -dev-no-store-token -dev-root-token-id=$VAULT_TOKEN -dev-listen-address={address} >log 2>&1"
+    );
+    let server = Server(project.command(&start).spawn().unwrap());
+    project.sh(
+        r#"for _ in $(seq 120); do grep -qs 'Root Token' log && break; sleep 1; done; cat log
+        vault secrets enable -path=team/old -version=1 kv; vault kv put 'team/old/a b?' data=canary-old
+        printf %s '{"password": "canary\"ä", "db": {"port": 5432}}' | vault kv put secret/shop -
+        echo 'path "secret/data/shop" { capabilities = ["read"] }' | vault policy write shop -
+        vault token create -policy=shop -field=token >.vault-token"#,
+    );
+
+    assert_eq!(project.values("vault:team/old/a b?", &["#data"]), ["canary-old"]);
+    assert!(!project.read("calls").contains("canary"));
+    project.sh("shop secrets generate vault:secret/shop#password vault:secret/shop#token vault:secret/new#a");
+    let old = project.sh("vault kv get -field=a secret/new");
+    project.sh("shop secrets generate --replace --length 40 vault:secret/new#a");
+    assert_eq!(
+        (old.len(), project.sh("vault kv get -field=a secret/new").len()),
+        (32, 40)
+    );
+    assert!(!project.read("calls").contains(&old));
+    project.fails("shop secrets generate vault:team/old/x#a", "version 1");
+    for (variables, address, message) in [
+        ("VAULT_TOKEN=canary-wrong", "secret/shop#password", "status 403"),
+        ("VAULT_TOKEN=", "secret/new#a", "status 403"),
+        ("VAULT_TOKEN='canary\nb'", "secret/shop#password", "one line"),
+        ("VAULT_ADDR=", "secret/shop#password", "set VAULT_ADDR"),
+        ("VAULT_CACERT=", "secret/shop#password", "certificate"),
+        ("vault kv delete secret/new;", "secret/new#a", "deleted entry"),
+        ("", "secret/shop#other", "missing key `other`"),
+        ("", "secret/shop", "missing key"),
+        ("", "secret/../shop#a", "invalid path"),
+        ("", "cubbyhole/shop#a", "no KV store"),
+    ] {
+        project.rejects(variables, &format!("vault:{address}"), message);
+    }
+
+    // The token in the file can only read this entry.
+    project.variables.push(("VAULT_TOKEN", String::new()));
+    let token = project.sh("vault kv get -field=token secret/shop");
+    let values = project.values("vault:secret/shop#", &["password", "db.port", "token"]);
+    assert_eq!(values, ["canary\"ä", "5432", &token]);
+    assert_eq!(
+        project.read("calls").lines().count(),
+        2,
+        "one request for the mount, and one for the entry"
+    );
+    project.sh("cp tls/vault-ca.pem .; VAULT_TOKEN=canary-token vault operator seal");
+    project.rejects("", "vault:secret/shop#token", "sealed");
+    drop(server);
+    project.rejects("VAULT_CACERT=vault-ca.pem", "vault:secret/shop#token", "connect");
+}
