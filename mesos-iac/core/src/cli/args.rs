@@ -86,7 +86,7 @@ pub(super) enum Command {
     /// Deploy apps and jobs through the APIs of their schedulers
     Deploy(commands::DeployArguments),
     /// Summarize the differences between each host and the definition
-    Status(InspectArguments),
+    Status(commands::StatusArguments),
     /// List pending restarts and reloads
     Pending(InspectArguments),
     /// List managed resources that were removed from the definition
@@ -180,7 +180,7 @@ impl Command {
             Self::Run(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Trust(command) => (&mut command.hosts, &mut command.selection),
             Self::Plan(commands::PlanArguments { inspect, .. })
-            | Self::Status(inspect)
+            | Self::Status(commands::StatusArguments { inspect, .. })
             | Self::Pending(inspect)
             | Self::Orphans(inspect) => (&mut inspect.hosts.hosts, &mut inspect.target.selection),
             Self::History(command) => (&mut command.hosts.hosts, &mut command.target.selection),

@@ -90,7 +90,18 @@ impl RunRequest<'_> {
 pub(super) fn execute(
     session: &Session<'_>,
     target: &TargetArguments,
+    request: RunRequest<'_>,
+) -> Result<Verdict, CliError> {
+    execute_and_observe(session, target, request, true, &mut |_| {})
+}
+
+/// Like [`execute`], but also passes each event to `observe`. Prints the report only if `prints` is set.
+pub(super) fn execute_and_observe(
+    session: &Session<'_>,
+    target: &TargetArguments,
     mut request: RunRequest<'_>,
+    prints: bool,
+    observe: &mut dyn FnMut(&FleetEvent),
 ) -> Result<Verdict, CliError> {
     let limit = target.selection.limit.as_deref();
     let mut hosts = selection::select_compiled_hosts(session, limit)?;
@@ -108,13 +119,17 @@ pub(super) fn execute(
         target,
         hosts: &hosts,
         request: &request,
-        secrets: &load_secrets(&hosts, request.mode)?,
+        secrets: &match request.settings.lacks_secrets {
+            true => Secrets::new(),
+            false => load_secrets(&hosts, request.mode)?,
+        },
     };
     let stop = stop_on_interrupt(request.mode);
-    run.execute(&match request.options.fail_fast {
+    let stop = match request.options.fail_fast {
         true => stop.fail_fast(),
         false => stop,
-    })
+    };
+    run.execute_and_observe(&stop, prints, observe)
 }
 
 /// Installs signal handlers and returns the `Stop` handle that they trigger. A read-only run gets no handlers, because
@@ -150,10 +165,22 @@ struct HostsAndSecrets<'r> {
 impl HostRun<'_> {
     /// Runs the request, reports its progress and results, and saves the plan if requested.
     pub(super) fn execute(&self, stop: &Stop) -> Result<Verdict, CliError> {
+        self.execute_and_observe(stop, true, &mut |_| {})
+    }
+
+    fn execute_and_observe(
+        &self,
+        stop: &Stop,
+        prints: bool,
+        observe: &mut dyn FnMut(&FleetEvent),
+    ) -> Result<Verdict, CliError> {
         let hosts = self.collect_hosts_and_secrets()?;
         // Ask for the sudo password before the progress display starts, because the display would overwrite the prompt.
         let access = self.prepare_host_access(&hosts.roster)?;
-        let mut output = RunOutput::new(self.session, self.hosts, self.request);
+        let mut output = match prints {
+            true => RunOutput::new(self.session, self.hosts, self.request),
+            false => RunOutput::default(),
+        };
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
         saved_plan.only = self.request.only.to_vec();
         let declared = self
@@ -166,11 +193,14 @@ impl HostRun<'_> {
             {
                 plan_file::add_host_plan(&mut saved_plan, self.session, host, plan);
                 if let Some(note) = self.irreversible_changes_note(host, plan) {
+                    observe(&note);
                     output.count_and_print(&note);
                 }
             }
             record_planned_turn(&mut saved_plan.batches, &event);
-            output.count_and_print(&declared.complete(event));
+            let event = declared.complete(event);
+            observe(&event);
+            output.count_and_print(&event);
         })?;
 
         let (mut verdict, written) = output.finish();
@@ -211,13 +241,13 @@ impl HostRun<'_> {
         let settings = RunSettings {
             plans_first: request.options.must_plan_first() || matches!(request.plan, PlanFileUsage::Obey(_)),
             needs_confirmation: request.options.confirm.is_some(),
-            lists_all_pending: request.view == View::Pending,
             ..request.settings.clone()
         };
         let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);
         let extended = roster
             .participants
             .iter()
+            .filter(|_| !settings.lacks_secrets)
             .filter(|host| host.extras.is_supporting || host.extras.turns.is_some());
         let catalogs: Vec<_> = extended.map(Participant::catalog_with_update_resources).collect();
         let secrets = load_additional_secrets(
@@ -525,8 +555,9 @@ impl SupportingHostFilter {
 }
 
 /// Prints the events of a run and counts them for the exit code.
+#[derive(Default)]
 pub(super) struct RunOutput {
-    reporter: Box<dyn Reporter>,
+    reporter: Option<Box<dyn Reporter>>,
     tally: Tally,
     /// Hosts whose rolling update was paused on request.
     paused: BTreeSet<HostName>,
@@ -538,11 +569,8 @@ impl RunOutput {
     pub(super) fn new(session: &Session<'_>, hosts: &[&CompiledHost], request: &RunRequest<'_>) -> Self {
         let names: Vec<HostName> = hosts.iter().map(|host| host.name().clone()).collect();
         Self {
-            reporter: create_reporter(session, &names, request),
-            tally: Tally::default(),
-            paused: BTreeSet::new(),
-            has_failed_turn: false,
-            write_error: None,
+            reporter: Some(create_reporter(session, &names, request)),
+            ..Self::default()
         }
     }
 
@@ -560,8 +588,8 @@ impl RunOutput {
             }
         }
         // A write error must not stop the run. Store the error for `finish` to return, and write no further events.
-        if self.write_error.is_none() {
-            self.write_error = self.reporter.take(event).err();
+        if let (None, Some(reporter)) = (&self.write_error, &mut self.reporter) {
+            self.write_error = reporter.take(event).err();
         }
     }
 
@@ -569,7 +597,9 @@ impl RunOutput {
     pub(super) fn finish(mut self) -> (Verdict, std::io::Result<()>) {
         let written = match self.write_error {
             Some(error) => Err(error),
-            None => self.reporter.finish(&self.tally),
+            None => self
+                .reporter
+                .map_or(Ok(()), |mut reporter| reporter.finish(&self.tally)),
         };
         self.tally.hosts_stopped = self.tally.hosts_stopped.saturating_sub(self.paused.len());
         let mut verdict = verdict_from_tally(&self.tally);

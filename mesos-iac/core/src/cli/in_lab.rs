@@ -134,9 +134,8 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::HeldSecrets(command) => parts_of(&mut command.target),
         Command::Forget(command) => parts_of(&mut command.target),
         Command::Plan(command) => parts_of(&mut command.inspect.target),
-        Command::Status(inspect) | Command::Pending(inspect) | Command::Orphans(inspect) => {
-            parts_of(&mut inspect.target)
-        }
+        Command::Status(command) => parts_of(&mut command.inspect.target),
+        Command::Pending(inspect) | Command::Orphans(inspect) => parts_of(&mut inspect.target),
         _ => return Err(conflict("this command")),
     };
     let options = [

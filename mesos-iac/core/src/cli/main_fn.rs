@@ -203,7 +203,7 @@ fn run_built_in_command(
     };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
-        commands::run_read_only_command(&session, &arguments, view, None, false, &[])
+        commands::run_read_only_command(&session, &arguments, view)
     };
     let mut command = cli.command.move_hosts_into_limit();
     let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
@@ -256,19 +256,12 @@ fn run_built_in_command(
             )?;
             commands::print_graphs(&session, command.language, &command.selection)
         }
-        Command::Plan(command) => commands::run_read_only_command(
-            &limited(define()?, &command.inspect.target.selection)?,
-            &command.inspect,
-            View::Changes,
-            command.output.as_deref(),
-            command.confirm,
-            &command.only.only,
-        ),
-        Command::Show(command) => commands::show(&terminal, &command.plan, command.language),
+        Command::Plan(command) => commands::plan(&limited(define()?, &command.inspect.target.selection)?, &command),
+        Command::Show(command) => commands::show(&terminal, &command, || define().ok()?.compile().ok()),
         Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
         Command::Secrets(command) => commands::run_secrets_command(&terminal, &command, || compiled(define()?)),
         Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
-        Command::Status(arguments) => inspect(define()?, arguments, View::Status),
+        Command::Status(command) => commands::status(&limited(define()?, &command.inspect.target.selection)?, &command),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
         Command::Forget(command) => commands::forget(

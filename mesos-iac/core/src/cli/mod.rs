@@ -16,6 +16,7 @@ mod in_lab;
 mod inputs_file;
 mod limited_compile;
 mod main_fn;
+mod metrics_file;
 mod only;
 mod other_tools;
 mod password;

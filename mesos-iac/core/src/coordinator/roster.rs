@@ -7,7 +7,7 @@ use super::{Coordinator, SelectedResourcesByHost};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::run::exchange::{Phase, RunExtras, ValueId};
-use crate::model::run::updates::HostUpdates;
+use crate::model::run::updates::{CompiledHostCheck, HostUpdates};
 use crate::model::{Catalog, CatalogPart, Ledger};
 use crate::words::HostName;
 use std::borrow::Cow;
@@ -30,8 +30,8 @@ pub(crate) struct RunSettings {
     /// Text of `--note`, for the history of the hosts.
     #[cfg(feature = "controller")]
     pub(crate) note: Option<String>,
-    /// True for the command `pending`.
-    pub(crate) lists_all_pending: bool,
+    /// True if the run reads no secrets (`--without-secrets`).
+    pub(crate) lacks_secrets: bool,
 }
 
 /// A host in a run. The host is either selected by the user, or added as a supporting host because the run needs its
@@ -51,6 +51,24 @@ impl Participant<'_> {
     /// data never waits for other hosts.
     pub(crate) fn has_coordination_data(&self) -> bool {
         self.extras != RunExtras::default()
+    }
+
+    /// Prepares a plan without secrets. Checks that need a secret count as passed, like those that a sandbox cannot run.
+    fn withhold_secrets(&mut self) {
+        let auxiliary = self.extras.turns.iter().flat_map(HostUpdates::auxiliary_entries);
+        let has_secrets = self
+            .catalog
+            .entries
+            .iter()
+            .chain(auxiliary)
+            .any(crate::model::Entry::needs_secret);
+        // The values and errors of another host may contain the secrets of that host.
+        self.extras.lacks_secrets = has_secrets || !self.extras.imports.is_empty();
+        for role in self.extras.turns.iter_mut().flat_map(|updates| &mut updates.roles) {
+            for checks in [&mut role.rules.health_checks, &mut role.rules.preconditions] {
+                checks.retain(|check| !matches!(check, CompiledHostCheck::Resource(entry) if entry.needs_secret()));
+            }
+        }
     }
 
     /// Returns whether the run never changes this host, even during `apply`. This is true for a supporting (unselected)
@@ -102,6 +120,9 @@ impl<'c> Roster<'c> {
             {
                 add_triggers_to_updates(updates, &participant.catalog);
             }
+            if settings.lacks_secrets {
+                participant.withhold_secrets();
+            }
         }
         roster.derive_exports();
         roster
@@ -134,7 +155,6 @@ impl<'c> Roster<'c> {
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
-                lists_all_pending: settings.lists_all_pending,
                 reverts_failed_turns: settings.turns.reverts_failed_turns,
                 ..RunExtras::default()
             },

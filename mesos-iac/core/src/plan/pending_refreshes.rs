@@ -69,9 +69,13 @@ pub(crate) fn reevaluate_pending_refreshes(
 }
 
 impl Plan {
-    /// Adds the pending refreshes that a run would not perform, such as the restart of a failed service that the run
-    /// would start anyway.
-    pub(crate) fn with_all_pending(mut self, catalog: &Catalog, system: &dyn ReadSystem, ledger: &Ledger) -> Self {
+    /// Adds the pending refreshes that a run would not execute, such as the restart of a service that it starts anyway.
+    pub(crate) fn add_remaining_pending_refreshes(
+        &mut self,
+        catalog: &Catalog,
+        system: &dyn ReadSystem,
+        ledger: &Ledger,
+    ) {
         for (target, pending) in pending_refreshes(catalog, system, ledger) {
             if self.refreshes.iter().all(|refresh| refresh.target != target) {
                 self.refreshes.push(PlannedRefresh {
@@ -83,7 +87,6 @@ impl Plan {
                 });
             }
         }
-        self
     }
 }
 

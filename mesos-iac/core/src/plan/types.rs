@@ -115,6 +115,8 @@ pub enum Because {
     ChangesOn(HostName),
     /// A package may create a user, group, directory, unit or file that the resource needs, or a path that it removes.
     Packages,
+    /// The declaration is new or has changed, and needs a secret that the run does not have.
+    Secret,
 }
 
 impl fmt::Display for Because {
@@ -126,6 +128,7 @@ impl fmt::Display for Because {
             Self::Value(value) => write!(f, "needs {value}, which is known after apply"),
             Self::ChangesOn(host) => write!(f, "known after apply: depends on changes on {host}"),
             Self::Packages => f.write_str("waits for the packages of this run"),
+            Self::Secret => f.write_str("the declaration is new or has changed, and needs a secret"),
             Self::NoLists => f.write_str("the host has no package lists yet; a run downloads them first"),
             Self::Unknowable(reason) => f.write_str(reason),
         }

@@ -76,7 +76,7 @@ pub(crate) fn write_batch_tables(out: &mut dyn Write, batches: &[PlannedBatch]) 
     Ok(())
 }
 
-fn format_remarks(batch: &PlannedBatch, format_names: fn(&str) -> String) -> String {
+pub(super) fn format_remarks(batch: &PlannedBatch, format_names: fn(&str) -> String) -> String {
     let mut remarks = Vec::new();
     if batch.is_canary {
         remarks.push("canary".to_owned());

@@ -1,87 +1,86 @@
-use super::plan::{format_host_names, group_changes, group_package_waits, group_transactions};
-use super::state::describe_prune_effect;
-use crate::plan::{Certainty, Plan};
-use crate::words::HostName;
+use super::page::PageEntry;
+use super::plan::format_host_names;
+use super::review::{CHANGES, Review};
+use crate::plan::Plan;
+use crate::words::{HostName, visible};
 use std::io::{self, Write};
 
+/// Maximum number of lines of a change that is not collapsed.
+const MAX_OPEN_LINES: usize = 30;
+
 /// Writes the plans of many hosts as Markdown, for use in a pull request. A summary comes first. Each distinct change
-/// follows once, with a collapsed diff.
+/// follows once. Long diffs are collapsed.
 ///
 /// # Errors
 /// The output cannot be written.
 pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Plan)]) -> io::Result<()> {
-    let changing = plans.iter().filter(|(_, plan)| plan.changes_anything()).count();
-    writeln!(
-        out,
-        "## Plan for {}: {changing} of {} hosts would change\n",
-        format_as_code(cluster),
-        plans.len()
-    )?;
-    for (shown, on) in group_changes(plans, false) {
-        let mark = match shown.mark {
-            '~' => "would change",
-            '?' => "unknown",
-            _ => "cannot be planned",
-        };
-        let mark = if shown.has_drifted {
-            format!("{mark}, drifted")
-        } else {
-            mark.to_owned()
-        };
-        let (id, on) = (
-            format_as_code(&shown.id.to_string()),
-            format_as_code(&format_host_names(&on)),
-        );
-        writeln!(out, "<details><summary>{mark}: {id} on {on}</summary>\n")?;
-        let lines = shown.lines.join("\n");
-        let fence = code_fence(&lines);
-        writeln!(out, "{fence}diff\n{lines}\n{fence}\n\n</details>\n")?;
-    }
-    for (waiting, on) in group_package_waits(plans) {
-        let waiting: Vec<String> = waiting.iter().map(|id| format_as_code(&id.to_string())).collect();
-        let (on, waiting) = (format_as_code(&format_host_names(&on)), waiting.join(", "));
-        writeln!(out, "- unknown on {on} until the packages are installed: {waiting}")?;
-    }
-    for (lines, on) in group_transactions(plans) {
-        let lines: Vec<String> = lines.iter().map(|line| format_as_code(line)).collect();
-        writeln!(
-            out,
-            "- packages on {}: {}",
-            format_as_code(&format_host_names(&on)),
-            lines.join("; ")
-        )?;
-    }
-    for (host, plan) in plans {
-        for refresh in &plan.refreshes {
-            let when = match refresh.certainty {
-                Certainty::Pending => "pending since an earlier run",
-                Certainty::Certain => "certain",
-                Certainty::IfChanged => "if its cause changes",
-                Certainty::IfNeeded => "if still needed",
-            };
-            let when = match &refresh.held {
-                Some(failed) => format!("postponed: {} cannot be planned", format_as_code(&failed.to_string())),
-                None => when.to_owned(),
-            };
-            let target = format_as_code(&format!("{} {}", refresh.action, refresh.target));
-            writeln!(out, "- {target} on {} ({when})", format_as_code(host.as_str()))?;
-        }
-        for orphan in &plan.orphans {
-            let (id, host) = (format_as_code(&orphan.id.to_string()), format_as_code(host.as_str()));
-            writeln!(
-                out,
-                "- {id} on {host} was removed from the definition; {}",
-                describe_prune_effect(orphan)
-            )?;
-        }
-    }
-    Ok(())
+    let review = Review {
+        title: "Plan",
+        cluster,
+        plans,
+        ..Review::default()
+    };
+    write_review(out, &review)
 }
 
-/// Wraps text in an HTML `<code>` element, and escapes `&`, `<` and `>` in the text.
+pub(super) fn write_review(out: &mut dyn Write, review: &Review<'_>) -> io::Result<()> {
+    let (title, cluster) = (escape(review.title), format_as_code(review.cluster));
+    writeln!(out, "## {title} for {cluster}: {}", review.summary())?;
+    for note in review.notes {
+        writeln!(out, "\n**Note:** {}", escape(note))?;
+    }
+    for section in review.entries().chunk_by(|a, b| a.section == b.section) {
+        writeln!(out, "\n### {}", section[0].section)?;
+        if section[0].section == CHANGES {
+            section.iter().try_for_each(|entry| write_change(out, entry))?;
+            continue;
+        }
+        writeln!(out)?;
+        for entry in section {
+            writeln!(out, "- {}", format_heading(entry))?;
+            for line in &entry.lines {
+                writeln!(out, "  - {}", format_as_code(line))?;
+            }
+        }
+    }
+    review.overview().write_markdown(out)
+}
+
+fn format_heading(entry: &PageEntry<'_>) -> String {
+    let tags: Vec<_> = entry.tags.iter().map(|tag| escape(&tag.text)).collect();
+    let hosts = format_as_code(&format_host_names(&entry.hosts));
+    format!("{}: {} on {hosts}", tags.join(", "), format_as_code(&entry.heading))
+}
+
+fn write_change(out: &mut dyn Write, entry: &PageEntry<'_>) -> io::Result<()> {
+    let mut text = String::new();
+    for (line, is_diff) in entry.unindented_lines() {
+        // A line of an error message must not pass for a line of a diff.
+        if !is_diff && line.starts_with(|c: char| c.is_ascii_punctuation()) {
+            text.push(' ');
+        }
+        text.extend([&visible(line), "\n"]);
+    }
+    let (heading, fence) = (format_heading(entry), code_fence(&text));
+    let block = format!("{fence}diff\n{text}{fence}");
+    match entry.lines.len() {
+        0..=MAX_OPEN_LINES => writeln!(out, "\n{heading}\n\n{block}"),
+        count => writeln!(
+            out,
+            "\n<details><summary>{heading} ({count} lines)</summary>\n\n{block}\n\n</details>"
+        ),
+    }
+}
+
+/// Escapes text, and wraps it in an HTML `<code>` element.
 pub(super) fn format_as_code(text: &str) -> String {
-    let text: Vec<char> = crate::words::visible(text).chars().collect();
-    let mut code = String::from("<code>");
+    format!("<code>{}</code>", escape(text))
+}
+
+/// Escapes text for use within a line.
+fn escape(text: &str) -> String {
+    let text: Vec<char> = visible(text).chars().collect();
+    let mut code = String::new();
     for (index, &c) in text.iter().enumerate() {
         let (before, after) = (&text[..index], text.get(index + 1).copied().unwrap_or(' '));
         // Markdown stays active between HTML tags, so replace its punctuation where that could start emphasis or a
@@ -102,7 +101,7 @@ pub(super) fn format_as_code(text: &str) -> String {
             _ => code.push(c),
         }
     }
-    code + "</code>"
+    code
 }
 
 /// Returns a Markdown code fence that is longer than any sequence of backticks in `text`.

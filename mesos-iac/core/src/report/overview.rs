@@ -77,7 +77,7 @@ impl Overview {
         }
     }
 
-    fn describe_selection(&self, format_name: fn(&str) -> String) -> String {
+    pub(super) fn describe_selection(&self, format_name: fn(&str) -> String) -> String {
         let names: Vec<String> = self.only.iter().map(|name| format_name(name)).collect();
         format!(
             "only {} with dependencies; other resources were not checked",

@@ -1,12 +1,11 @@
+use super::groups::group_hosts;
 use super::paint::Paint;
 use super::state::describe_prune_effect;
 use crate::model::{ChangeCause, PackageChange};
 use crate::plan::{
-    Because, Certainty, Doubt, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource, PlannedTransaction,
-    change_text,
+    Because, Certainty, Doubt, Plan, Planned, PlannedRefresh, PlannedResource, PlannedTransaction, change_text,
 };
 use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
-use std::collections::HashMap;
 use std::io::{self, Write};
 
 /// A planned change of one resource, formatted for output. A change that is the same on several hosts is printed only
@@ -23,20 +22,11 @@ pub(super) struct FormattedChange {
 
 /// Returns each distinct change once, with its hosts.
 pub(super) fn group_changes(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(FormattedChange, Vec<&HostName>)> {
-    let mut groups = Vec::<(FormattedChange, Vec<&HostName>)>::new();
-    let mut indexes = HashMap::<FormattedChange, usize>::new();
-    for (host, plan) in plans {
-        for resource in &plan.resources {
-            if let Some(shown) = format_change(resource, verbose) {
-                let index = *indexes.entry(shown.clone()).or_insert_with(|| {
-                    groups.push((shown, Vec::new()));
-                    groups.len() - 1
-                });
-                groups[index].1.push(host);
-            }
-        }
-    }
-    groups
+    group_hosts(plans.iter().flat_map(|(host, plan)| {
+        plan.resources
+            .iter()
+            .filter_map(move |resource| Some((host, format_change(resource, verbose)?)))
+    }))
 }
 
 /// Writes the plans of many hosts. Each distinct change is printed once, with its hosts.
@@ -132,33 +122,30 @@ fn transaction_lines(transaction: &PlannedTransaction) -> Vec<String> {
     .collect()
 }
 
+/// Returns each orphan with the effect of pruning, and its hosts.
+pub(super) fn group_orphans(plans: &[(HostName, Plan)]) -> Vec<((&ResourceId, &'static str), Vec<&HostName>)> {
+    group_hosts(plans.iter().flat_map(|(host, plan)| {
+        plan.orphans
+            .iter()
+            .map(move |orphan| (host, (&orphan.id, describe_prune_effect(orphan))))
+    }))
+}
+
 fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
-    let mut order = Vec::<&PlannedOrphan>::new();
-    let mut hosts = Vec::<Vec<&HostName>>::new();
-    for (host, plan) in plans {
-        for orphan in &plan.orphans {
-            match order.iter().position(|other| *other == orphan) {
-                Some(index) => hosts[index].push(host),
-                None => {
-                    order.push(orphan);
-                    hosts.push(vec![host]);
-                }
-            }
-        }
-    }
-    for (orphan, on) in order.iter().zip(&hosts) {
-        let heading = format!("- {}", orphan.id);
-        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&format_host_names(on)))?;
+    for ((id, effect), on) in group_orphans(plans) {
+        let heading = format!("- {id}");
         writeln!(
             out,
-            "    removed from the definition; {}",
-            describe_prune_effect(orphan)
+            "{}  {}",
+            paint.yellow(&heading),
+            paint.dim(&format_host_names(&on))
         )?;
+        writeln!(out, "    removed from the definition; {effect}")?;
     }
     Ok(())
 }
 
-fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedChange> {
+pub(super) fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedChange> {
     let shown = |mark, lines| {
         Some(FormattedChange {
             id: resource.id.clone(),
@@ -205,32 +192,55 @@ fn format_change(resource: &PlannedResource, verbose: bool) -> Option<FormattedC
     }
 }
 
-fn write_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
-    let mut order = Vec::<&PlannedRefresh>::new();
-    let mut hosts = Vec::<Vec<&HostName>>::new();
-    for (host, plan) in plans {
-        for refresh in &plan.refreshes {
-            match order.iter().position(|other| *other == refresh) {
-                Some(index) => hosts[index].push(host),
-                None => {
-                    order.push(refresh);
-                    hosts.push(vec![host]);
-                }
-            }
-        }
+/// A planned refresh, formatted for output.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct FormattedRefresh<'p> {
+    pub(super) action: String,
+    pub(super) target: &'p ResourceId,
+    pub(super) lines: Vec<String>,
+}
+
+/// Returns each distinct refresh once, with its hosts.
+pub(super) fn group_refreshes(plans: &[(HostName, Plan)]) -> Vec<(FormattedRefresh<'_>, Vec<&HostName>)> {
+    group_hosts(plans.iter().flat_map(|(host, plan)| {
+        plan.refreshes
+            .iter()
+            .map(move |refresh| (host, format_refresh(refresh)))
+    }))
+}
+
+fn format_refresh(refresh: &PlannedRefresh) -> FormattedRefresh<'_> {
+    let when = match refresh.certainty {
+        Certainty::Pending => "pending since an earlier run, because of",
+        Certainty::Certain => "because of",
+        Certainty::IfChanged => "if one of these changes:",
+        Certainty::IfNeeded => "if still needed, because of",
+    };
+    let mut lines = vec![format!("{when} {}", join_list(&refresh.because))];
+    lines.extend(
+        refresh
+            .held
+            .iter()
+            .map(|failed| format!("postponed: {failed} cannot be planned")),
+    );
+    FormattedRefresh {
+        action: refresh.action.to_string(),
+        target: &refresh.target,
+        lines,
     }
-    for (refresh, on) in order.iter().zip(&hosts) {
+}
+
+fn write_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
+    for (refresh, on) in group_refreshes(plans) {
         let heading = format!("↻ {} {}", refresh.action, refresh.target);
-        let when = match refresh.certainty {
-            Certainty::Pending => "pending since an earlier run, because of",
-            Certainty::Certain => "because of",
-            Certainty::IfChanged => "if one of these changes:",
-            Certainty::IfNeeded => "if still needed, because of",
-        };
-        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&format_host_names(on)))?;
-        writeln!(out, "    {when} {}", join_list(&refresh.because))?;
-        if let Some(failed) = &refresh.held {
-            writeln!(out, "    postponed: {failed} cannot be planned")?;
+        writeln!(
+            out,
+            "{}  {}",
+            paint.yellow(&heading),
+            paint.dim(&format_host_names(&on))
+        )?;
+        for line in refresh.lines {
+            writeln!(out, "    {line}")?;
         }
     }
     Ok(())

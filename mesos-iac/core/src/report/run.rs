@@ -3,7 +3,9 @@ use super::merge_lines::{Line, LineMerger};
 use super::notes::shorten_note;
 use super::paint::Paint;
 use super::plan::write_plans;
-use super::state::{View, write_orphans, write_pending_refreshes, write_status};
+use super::results::HostMessage;
+use super::state::{View, write_orphans, write_pending_refreshes};
+use super::status::write_status;
 use super::{Overview, Reporter, Tally};
 use crate::converge::{
     Event, OrphanOutcome, Outcome, RefreshOutcome, RevertedTurn, TurnOutcome, TurnResult, Wait, WaitReason,
@@ -28,6 +30,7 @@ pub struct RunReporter<W> {
     width: usize,
     order: Vec<HostName>,
     plans: Vec<(HostName, Plan)>,
+    messages: Vec<(HostName, HostMessage)>,
     overview: Overview,
     phases: BTreeMap<HostName, Phase>,
     waits: BTreeMap<HostName, Phase>,
@@ -91,6 +94,7 @@ impl<W: Write> RunReporter<W> {
             width: hosts.iter().map(|host| host.as_str().len()).max().unwrap_or(0),
             order: hosts.to_vec(),
             plans: Vec::new(),
+            messages: Vec::new(),
             overview: Overview::new(Vec::new(), None),
             phases: BTreeMap::new(),
             waits: BTreeMap::new(),
@@ -492,6 +496,7 @@ impl<W: Write> RunReporter<W> {
 impl<W: Write> Reporter for RunReporter<W> {
     fn take(&mut self, event: &FleetEvent) -> io::Result<()> {
         self.overview.record(event);
+        self.messages.extend(HostMessage::from_event(event));
         if let Some(live) = &self.live {
             live.record(event);
         }
@@ -549,7 +554,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         plans.sort_by_key(|(host, _)| self.order.iter().position(|other| other == host));
         match self.view {
             View::Changes => write_plans(&mut self.out, self.paint, &plans, self.verbose)?,
-            View::Status => write_status(&mut self.out, self.paint, &plans)?,
+            View::Status => write_status(&mut self.out, self.paint, &plans, &self.messages, self.verbose)?,
             View::Pending => write_pending_refreshes(&mut self.out, self.paint, &plans)?,
             View::Orphans => write_orphans(&mut self.out, self.paint, &plans)?,
         }

@@ -1,8 +1,8 @@
-//! Human-readable output of the commands `status`, `pending` and `orphans`.
+//! Human-readable output of the commands `pending` and `orphans`.
 
 use super::paint::Paint;
-use crate::model::{ChangeCause, Ownership};
-use crate::plan::{Certainty, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource};
+use crate::model::Ownership;
+use crate::plan::{Certainty, Plan, Planned, PlannedOrphan, PlannedRefresh};
 use crate::words::{HostName, join_list};
 use std::io::{self, Write};
 
@@ -11,7 +11,7 @@ use std::io::{self, Write};
 pub enum View {
     /// All changes.
     Changes,
-    /// A one-line summary for each host, with counts of its differences from the definition.
+    /// Groups of equal hosts, with their differences from the definition.
     Status,
     /// Pending restarts and reloads.
     Pending,
@@ -19,50 +19,7 @@ pub enum View {
     Orphans,
 }
 
-/// Writes a one-line summary for each host, with counts of its differences from the definition.
-pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
-    let width = plans.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
-    for (host, plan) in plans {
-        let count =
-            |predicate: fn(&Planned) -> bool| plan.resources.iter().filter(|one| predicate(&one.planned)).count();
-        let pending = pending_refreshes(plan).count();
-        let has_drifted = |resource: &&PlannedResource| resource.cause == Some(ChangeCause::Drift);
-        let drifted = plan.resources.iter().filter(has_drifted).count();
-        let findings = [
-            (
-                count(|planned| matches!(planned, Planned::WouldChange(_))),
-                "would change",
-            ),
-            // The counts overlap: a drifted resource is also included in the number of resources that would change.
-            (drifted, "drifted"),
-            (count(|planned| matches!(planned, Planned::Unknown { .. })), "unknown"),
-            (
-                count(|planned| matches!(planned, Planned::Failed(_))),
-                "cannot be planned",
-            ),
-            (
-                count(|planned| matches!(planned, Planned::Skipped { .. })),
-                "would be skipped",
-            ),
-            (pending, "awaiting refresh"),
-            (plan.orphans.len(), "orphaned"),
-        ];
-        let differences: Vec<String> = findings
-            .iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, label)| format!("{count} {label}"))
-            .collect();
-        let state = match (differences.is_empty(), plan.generation) {
-            (true, _) => paint.green("up to date"),
-            (false, 0) => format!("{}; never applied", paint.yellow(&differences.join(", "))),
-            (false, _) => paint.yellow(&differences.join(", ")),
-        };
-        writeln!(out, "{host:width$}  {state}")?;
-    }
-    Ok(())
-}
-
-fn pending_refreshes(plan: &Plan) -> impl Iterator<Item = &PlannedRefresh> {
+pub(super) fn pending_refreshes(plan: &Plan) -> impl Iterator<Item = &PlannedRefresh> {
     let is_pending = |refresh: &&PlannedRefresh| refresh.certainty == Certainty::Pending;
     plan.refreshes.iter().filter(is_pending)
 }

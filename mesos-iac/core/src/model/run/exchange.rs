@@ -69,9 +69,10 @@ pub(crate) struct RunExtras {
     /// True with `--revert-failed`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reverts_failed_turns: bool,
-    /// True if the plan must also list the pending refreshes that `apply` would not need to perform.
+    /// True if the host plans without its secrets. An agent of an earlier release rejects this field, and so cannot
+    /// reveal them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) lists_all_pending: bool,
+    pub(crate) lacks_secrets: bool,
 }
 
 impl RunExtras {

@@ -1,0 +1,53 @@
+//! Writes the file of `status --metrics`.
+
+use super::error::CliError;
+use crate::report::{FleetResults, write_metrics};
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const HINT: &str = "choose a regular file in a writable directory; no host was changed";
+
+/// Checks that the file can be replaced, and leaves it unchanged.
+pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
+    create_draft(path)
+        .and_then(|(draft, _)| fs::remove_file(draft))
+        .map_err(|error| CliError::usage(describe(path, &error)).with_hint(HINT))
+}
+
+/// Replaces the file atomically, and keeps its mode.
+pub(super) fn save(path: &Path, cluster: &str, results: &FleetResults) -> Result<(), CliError> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let replace = |draft: &Path, file: &File| {
+        if let Ok(old) = fs::metadata(path) {
+            file.set_permissions(old.permissions())?;
+        }
+        let mut out = BufWriter::new(file);
+        write_metrics(&mut out, cluster, results, now.as_secs())?;
+        out.flush()?;
+        file.sync_all()?;
+        fs::rename(draft, path)
+    };
+    create_draft(path)
+        .and_then(|(draft, file)| replace(&draft, &file).inspect_err(|_| drop(fs::remove_file(&draft))))
+        .map_err(|error| CliError::failed(describe(path, &error)).with_hint(HINT))
+}
+
+/// Creates a file next to `path`. Collectors ignore it, because its name does not end with `.prom`.
+fn create_draft(path: &Path) -> io::Result<(PathBuf, File)> {
+    let is_file = match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => !path.as_os_str().as_bytes().ends_with(b"/"),
+        found => found?.is_file(),
+    };
+    if !is_file {
+        return Err(io::Error::other("not a regular file"));
+    }
+    let draft = path.with_file_name(format!(".mesos-iac-{:x}", u64::from_ne_bytes(crate::random::bytes()?)));
+    File::create_new(&draft).map(|file| (draft, file))
+}
+
+fn describe(path: &Path, error: &io::Error) -> String {
+    format!("{}: cannot write the metrics: {error}", path.display())
+}
