@@ -6,6 +6,7 @@ mod canary;
 mod composition;
 mod computed;
 mod coordinated;
+mod edited;
 mod families;
 mod haproxy;
 mod history;
@@ -42,6 +43,7 @@ fn selected_cluster() -> Result<Cluster> {
         "composition" => composition::cluster(),
         "computed" => computed::cluster(),
         "coordinated" => coordinated::cluster(),
+        "edited" => edited::cluster(),
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),
         "history" => history::cluster(),

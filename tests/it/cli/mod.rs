@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod history;
+mod diff;
 mod input_types;
 mod inspect;
 mod limited;

@@ -29,6 +29,7 @@ const LAYERS: [(&str, u8); 26] = [
     ("converge", 31),
     ("agent", 32),
     ("coordinator", 33),
+    ("compare", 34),
     ("fleet", 34),
     ("machines", 36),
     ("agent_main", 40),

@@ -19,6 +19,7 @@ const IS_SERVER: Key<bool> = Key::new("is_server");
 #[role(name = "client")]
 struct Client {
     large_file_bytes: usize,
+    release: Option<String>,
 }
 
 impl Declares for Client {
@@ -26,6 +27,10 @@ impl Declares for Client {
         let servers = cx.hosts_where(IS_SERVER)?.len();
         for index in 0..10 {
             cx.add(file(format!("/etc/setting-{index}")).content(format!("servers = {servers}\n")));
+        }
+        if let Some(release) = &self.release {
+            let config = cx.add(file("/etc/release").content(format!("{release} on {}\n", cx.host().name())));
+            cx.add(service("client").running().restart_on(config));
         }
         if self.large_file_bytes > 0 {
             cx.add(file("/srv/large").content(vec![0xff; self.large_file_bytes]));
@@ -45,6 +50,7 @@ fn cluster() -> Result<Cluster> {
         .hosts(hosts("server-[1-3]").connect("127.0.0.1").port(1).set(IS_SERVER, true))
         .hosts(clients.role(Client {
             large_file_bytes: number("LARGE_FILE_BYTES"),
+            release: std::env::var("RELEASE").ok(),
         }))
         .build()
 }
@@ -70,6 +76,29 @@ fn time(directory: &Path, variables: &[(&str, &str)], arguments: &str, status: i
         String::from_utf8_lossy(&output.stderr)
     );
     started.elapsed().as_secs_f64()
+}
+
+/// Compares `diff` with `check`, for an edit that changes another text on each host and restarts a service there.
+fn measure_diff(directory: &Path) {
+    let mut best = [f64::MAX; 3];
+    let runs = [
+        ("2", "check"),
+        ("1", "diff --save old.json"),
+        ("2", "diff --against-file old.json"),
+    ];
+    for (index, (release, arguments)) in runs.into_iter().enumerate().cycle().take(9 * ROUNDS) {
+        best[index] = best[index].min(time(
+            directory,
+            &[("HOSTS", "1000"), ("RELEASE", release)],
+            arguments,
+            0,
+        ));
+    }
+    let (check, diff) = (best[0], best[1] + best[2]);
+    println!(
+        "diff of 1,000 hosts, both programs in turn: {diff:.2} s, {:.1} times as long as check",
+        diff / check
+    );
 }
 
 fn measure() {
@@ -98,6 +127,7 @@ fn measure() {
             best[1] / best[0]
         );
     }
+    measure_diff(sizes[0].1.path());
     // Nothing listens on the port of the hosts, so `plan` ends after it has prepared the requests of all hosts.
     for (arguments, status) in [("check", 0), ("plan --ssh-config none", 5)] {
         let seconds = time(

@@ -3,6 +3,7 @@
 //! A [`Frame`] holds the bytes of a message. The messages are [`Request`] and [`Answer`]. [`serve`] runs the agent.
 
 mod blobs;
+mod details;
 pub(crate) mod exchange;
 mod frame;
 mod guard;

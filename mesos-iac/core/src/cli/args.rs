@@ -74,6 +74,8 @@ pub(super) enum Command {
     /// List, edit or generate secrets
     #[command(subcommand)]
     Secrets(commands::SecretsCommand),
+    /// Show what has changed since a Git revision, without connecting to hosts
+    Diff(commands::DiffArguments),
     /// Lock, verify or export a directory of packages for hosts without the internet
     #[command(subcommand)]
     Mirror(commands::MirrorCommand),
@@ -187,6 +189,7 @@ impl Command {
             Self::HeldSecrets(command) => (&mut command.hosts.hosts, &mut command.target.selection),
             Self::Deploy(command) => (&mut command.hosts.hosts, &mut command.target.selection),
             Self::Check(_)
+            | Self::Diff(_)
             | Self::Launch(_)
             | Self::Terminate(_)
             | Self::Lints(_)

@@ -240,6 +240,7 @@ fn run_built_in_command(
                 None => commands::explain(&compiled(cluster)?, index, subject.as_deref()),
             }
         }
+        Command::Diff(command) => commands::diff(|| compiled(define()?), &cli.global, &command),
         Command::Render(command) => {
             let session = remove_unselected(
                 compiled(define()?)?,

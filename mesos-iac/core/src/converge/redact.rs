@@ -103,11 +103,13 @@ impl Redactor {
     }
 
     fn redact_diff(&self, diff: &mut Diff) {
-        for Change { from, to, .. } in &mut diff.changes {
-            for shown in [from, to] {
-                if let Shown::Value(text) | Shown::Text(text) = shown {
-                    self.redact_in_place(text);
-                }
+        diff.changes.iter_mut().for_each(|change| self.redact_change(change));
+    }
+
+    pub(crate) fn redact_change(&self, Change { from, to, .. }: &mut Change) {
+        for shown in [from, to] {
+            if let Shown::Value(text) | Shown::Text(text) = shown {
+                self.redact_in_place(text);
             }
         }
     }

@@ -16,4 +16,4 @@ pub(crate) use in_process::{HostContext, Progress, run_in_process};
 pub(crate) use only::{SelectedResourcesByHost, resolve_only_option, validate_only_option};
 pub(crate) use roster::{Participant, Roster, RunSettings};
 #[cfg(feature = "controller")]
-pub(crate) use turns::RollingUpdateOptions;
+pub(crate) use turns::{RollingUpdateOptions, forecast_turns};

@@ -477,6 +477,26 @@ impl TurnScheduler {
     }
 }
 
+/// Returns the events that a plan would emit if its hosts reported these statuses.
+#[cfg(feature = "controller")]
+pub(crate) fn forecast_turns(
+    compiled: &Compiled,
+    statuses: &BTreeMap<&HostName, TurnStatus>,
+) -> Vec<(HostName, Event)> {
+    let selected: Vec<_> = compiled
+        .hosts
+        .iter()
+        .filter(|host| statuses.contains_key(host.name()))
+        .collect();
+    let (mut scheduler, _) = TurnScheduler::for_run(compiled, &selected, Mode::Plan, &RollingUpdateOptions::default());
+    let mut outbox = Outbox::default();
+    for (host, status) in statuses {
+        scheduler.receive_status(host, status.clone());
+        scheduler.on_host_ended(host, None, &mut outbox);
+    }
+    outbox.events
+}
+
 /// Predicts the batches in which `apply` would update the hosts of `group`, and emits them as events of the plan.
 /// Assumes that every host updates successfully, and that unselected hosts are healthy.
 fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {

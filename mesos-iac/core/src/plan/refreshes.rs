@@ -7,7 +7,7 @@ use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Predicted result of applying a catalog entry.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PredictedResult {
     /// No change.
     Same,
@@ -20,7 +20,7 @@ pub(crate) enum PredictedResult {
 }
 
 /// Predicted results of all planned entries.
-pub(super) struct Predictions<'c> {
+pub(crate) struct Predictions<'c> {
     /// Predicted result of each entry, and the ID of the entry that causes this result. That is normally the entry's
     /// own ID. An anchor does nothing itself, so it takes both values from a failing or changing dependency.
     results: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
@@ -36,7 +36,7 @@ pub(super) struct Predictions<'c> {
 }
 
 impl<'c> Predictions<'c> {
-    pub(super) fn new(entries: usize) -> Self {
+    pub(crate) fn new(entries: usize) -> Self {
         Self {
             results: HashMap::with_capacity(entries),
             failed: HashMap::new(),
@@ -52,6 +52,12 @@ impl<'c> Predictions<'c> {
             .map_or(PredictedResult::Same, |(result, _)| *result)
     }
 
+    /// Overrides the effect of a recorded entry on its dependents.
+    #[cfg(feature = "controller")]
+    pub(crate) fn set_result(&mut self, id: &'c ResourceId, result: PredictedResult) {
+        self.results.insert(id, (result, id));
+    }
+
     pub(super) fn record_possible_failure(&mut self, id: &'c ResourceId) {
         self.possible_failures.insert(id);
     }
@@ -62,7 +68,7 @@ impl<'c> Predictions<'c> {
     }
 
     /// Returns whether an entry would change or might change.
-    pub(super) fn is_changing(&self, id: &ResourceId) -> bool {
+    pub(crate) fn is_changing(&self, id: &ResourceId) -> bool {
         matches!(self.result_of(id), PredictedResult::Changes | PredictedResult::Open)
     }
 
@@ -85,7 +91,7 @@ impl<'c> Predictions<'c> {
 
     /// Records the result of an anchor, which it takes from its dependencies. The anchor fails if any dependency fails.
     /// Otherwise it counts as changing if any dependency may change.
-    pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
+    pub(crate) fn record_anchor(&mut self, anchor: &'c Entry) {
         let failed = self.dependencies_with_result(anchor, &[PredictedResult::Fails]).next();
         let changing = self
             .dependencies_with_result(anchor, &[PredictedResult::Changes, PredictedResult::Open])
@@ -102,7 +108,7 @@ impl<'c> Predictions<'c> {
     }
 
     /// Records the planned result of an entry.
-    pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, tried: bool) -> PredictedResult {
+    pub(crate) fn record(&mut self, entry: &'c Entry, planned: &Planned, tried: bool) -> PredictedResult {
         let result = planned.predicted_result();
         if tried {
             self.tried.insert(&entry.id);
@@ -147,7 +153,7 @@ impl<'c> Predictions<'c> {
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
     /// entries, because one refresh can trigger another. `system` is `None` if the entry cannot be checked because an
     /// observed value is missing.
-    pub(super) fn predict_refresh(
+    pub(crate) fn predict_refresh(
         &self,
         entry: &Entry,
         pending: Option<&OwedRefresh>,

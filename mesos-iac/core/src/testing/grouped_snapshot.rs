@@ -3,9 +3,8 @@
 use super::snapshot::{is_default, key_field, sorted_fields, write_links};
 use crate::compile::{Compiled, CompiledHost};
 use crate::kinds::File;
-use crate::model::{Content, Entry, RemoteValue, Resource, short_role_name};
-use crate::words::{SECRET_FIELD, Secret, fold_names, visible};
-use serde::Deserialize as _;
+use crate::model::{Entry, RemoteValue, Resource, short_role_name};
+use crate::words::{fold_names, visible};
 use serde_json::Value;
 use std::any::Any;
 use std::cmp::Reverse;
@@ -163,14 +162,7 @@ fn write_fields(fields: &serde_json::Map<String, Value>, indent: &str, text: &mu
 fn as_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
-        Value::Object(fields) if fields.contains_key(SECRET_FIELD) => {
-            let secret = Secret::<String>::deserialize(value).ok()?;
-            Some(Content::secret(secret.source().clone()).to_string())
-        }
-        Value::Array(items) if items.first().is_some_and(Value::is_object) => {
-            Content::deserialize(value).ok().map(|content| content.to_string())
-        }
-        _ => None,
+        _ => crate::plan::as_content(value).map(|content| content.to_string()),
     }
 }
 

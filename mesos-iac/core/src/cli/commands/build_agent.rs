@@ -4,16 +4,16 @@
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
 use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, modification_time, native_architecture};
+use crate::cli::cargo_project::{Package, Project, cargo, output_of, tool};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
-use crate::model::registry;
-use serde::Deserialize;
+use crate::model::registry::{self, is_own_library};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, ExitCode};
 
 /// The profile of the workspace of mesos-iac, which optimizes for size.
 const PROFILE: &str =
@@ -29,152 +29,28 @@ pub(in crate::cli) struct BuildAgentArguments {
     arch: Option<String>,
 }
 
-/// The parts of the output of `cargo metadata` that the command uses.
-#[derive(Deserialize)]
-struct Project {
-    packages: Vec<Package>,
-    workspace_root: PathBuf,
-    target_directory: PathBuf,
-}
-
-#[derive(Deserialize)]
-struct Package {
-    name: String,
-    version: String,
-    source: Option<String>,
-    manifest_path: PathBuf,
-    targets: Vec<Target>,
-}
-
-#[derive(Deserialize)]
-struct Target {
-    name: String,
-    kind: Vec<String>,
-}
-
-impl Package {
-    /// Returns a dependency on this package from the same source, so that other libraries share it.
-    fn as_dependency(&self) -> toml::Table {
-        let mut keys = vec![("package", self.name.clone())];
-        let (kind, url) = self
-            .source
-            .as_deref()
-            .and_then(|source| source.split_once('+'))
-            .unwrap_or_default();
-        match kind {
-            "" => keys.push(("path", self.directory().display().to_string())),
-            "git" => {
-                let url = url.split('#').next().unwrap_or(url);
-                let (url, query) = url.split_once('?').unwrap_or((url, ""));
-                keys.push(("git", url.to_owned()));
-                keys.extend(query.split_once('=').map(|(key, name)| (key, name.replace("%2F", "/"))));
-            }
-            _ => {
-                keys.push(("version", format!("={}", self.version)));
-                if !url.ends_with("/rust-lang/crates.io-index") {
-                    keys.push((
-                        "registry-index",
-                        if kind == "sparse" {
-                            format!("sparse+{url}")
-                        } else {
-                            url.to_owned()
-                        },
-                    ));
-                }
-            }
+/// Writes the crate of the agent to `directory`.
+fn write_crate(project: &Project, directory: &Path, libraries: &BTreeMap<&str, &Package>) -> Result<(), CliError> {
+    let dependencies: toml::Table = libraries
+        .iter()
+        .map(|(name, package)| ((*name).to_owned(), package.as_dependency().into()))
+        .collect();
+    let mut tables = toml::Table::from_iter([("dependencies".to_owned(), dependencies.into())]);
+    tables.extend(project.patches().map(|patches| ("patch".to_owned(), patches)));
+    let imports: Vec<String> = libraries.keys().map(|name| format!("use {name} as _;\n")).collect();
+    let manifest =
+        format!("[package]\nname = \"static-agent\"\nedition = \"2024\"\n\n[workspace]\n\n{PROFILE}\n{tables}");
+    let main = imports.concat() + "\nfn main() -> std::process::ExitCode {\n    mesos_iac_core::agent_main()\n}\n";
+    fs::create_dir_all(directory.join("src"))?;
+    for (name, text) in [("Cargo.toml", manifest), ("src/main.rs", main)] {
+        // Cargo would rebuild after a write, even of the same text.
+        if fs::read(directory.join(name)).ok().as_deref() != Some(text.as_bytes()) {
+            fs::write(directory.join(name), text)?;
         }
-        let keys = keys.into_iter().map(|(key, value)| (key.to_owned(), value.into()));
-        keys.chain([("default-features".to_owned(), false.into())]).collect()
     }
-
-    fn directory(&self) -> &Path {
-        self.manifest_path.parent().unwrap_or(&self.manifest_path)
-    }
-}
-
-impl Project {
-    fn read() -> Result<Self, CliError> {
-        let output = output_of(cargo().args(["metadata", "--format-version=1"]))
-            .map_err(|error| error.with_hint("run `build-agent` in the Cargo project of this program"))?;
-        serde_json::from_slice(&output)
-            .map_err(|error| CliError::failed(format!("invalid output of `cargo metadata`: {error}")))
-    }
-
-    fn library(&self, name: &str) -> Option<&Package> {
-        let is_library = |target: &Target| {
-            target.name.replace('-', "_") == name && target.kind.iter().any(|kind| kind.ends_with("lib"))
-        };
-        self.packages
-            .iter()
-            .find(|package| package.targets.iter().any(is_library))
-    }
-
-    /// Returns the project's `[patch]` tables, with absolute paths.
-    fn patches(&self) -> Option<toml::Value> {
-        let manifest = fs::read_to_string(self.workspace_root.join("Cargo.toml")).ok()?;
-        let mut patches = manifest.parse::<toml::Table>().ok()?.remove("patch")?;
-        let sources = patches
-            .as_table_mut()?
-            .iter_mut()
-            .filter_map(|(_, source)| source.as_table_mut());
-        for path in sources.flatten().filter_map(|(_, package)| package.get_mut("path")) {
-            *path = self.workspace_root.join(path.as_str()?).display().to_string().into();
-        }
-        Some(patches)
-    }
-
-    /// Writes the crate of the agent to `directory`.
-    fn write_crate(&self, directory: &Path, libraries: &BTreeMap<&str, &Package>) -> Result<(), CliError> {
-        let dependencies: toml::Table = libraries
-            .iter()
-            .map(|(name, package)| ((*name).to_owned(), package.as_dependency().into()))
-            .collect();
-        let mut tables = toml::Table::from_iter([("dependencies".to_owned(), dependencies.into())]);
-        tables.extend(self.patches().map(|patches| ("patch".to_owned(), patches)));
-        let imports: Vec<String> = libraries.keys().map(|name| format!("use {name} as _;\n")).collect();
-        let manifest =
-            format!("[package]\nname = \"static-agent\"\nedition = \"2024\"\n\n[workspace]\n\n{PROFILE}\n{tables}");
-        let main = imports.concat() + "\nfn main() -> std::process::ExitCode {\n    mesos_iac_core::agent_main()\n}\n";
-        fs::create_dir_all(directory.join("src"))?;
-        for (name, text) in [("Cargo.toml", manifest), ("src/main.rs", main)] {
-            // Cargo would rebuild after a write, even of the same text.
-            if fs::read(directory.join(name)).ok().as_deref() != Some(text.as_bytes()) {
-                fs::write(directory.join(name), text)?;
-            }
-        }
-        // The lock file selects the same versions as in the project.
-        fs::copy(self.workspace_root.join("Cargo.lock"), directory.join("Cargo.lock"))?;
-        Ok(())
-    }
-}
-
-fn tool(variable: &str, name: &str) -> Command {
-    Command::new(std::env::var_os(variable).unwrap_or_else(|| name.into()))
-}
-
-fn is_own_library(name: &str) -> bool {
-    matches!(name, "mesos_iac" | "mesos_iac_core")
-}
-
-fn cargo() -> Command {
-    tool("CARGO", "cargo")
-}
-
-/// Runs a program whose messages go to the user, and returns its standard output.
-fn output_of(command: &mut Command) -> Result<Vec<u8>, CliError> {
-    let name = format!(
-        "{} {}",
-        command.get_program().display(),
-        command.get_args().next().unwrap_or_default().display()
-    );
-    match command.stderr(Stdio::inherit()).output() {
-        Ok(output) if output.status.success() => Ok(output.stdout),
-        Ok(output) => Err(CliError::failed(format!(
-            "cannot build the agent: `{name}` ended with {}",
-            output.status
-        ))),
-        Err(error) => Err(CliError::failed(format!("cannot run `{name}`: {error}"))),
-    }
+    // The lock file selects the same versions as in the project.
+    fs::copy(project.workspace_root.join("Cargo.lock"), directory.join("Cargo.lock"))?;
+    Ok(())
 }
 
 /// Makes `build` use the cross compiler of another architecture, and installs Rust's library for that architecture.
@@ -223,7 +99,8 @@ pub(in crate::cli) fn build_agent(
         .environment
         .cache_directory()
         .ok_or_else(|| CliError::usage("missing cache directory").with_hint("set HOME or XDG_CACHE_HOME"))?;
-    let project = Project::read()?;
+    let project =
+        Project::read().map_err(|error| error.with_hint("run `build-agent` in the Cargo project of this program"))?;
     let crates = registry::crates_of_kinds();
     let with_commands =
         inventory::iter::<crate::AgentCommand>().filter_map(|command| command.module.split("::").next());
@@ -245,7 +122,7 @@ pub(in crate::cli) fn build_agent(
         prepare_cross_build(&mut build, target, toolchain)?;
     }
     let directory = project.target_directory.join("mesos-iac-agent");
-    project.write_crate(&directory, &libraries)?;
+    write_crate(&project, &directory, &libraries)?;
     build
         .args(["build", "--profile", "agent", "--target", target, "--manifest-path"])
         .arg(directory.join("Cargo.toml"));
@@ -318,38 +195,4 @@ fn list_kinds(
         .filter(is_included)
         .map(|(kind, _)| (*kind).to_owned())
         .collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dependency_has_the_source_of_the_package() {
-        for (source, expected) in [
-            (None, r#"path = "/a \"b\"""#),
-            (
-                Some("git+https://git.example/iac?branch=team%2Fa#0a1b"),
-                "git = 'https://git.example/iac'\nbranch = 'team/a'",
-            ),
-            (
-                Some("registry+https://github.com/rust-lang/crates.io-index"),
-                "version = '=0.1.0'",
-            ),
-            (
-                Some("sparse+https://crates.example/"),
-                "version = '=0.1.0'\nregistry-index = 'sparse+https://crates.example/'",
-            ),
-        ] {
-            let package = Package {
-                name: "roles".to_owned(),
-                version: "0.1.0".to_owned(),
-                source: source.map(str::to_owned),
-                manifest_path: "/a \"b\"/Cargo.toml".into(),
-                targets: Vec::new(),
-            };
-            let expected = format!("package = 'roles'\ndefault-features = false\n{expected}");
-            assert_eq!(package.as_dependency(), expected.parse().unwrap());
-        }
-    }
 }

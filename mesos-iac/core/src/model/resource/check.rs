@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 use std::fmt;
 
 /// The maximum size in bytes of a text in a diff. Longer texts are represented by length and digest.
-const MAX_SHOWN_BYTES: usize = 256 * 1024;
+pub(crate) const MAX_SHOWN_BYTES: usize = 256 * 1024;
 
 /// The result of comparing a host with the desired state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

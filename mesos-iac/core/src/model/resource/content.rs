@@ -182,6 +182,24 @@ impl Content {
         }
     }
 
+    /// Splits the content after each line break of its text. Returns `None` for binary content, and for a template that
+    /// the host renders.
+    pub(crate) fn lines(&self) -> Option<Vec<Self>> {
+        let (mut lines, mut line) = (Vec::new(), Self::empty());
+        for segment in &self.0 {
+            match segment {
+                Segment::Text(text) => text.split_inclusive('\n').for_each(|part| {
+                    line.push_text(part.to_owned());
+                    lines.extend(part.ends_with('\n').then(|| std::mem::take(&mut line)));
+                }),
+                Segment::Secret(_) | Segment::Formed(_) => line.0.push(segment.clone()),
+                Segment::Bytes(_) | Segment::Template(_) => return None,
+            }
+        }
+        lines.extend((!line.0.is_empty()).then_some(line));
+        Some(lines)
+    }
+
     /// Returns the text with each secret replaced by `stand_in`. Omits binary parts.
     pub(crate) fn text_with_secrets_replaced(&self, stand_in: &str) -> String {
         let parts = self.0.iter().map(|segment| match segment {

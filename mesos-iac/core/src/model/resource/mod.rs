@@ -24,8 +24,8 @@ pub(crate) use catalog::observed_value_references;
 pub use catalog::{CATALOG_FORMAT, Catalog, Edge, Entry, Reason, Subscription};
 pub(crate) use catalog_part::CatalogPart;
 pub(crate) use catalog_part::find_unselected_subscribers;
-pub(crate) use check::hex;
 pub use check::{Change, Check, Diff, Shown};
+pub(crate) use check::{MAX_SHOWN_BYTES, hex};
 pub(crate) use content::check_content_length;
 pub use content::{Content, ContentSource, IntoContent};
 pub use converge::{

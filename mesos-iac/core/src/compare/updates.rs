@@ -1,0 +1,132 @@
+//! Predicts the rolling updates that follow from a comparison, for healthy hosts.
+
+use super::definition::StoredDefinition;
+use super::hosts::Comparison;
+use crate::compile::Compiled;
+use crate::coordinator::forecast_turns;
+use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::run::updates::{HostUpdates, RoleUpdate};
+use crate::model::{MaxUnavailable, short_role_name};
+use crate::plan::{Plan, Predictions};
+use crate::words::{HostName, ResourceId};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fmt;
+
+/// The state of a quorum at the worst moment of a change.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct Quorum {
+    group: String,
+    /// Number of members before the change.
+    members: usize,
+    /// Number of those members that are neither removed nor in their turn.
+    serving: usize,
+    needed: usize,
+    pub(crate) holds: bool,
+}
+
+impl fmt::Display for Quorum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            group,
+            members,
+            serving,
+            needed,
+            holds,
+        } = self;
+        let verdict = if *holds { "holds" } else { "is lost" };
+        write!(
+            f,
+            "the quorum of {group} {verdict}: it needs {needed} of {members} hosts, and keeps {serving}"
+        )
+    }
+}
+
+/// Returns the name of the group that shares a quorum, or `None` if the role needs no quorum.
+fn quorum_group(update: &RoleUpdate) -> Option<String> {
+    update.rules.limits.contains(&MaxUnavailable::OneWithQuorum).then(|| {
+        let parts = [
+            Some(short_role_name(&update.role)),
+            update.group.as_deref(),
+            update.environment.as_deref(),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(" in ")
+    })
+}
+
+pub(super) fn quorum_members(compiled: &Compiled) -> BTreeMap<String, BTreeSet<HostName>> {
+    let mut groups = BTreeMap::<_, BTreeSet<_>>::new();
+    for (host, updates) in &compiled.updates {
+        for group in updates.roles.iter().filter_map(quorum_group) {
+            groups.entry(group).or_default().insert(host.clone());
+        }
+    }
+    groups
+}
+
+/// Returns the status that a healthy host would report. `added` lists the resources that are new on the host.
+pub(super) fn turn_status(
+    updates: &HostUpdates,
+    plan: &Plan,
+    predictions: &Predictions<'_>,
+    added: &HashSet<&ResourceId>,
+) -> TurnStatus {
+    let mut status = TurnStatus::default();
+    for (index, update) in updates.roles.iter().enumerate() {
+        let is_new = update.distinctive.iter().all(|id| added.contains(id));
+        let mut ids = plan
+            .resources
+            .iter()
+            .map(|resource| &resource.id)
+            .filter(|id| !id.is_observed_value());
+        let changes = plan.may_change_any_of(&update.resources)
+            || ids.any(|id| update.resources.contains(id) && predictions.is_changing(id));
+        let takes_turn = changes && (!is_new || update.rules.new_hosts_go_last);
+        status.requested.extend(takes_turn.then_some(index));
+        status.roles.push(RoleStatus {
+            is_new,
+            health: Health::Healthy,
+            progress: if takes_turn {
+                RoleProgress::Pending
+            } else {
+                RoleProgress::Done
+            },
+            ..RoleStatus::default()
+        });
+    }
+    status
+}
+
+/// Adds the turns, and the state of each quorum that loses a member for a moment or for good.
+pub(super) fn forecast_updates(
+    old: &StoredDefinition,
+    new: &StoredDefinition,
+    compiled: &Compiled,
+    statuses: &BTreeMap<&HostName, TurnStatus>,
+    comparison: &mut Comparison,
+) {
+    comparison.events.extend(forecast_turns(compiled, statuses));
+    for (group, members) in &old.quorums {
+        let takes_turn = |host: &HostName| {
+            statuses
+                .get(host)
+                .zip(compiled.updates.get(host))
+                .is_some_and(|(status, updates)| {
+                    let mut roles = status.requested.iter().map(|role| &updates.roles[*role]);
+                    roles.any(|role| quorum_group(role).as_ref() == Some(group))
+                })
+        };
+        let staying = new
+            .quorums
+            .get(group)
+            .map_or(0, |now| members.intersection(now).count());
+        let serving = staying.saturating_sub(usize::from(members.iter().any(takes_turn)));
+        let needed = members.len() / 2 + 1;
+        comparison.quorums.extend((serving < members.len()).then(|| Quorum {
+            group: group.clone(),
+            members: members.len(),
+            serving,
+            needed,
+            holds: serving >= needed,
+        }));
+    }
+}
