@@ -110,7 +110,9 @@ impl<'b> Program<'b> {
     pub(crate) fn start(&self, words: &[&str]) -> RunningProgram {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller_command(&self.file);
-        command.arg(subcommand).args(&self.options);
+        // The options belong to the second word of `secrets`.
+        let (nested, arguments) = arguments.split_at(usize::from(*subcommand == "secrets"));
+        command.arg(subcommand).args(nested).args(&self.options);
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.
         if !matches!(*subcommand, "check" | "show") && self.variables.iter().all(|(name, _)| *name != "HOME") {
@@ -119,7 +121,7 @@ impl<'b> Program<'b> {
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
-        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "held-secrets") = (&self.agent, *subcommand) {
+        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets") = (&self.agent, *subcommand) {
             command.arg("--agent").arg(agent);
         }
         command

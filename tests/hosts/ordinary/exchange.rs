@@ -87,7 +87,7 @@ fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
         }
     }
     host.program("tokens")
-        .run(&["held-secrets"], 0)
+        .run(&["secrets", "held"], 0)
         .assert_output_contains("] of peer-2");
     program_for_both_peers(host, "tokens").run(&["plan", "--parallel=1", "--detailed-exitcode"], 0);
 }

@@ -132,7 +132,7 @@ fn unchanged_run_flushes_nothing(host: &Host<'_>) {
         "{calls}"
     );
     host.program("secret")
-        .run(&["held-secrets"], 0)
+        .run(&["secrets", "held"], 0)
         .assert_output_contains("env:HISTORY_TOKEN");
 }
 

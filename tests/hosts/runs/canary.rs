@@ -108,10 +108,13 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
         ""
     );
     canary.run(&["apply", "--note", &format!("rotated {environment}")], 0);
+    let page = canary.run(&["history", "--all", "--last=100", "--as=html"], 0);
+    page.assert_output_contains("command[leak]");
+    printed.push_str(&page.stdout);
     for (words, expected) in [
         (&["history", "--all", "-v", "--last=100"][..], "command[leak]"),
         (&["history", "--last=1"], "rotated «env:CANARY_ENVIRONMENT»"),
-        (&["held-secrets"], "file:canary.secret"),
+        (&["secrets", "held"], "file:canary.secret"),
     ] {
         for format in ["human", "json"] {
             let ran = canary.run(&[words, &["--format", format]].concat(), 0);

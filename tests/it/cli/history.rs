@@ -204,7 +204,7 @@ fn history_keeps_names_of_secrets_but_no_values() {
         column(&lab, "web-2 --set history.case=secret", "/note"),
         ["«env:HISTORY_TOKEN»"]
     );
-    assert_eq!(read_json(&lab, "held-secrets")[0]["hosts"], json!(["web-1"]));
+    assert_eq!(read_json(&lab, "secrets held")[0]["hosts"], json!(["web-1"]));
 
     let stored = "{\"format\":1,\"name\":\"env:HISTORY_TOKEN\",\"first\":1000000000000,\"last\":1000000000000}\n";
     store(&lab, "secrets.jsonl", stored);
@@ -214,7 +214,7 @@ fn history_keeps_names_of_secrets_but_no_values() {
     fs::remove_dir_all(lab.path(&format!("{HISTORY}/changed"))).unwrap();
     let held =
         json!([{ "secret": "env:HISTORY_TOKEN", "first": "2001-09-09T01:46:40Z", "last": last, "hosts": ["web-1"] }]);
-    assert_eq!(read_json(&lab, "held-secrets"), held);
+    assert_eq!(read_json(&lab, "secrets held"), held);
     assert_eq!(lab.read(&format!("{HISTORY}/secrets.jsonl")).len(), stored.len());
 }
 
@@ -269,7 +269,7 @@ fn damaged_history_blocks_no_run() {
         ran.stderr.matches("FAILED").count() == 5 && ran.stderr.contains("unknown format 2"),
         "{ran}"
     );
-    let ran = run(&lab, "held-secrets").expect(4);
+    let ran = run(&lab, "secrets held").expect(4);
     assert!(
         ran.stdout.contains("env:HISTORY_TOKEN") && ran.stderr.contains("line 1"),
         "{ran}"

@@ -1,8 +1,8 @@
 //! Tests the commands of a cluster program: their arguments, output and errors.
 
 mod bad_input;
-mod history;
 mod diff;
+mod history;
 mod input_types;
 mod inspect;
 mod limited;

@@ -191,6 +191,12 @@ fn to_change(event: &Event) -> Option<RecordedChange> {
             (RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_), _) => return None,
             _ => (Action::Pending, target),
         },
+        Event::TurnReverted(turn) if turn.failure.is_none() => {
+            return Some(RecordedChange::new(
+                Action::Reverted,
+                format!("role={}", turn.roles.join(",")),
+            ));
+        }
         Event::TurnFinished(turn) if matches!(turn.outcome, TurnOutcome::Failed(_)) => {
             return Some(RecordedChange::new(Action::Failed, format!("role={}", turn.role)));
         }

@@ -1,4 +1,5 @@
 use super::commands;
+use super::error::CliError;
 use crate::fleet::SudoPassword;
 use crate::state::Takeover;
 use crate::transport::Method;
@@ -57,6 +58,16 @@ pub(super) enum Format {
     Json,
 }
 
+impl Format {
+    /// Rejects JSON if `--as` selects another format.
+    pub(super) fn reject_json_if(self, is_document: bool) -> Result<(), CliError> {
+        if is_document && self == Self::Json {
+            return Err(CliError::usage("cannot use `--as` with `--format json`").with_hint("omit one of them"));
+        }
+        Ok(())
+    }
+}
+
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Check the definition for errors and lint warnings, without connecting to hosts
@@ -97,8 +108,6 @@ pub(super) enum Command {
     Forget(commands::ForgetArguments),
     /// List earlier runs: time, person, commit, changes and result
     History(commands::HistoryArguments),
-    /// List the names of the secrets that hosts have ever held
-    HeldSecrets(commands::HeldSecretsArguments),
     /// Show host facts: operating system, architecture, addresses, init system
     Facts(commands::FactsArguments),
     /// Run a command on the hosts
@@ -186,7 +195,9 @@ impl Command {
             | Self::Pending(inspect)
             | Self::Orphans(inspect) => (&mut inspect.hosts.hosts, &mut inspect.target.selection),
             Self::History(command) => (&mut command.hosts.hosts, &mut command.target.selection),
-            Self::HeldSecrets(command) => (&mut command.hosts.hosts, &mut command.target.selection),
+            Self::Secrets(commands::SecretsCommand::Held(command)) => {
+                (&mut command.hosts.hosts, &mut command.target.selection)
+            }
             Self::Deploy(command) => (&mut command.hosts.hosts, &mut command.target.selection),
             Self::Check(_)
             | Self::Diff(_)

@@ -131,7 +131,7 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Apply(command) => parts_of(&mut command.target),
         Command::Deploy(command) => parts_of(&mut command.target),
         Command::History(command) => parts_of(&mut command.target),
-        Command::HeldSecrets(command) => parts_of(&mut command.target),
+        Command::Secrets(super::commands::SecretsCommand::Held(command)) => parts_of(&mut command.target),
         Command::Forget(command) => parts_of(&mut command.target),
         Command::Plan(command) => parts_of(&mut command.inspect.target),
         Command::Status(command) => parts_of(&mut command.inspect.target),

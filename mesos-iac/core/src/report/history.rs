@@ -1,5 +1,7 @@
 //! Joins the records of many hosts to one list of runs, and prints it.
 
+use super::groups::group_hosts;
+use super::page::{Page, PageEntry, Tone};
 use super::paint::Paint;
 use crate::state::history::{RecordedChange, RunOrigin, RunRecord, RunResult};
 use crate::words::{HostName, fold_names, visible};
@@ -10,6 +12,8 @@ use std::io::{self, Write};
 
 /// Number of plain changes that a group of hosts lists without `-v`.
 const MAX_LISTED_CHANGES: usize = 10;
+
+const OLDER_RUNS: &str = "older runs are not shown; `--last N` shows more";
 
 /// The newest runs of a cluster.
 pub(crate) struct Timeline {
@@ -74,18 +78,11 @@ impl Timeline {
     pub(crate) fn write_text(&self, out: &mut impl Write, paint: Paint, verbose: bool) -> io::Result<()> {
         let mut separator = "";
         if self.has_older_runs {
-            writeln!(out, "{}", paint.dim("older runs are not shown; `--last N` shows more"))?;
+            writeln!(out, "{}", paint.dim(OLDER_RUNS))?;
             separator = "\n";
         }
         for (origin, groups) in &self.runs {
-            let commit = origin
-                .commit
-                .as_ref()
-                .map(|commit| format!("  {commit}"))
-                .unwrap_or_default();
-            let time = format_time(origin.time);
-            let title = format!("{time}  {} {:.8}  {}{commit}", origin.command, origin.id, origin.person);
-            writeln!(out, "{separator}{}", paint.bold(&visible(&title)))?;
+            writeln!(out, "{separator}{}", paint.bold(&describe_origin(origin)))?;
             separator = "\n";
             for line in origin.note.iter().flat_map(|note| note.lines()) {
                 writeln!(out, "  note: {}", visible(line))?;
@@ -96,6 +93,54 @@ impl Timeline {
             }
         }
         Ok(())
+    }
+
+    /// Writes a page with the newest run first. A host has the color of its last listed run, or of its problem.
+    pub(crate) fn write_html(&self, out: &mut impl Write, problems: &[(&HostName, &str)]) -> io::Result<()> {
+        let titles: Vec<String> = self.runs.keys().map(describe_origin).collect();
+        let (mut states, mut entries) = (BTreeMap::new(), Vec::new());
+        for (problem, hosts) in group_hosts(problems.iter().copied()) {
+            let label = Tone::Missing.label("incomplete history");
+            states.extend(hosts.iter().map(|host| (*host, label.clone())));
+            entries.push(PageEntry {
+                section: "Problems",
+                heading: visible(problem),
+                tags: vec![label],
+                hosts,
+                ..PageEntry::default()
+            });
+        }
+        for ((origin, groups), section) in self.runs.iter().zip(&titles).rev() {
+            for (outcome, hosts) in groups {
+                let tone = match outcome.result {
+                    RunResult::Succeeded => Tone::Good,
+                    result if result.is_problem() => Tone::Failure,
+                    _ => Tone::Warning,
+                };
+                let (label, mut text) = (tone.label(outcome.result.name()), Vec::new());
+                for host in hosts.keys() {
+                    states.entry(host).or_insert_with(|| label.clone());
+                }
+                outcome.write_text(&mut text, Paint::plain(), true)?;
+                entries.push(PageEntry {
+                    section,
+                    heading: visible(&origin.note.clone().unwrap_or_else(|| origin.command.clone())),
+                    tags: vec![label, Tone::Neutral.label(visible(&origin.person))],
+                    hosts: hosts.keys().collect(),
+                    lines: String::from_utf8_lossy(&text).lines().map(str::to_owned).collect(),
+                    resource: None,
+                });
+            }
+        }
+        let page = Page {
+            title: format!("History of {}", self.cluster),
+            summary: format!("Matching runs: {}", self.runs.len()),
+            notes: Vec::from_iter(self.has_older_runs.then(|| OLDER_RUNS.to_owned())),
+            hosts: states.into_iter().collect(),
+            entries,
+            catalogs: &[],
+        };
+        page.write_html(out)
     }
 
     pub(crate) fn to_json(&self) -> Value {
@@ -164,8 +209,19 @@ impl RunOutcome {
     }
 }
 
+fn describe_origin(origin: &RunOrigin) -> String {
+    let commit = origin
+        .commit
+        .as_ref()
+        .map(|commit| format!("  {commit}"))
+        .unwrap_or_default();
+    let time = format_time(origin.time);
+    let title = format!("{time}  {} {:.8}  {}{commit}", origin.command, origin.id, origin.person);
+    visible(&title)
+}
+
 /// Returns a text such as `file[/etc/motd]  content, mode: 0600 → 0644`.
-pub(crate) fn describe_change(change: &RecordedChange) -> String {
+fn describe_change(change: &RecordedChange) -> String {
     let properties = change
         .properties
         .iter()

@@ -3,15 +3,15 @@
 mod batches;
 mod declared;
 mod graph;
-pub(crate) mod history;
 mod groups;
+pub(crate) mod history;
 mod html;
 mod json;
 mod live;
 mod markdown;
 mod merge_lines;
-mod notes;
 mod metrics;
+mod notes;
 mod overview;
 mod page;
 mod paint;

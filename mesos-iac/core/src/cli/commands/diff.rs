@@ -95,9 +95,7 @@ pub(in crate::cli) fn diff<'e>(
     global: &GlobalArguments,
     arguments: &DiffArguments,
 ) -> Result<ExitCode, CliError> {
-    if arguments.language != Language::Text && global.format == Format::Json {
-        return Err(CliError::usage("cannot use `--as` with `--format json`").with_hint("omit one of them"));
-    }
+    global.format.reject_json_if(arguments.language != Language::Text)?;
     let store = || -> Result<_, CliError> {
         let session = compile()?;
         Ok((

@@ -45,8 +45,19 @@ pub(in crate::cli) struct HistoryArguments {
     /// Number of runs to show; by default 20, or all with --since
     #[arg(long, value_name = "N", value_parser = parse_positive_count, allow_negative_numbers = true)]
     last: Option<NonZeroUsize>,
+    /// Format of the report
+    #[arg(long = "as", value_enum, default_value_t)]
+    language: HistoryLanguage,
     #[command(flatten)]
     pub(in crate::cli) target: TargetArguments,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
+enum HistoryLanguage {
+    #[default]
+    Text,
+    /// One web page that needs no server or network
+    Html,
 }
 
 impl HistoryArguments {
@@ -85,6 +96,8 @@ pub(in crate::cli) fn show_history(
     cluster: Cluster,
     arguments: &HistoryArguments,
 ) -> Result<ExitCode, CliError> {
+    let is_page = arguments.language == HistoryLanguage::Html;
+    terminal.format.reject_json_if(is_page)?;
     let filter = arguments.to_filter()?;
     let hides_idle = !filter.includes_idle && filter.resources.is_empty();
     let (query, mut timeline) = (
@@ -102,6 +115,13 @@ pub(in crate::cli) fn show_history(
             let mut json = timeline.to_json();
             json["problems"] = serde_json::to_value(&problems)?;
             writeln!(out, "{json:#}")?;
+        }
+        Format::Human if is_page => {
+            let problems: Vec<_> = problems
+                .iter()
+                .map(|problem| (&problem.host, problem.error.as_str()))
+                .collect();
+            timeline.write_html(&mut out, &problems)?;
         }
         Format::Human if timeline.runs.is_empty() && problems.is_empty() => {
             let hint = if hides_idle {

@@ -1,5 +1,5 @@
 use crate::agent::{Mode, RunOptions};
-use crate::cli::args::{Format, InspectArguments};
+use crate::cli::args::InspectArguments;
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
@@ -78,9 +78,7 @@ pub(super) fn run_review(
     results: &mut FleetResults,
 ) -> Result<Verdict, CliError> {
     let is_document = arguments.language != Language::Text;
-    if is_document && session.terminal.format == Format::Json {
-        return Err(CliError::usage("cannot use `--as` with `--format json`").with_hint("omit one of them"));
-    }
+    session.terminal.format.reject_json_if(is_document)?;
     request.settings.lacks_secrets = arguments.without_secrets;
     let (is_status, only) = (request.view == View::Status, request.only);
     let mut verdict = execute_and_observe(session, &inspect.target, request, !is_document, &mut |event| {

@@ -2,11 +2,13 @@
 
 mod edit;
 mod generate;
+mod held;
 mod list;
 
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::session::{OutputSettings, Session};
+use crate::model::{Cluster, Problems};
 use crate::secret_stores::Address;
 use crate::words::{SecretSource, visible};
 use std::io::Write as _;
@@ -16,20 +18,24 @@ use std::process::ExitCode;
 pub(in crate::cli) enum SecretsCommand {
     /// List the hosts, files and restarts that each secret reaches, without reading values
     List(list::ListSecretsArguments),
+    /// List the names of the secrets that hosts have held
+    Held(Box<held::HeldSecretsArguments>),
     /// Edit or create an encrypted file with $VISUAL or $EDITOR
     Edit(edit::EditArguments),
     /// Store random values in encrypted files or in Vault, without showing them
     Generate(generate::GenerateArguments),
 }
 
-/// Runs `secrets`. Only `list` calls `compile`, so files can be repaired while the definition is invalid.
+/// Runs `secrets`. Only `list` and `held` call `define`, so files can be repaired while the definition is invalid.
 pub(in crate::cli) fn run_secrets_command<'e>(
     terminal: &OutputSettings<'_>,
     command: &SecretsCommand,
-    compile: impl FnOnce() -> Result<Session<'e>, CliError>,
+    define: impl FnOnce() -> Result<Cluster, Problems>,
+    compile: impl FnOnce(Cluster) -> Result<Session<'e>, CliError>,
 ) -> Result<ExitCode, CliError> {
     match command {
-        SecretsCommand::List(arguments) => list::list(&compile()?, arguments),
+        SecretsCommand::List(arguments) => list::list(&compile(define()?)?, arguments),
+        SecretsCommand::Held(arguments) => held::list_held_secrets(*terminal, define()?, arguments),
         SecretsCommand::Edit(arguments) => edit::edit(terminal, arguments),
         SecretsCommand::Generate(arguments) => generate::generate(terminal, arguments),
     }
