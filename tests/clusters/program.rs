@@ -24,6 +24,7 @@ mod mistakes;
 mod ordinary;
 mod os;
 mod plans;
+mod reports;
 mod secret_stores;
 mod server_roles;
 mod storage_profiles_before;
@@ -60,6 +61,7 @@ fn selected_cluster() -> Result<Cluster> {
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
         "plans" => plans::cluster(),
+        "reports" => reports::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),

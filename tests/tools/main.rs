@@ -11,6 +11,7 @@
 mod haproxy;
 mod kills;
 mod secrets;
+mod reports;
 mod sshd;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]

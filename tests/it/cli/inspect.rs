@@ -76,11 +76,14 @@ fn changed_definition_is_not_reported_as_drift() {
         .run(&["show", "{lab}/plan.json", "--as", "markdown"])
         .expect(0)
         .stdout;
-    let heading = "<summary>would change, drifted: <code>file[/etc/mesos/zk]</code>";
+    let heading = "\nwould change, drifted: <code>file[/etc/mesos/zk]</code>";
     assert!(markdown.contains(heading), "{markdown}");
     let status = lab.run(&[&["status"], &edit[..]].concat()).expect(0).stdout;
-    assert!(status.contains("backend-0-2  1 would change, 1 drifted\n"), "{status}");
-    assert!(status.contains("backend-0-0  1 would change\n"), "{status}");
+    assert!(
+        status.contains("backend-0-2        1 would change, 1 drifted\n"),
+        "{status}"
+    );
+    assert!(status.contains("backend-0-0        1 would change\n"), "{status}");
 }
 
 #[test]

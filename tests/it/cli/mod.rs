@@ -10,6 +10,8 @@ mod many_hosts;
 mod mirrors;
 mod output;
 pub(crate) mod progress;
+mod report_fleet;
+mod reports;
 mod sandbox;
 mod secrets;
 mod terminal;

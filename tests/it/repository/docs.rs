@@ -135,6 +135,7 @@ fn read_readme_and_manual() -> Vec<(PathBuf, String)> {
     }
     paths
         .into_iter()
+        .filter(|path| path.extension().is_none_or(|extension| extension != "png"))
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
         .collect()
 }

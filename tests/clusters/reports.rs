@@ -1,0 +1,104 @@
+//! A fleet of any size for the tests of reports. All hosts can run in a sandbox. `REPORT_WEB_HOSTS` sets the number of
+//! web servers.
+
+use mesos_iac::prelude::*;
+
+const RELEASE: Key<String> = Key::new("release");
+const DATABASE_PORT: Key<String> = Key::new("database_port");
+/// If not empty, the name and content of one more file on the database servers.
+const EXTRA_FILE: Key<String> = Key::new("extra_file");
+/// If false, the settings of the database no longer contain the password.
+const HAS_PASSWORD: Key<bool> = Key::new("has_password");
+
+#[derive(Debug, Clone)]
+struct PoolSize(Observed<u16>);
+
+impl Endpoint for PoolSize {}
+
+#[derive(Role, Clone)]
+#[role(name = "storefront")]
+struct Storefront;
+
+impl Declares for Storefront {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let (name, release) = (cx.host().name().to_string(), cx.get(RELEASE)?);
+        cx.add(user("shop"));
+        cx.add(directory("/etc/shop").owner("shop"));
+        let settings = cx.add(file("/etc/shop/shop.conf").content(format!("release = {release}\nworkers = 8\n")));
+        let identity = cx.add(file(format!("/etc/shop/{name}.id")).content(format!("{name}\n")));
+        let limits = cx.add(file("/etc/shop/limits.conf").content("max_upload = 10M\n"));
+        cx.add(service("shop").running().restart_on([settings, limits]).after(identity));
+        Ok(())
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "orders")]
+struct Orders;
+
+impl Declares for Orders {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let size = cx.observe(content_of("/etc/pool").named("pool").early().parse::<u16>().or(10))?;
+        cx.expose(PoolSize(size));
+        Ok(())
+    }
+
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(Some(
+            RollingUpdate::one_at_a_time().health_check(file("/etc/token").content(password())),
+        ))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let mut settings = Content::text(format!("port = {}\n", cx.get(DATABASE_PORT)?));
+        if cx.get(HAS_PASSWORD)? {
+            settings = settings.and(password());
+        }
+        let settings = cx.add(file("/etc/orders.conf").content(settings));
+        cx.add(file("/etc/token").content(password()));
+        cx.add(file("/etc/motd").content("welcome\n"));
+        cx.add(file("/etc/client").content("").only_if_missing());
+        cx.add(
+            line("/etc/client")
+                .matching("^login")
+                .content(Content::text("login ").and(password())),
+        );
+        cx.add(line("/etc/client").matching("^retries").content("retries 3"));
+        cx.add(service("orders").running().restart_on(settings));
+        let extra = cx.get(EXTRA_FILE)?;
+        if !extra.is_empty() {
+            cx.add(file(format!("/etc/{extra}")).content(format!("{extra}\n")));
+        }
+        Ok(())
+    }
+}
+
+fn password() -> Secret {
+    Secret::from_env("REPORT_PASSWORD")
+}
+
+#[derive(Role, Clone)]
+#[role(name = "pooler")]
+struct Pooler;
+
+impl Declares for Pooler {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for (host, PoolSize(size)) in cx.endpoints() {
+            cx.add(file(format!("/etc/pool-{}", host.name())).content(size));
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn cluster() -> Result<Cluster> {
+    let count = std::env::var("REPORT_WEB_HOSTS").unwrap_or_else(|_| "46".to_owned());
+    Cluster::new("shop")
+        .set(RELEASE, "41")
+        .set(DATABASE_PORT, "5432")
+        .set(EXTRA_FILE, "")
+        .set(HAS_PASSWORD, true)
+        .hosts(hosts(&format!("web-[1-{count}]")).role(Storefront))
+        .hosts(hosts("db-[1-3]").role(Orders))
+        .hosts(host("pooler").role(Pooler))
+        .build()
+}
