@@ -1,31 +1,23 @@
 #!/bin/bash
-# Tests the instructions in docs/start/getting-started.md by creating the project that they describe. Creates it three times,
-# with mesos-iac taken from a local directory, from a git repository and from packaged crates. Also builds the agents
-# that docs/reference/agents.md and docs/guide/custom-kinds.md describe. Then tests the crates in tests/outside.
-# Fails if a command fails or prints a warning.
+# Tests the way of a new user, outside the checkout: installs `mesos-iac` from packaged crates and from a Git URL, runs
+# `new`, tests the projects and applies them in a sandbox. Also builds the agents of docs/guide/custom-kinds.md, and
+# tests the crates in tests/outside. Fails if a command fails or prints a warning. Needs actionlint or micromamba.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$repository/target/new-project} CARGO_TERM_COLOR=never
-# Use the same debug setting as CI, so that the new project can reuse the dependencies compiled for the workspace.
-export CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-false}
+trap 'echo "new-project: line $LINENO failed" >&2' ERR
+set -o errtrace
+CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-$repository/target}/new-project")
+export CARGO_TARGET_DIR CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0 INSTA_UPDATE=no
+export PATH=$place/cargo/bin:$PATH:$CARGO_TARGET_DIR/tools/bin
+# A directory that replaces the public registry. Its path is fixed, so that the next run reuses the dependencies.
+registry=$CARGO_TARGET_DIR/registry
 
-# Prints the code block that starts with the text $1, from the documentation page $2 (default: getting-started).
+# Prints the code block that starts with the text $1, from the documentation page $2.
 block() {
     awk -v first="$1" '/^```/ { inside = !inside; if (!inside && found) exit; next }
-        inside && index($0, first) == 1 { found = 1 } found' "$repository/docs/${2:-start/getting-started}.md"
-}
-
-# Creates the project in $place/$1/lab, and changes into that directory.
-create() {
-    printf '== %s\n' "$1"
-    mkdir "$place/$1"
-    cd "$place/$1"
-    cargo new --quiet --vcs none lab
-    cd lab
-    block '[package]' >Cargo.toml
-    block 'use mesos_iac::prelude::*;' >src/main.rs
+        inside && index($0, first) == 1 { found = 1 } found; END { exit !found }' "$repository/docs/$2.md"
 }
 
 without_warnings() {
@@ -36,80 +28,178 @@ without_warnings() {
     fi
 }
 
-# Runs the commands of a code block; takes the same arguments as `block`. To save time, rewrites the commands so that
-# they build without optimization and without static linking.
-run_block() {
-    block "$@" | sed 's/^RUSTFLAGS="[^"]*" //; s/ --target [^ ]*//; s/^cargo install/& --quiet --debug/' | bash -e
+commit() {
+    git -C "$1" init --quiet
+    git -C "$1" add .
+    git -C "$1" -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message Test
 }
 
 source_digests() {
     grep -ao '~sources:[0-9a-f]\{16\}' "$1" | sort -u
 }
 
-create directory
-ln -s "$repository" ../mesos-iac
-cp ../mesos-iac/Cargo.lock .
-INSTA_UPDATE=always without_warnings cargo test --quiet
-INSTA_UPDATE=no without_warnings cargo test --quiet
-# The tests above compiled mesos-iac with the feature `testing`. Enable it for the following commands too, so that they
-# reuse that build. The projects `git` and `packages` below check the default features.
-cargo add --quiet mesos-iac --features testing
-without_warnings cargo run --quiet -- apply --sandbox target/sandbox
+checksums() {
+    grep '^checksum' "$1" | sort
+}
 
-echo '== agents'
-block 'use mesos_iac::kinds::support' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
-echo 'use lab as _;' >>src/main.rs
-mkdir src/bin
-block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
-sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
-# Without `@1`, Cargo would select the newest release and rebuild everything.
-cargo add --quiet serde@1 --features derive
-without_warnings run_block 'cargo install' guide/custom-kinds
-grep -q '"site.hosts-entry":1' "$place/output"
-without_warnings target/installed/bin/lab check
-# To save time, build the static agent without optimization.
-XDG_CACHE_HOME=$place/cache CARGO_PROFILE_AGENT_OPT_LEVEL=0 CARGO_PROFILE_AGENT_LTO=off CARGO_PROFILE_AGENT_CODEGEN_UNITS=16 \
-    without_warnings target/installed/bin/lab build-agent
-static_agent=$(sed -n 's/^built the agent for [^:]*: //p' "$place/output")
-[[ $(readelf --program-headers "$static_agent") != *INTERP* ]]
-"$static_agent" kinds | grep -q site.hosts-entry
-# Each executable contains digests of the library sources that it was built from, and the program `lab` rejects an agent
-# whose digests differ from its own. Check that building an agent with other features does not change them.
-digests=$(source_digests target/installed/bin/lab)
-for agent in "$static_agent" target/installed/bin/lab-agent; do
-    diff <(echo "$digests") <(source_digests "$agent")
-done
-
-echo '== crates that compose roles'
-mkdir "$place/outside"
-cp -r "$repository/tests/outside" "$place/outside/crates"
-ln -s "$repository" "$place/outside/mesos-iac"
-cd "$place/outside/crates"
-cp "$repository/Cargo.lock" .
-cargo fmt --check
-INSTA_UPDATE=no without_warnings cargo test --quiet --workspace
-
-# This project gets no copy of Cargo.lock, so it also tests the newest versions of all dependencies.
-create git
-source=$place/repository
-mkdir "$source"
-tar --exclude=./target --exclude=./.git -C "$repository" -cf - . | tar -C "$source" -xf -
-git -C "$source" init --quiet
-git -C "$source" add .
-git -C "$source" -c user.name=test -c user.email=test@example.com commit --quiet --message 'Copy the working directory'
-sed -i "s|path = \"[^\"]*\"|git = \"file://$source\"|" Cargo.toml
-without_warnings cargo check --quiet
-
-create packages
-packages=$place/packages
-cargo package --quiet --no-verify --allow-dirty --manifest-path "$repository/Cargo.toml" --target-dir "$packages" \
-    -p mesos-iac-jinja -p mesos-iac-macros -p mesos-iac-core -p mesos-iac
-for package in "$packages"/package/*.crate; do tar -xzf "$package" -C "$packages"; done
-sed -i 's|path = "[^"]*"|version = "0.1"|' Cargo.toml
-{
-    echo '[patch.crates-io]'
-    for name in mesos-iac mesos-iac-core mesos-iac-jinja mesos-iac-macros; do
-        echo "$name = { path = \"$(echo "$packages/$name"-[0-9]*[0-9])\" }"
+# Copies the checkout to a Git repository, and puts its packages and all dependencies into the registry.
+publish() {
+    command -v actionlint >/dev/null ||
+        micromamba create --quiet --yes --prefix "$CARGO_TARGET_DIR/tools" --channel conda-forge actionlint shellcheck
+    mkdir source
+    tar --exclude=./target --exclude=./.git -C "$repository" -cf - . | tar -C source -xf -
+    commit source
+    cargo new --quiet --vcs none newest
+    echo 'mesos-iac.path = "../source/mesos-iac"' >>newest/Cargo.toml
+    cargo vendor --quiet --respect-source-config --versioned-dirs --manifest-path source/Cargo.toml \
+        --sync newest/Cargo.toml vendored >/dev/null
+    # Cargo assumes that a published version never changes, so remove the packages and builds of earlier runs.
+    mkdir -p "$registry"
+    find "$CARGO_TARGET_DIR" -mindepth 2 -name '*mesos[-_]iac*' -prune -exec rm -rf {} +
+    for package in vendored/*; do [ -e "$registry/${package##*/}" ] || mv "$package" "$registry"; done
+    cargo package --quiet --no-verify --manifest-path source/Cargo.toml --target-dir . \
+        -p mesos-iac-jinja -p mesos-iac-macros -p mesos-iac-core -p mesos-iac
+    for package in package/*.crate; do
+        tar -xzf "$package" -C "$registry"
+        unpacked=$registry/$(basename "$package" .crate)
+        printf '{"files": {}, "package": "%.64s"}' "$(sha256sum "$package")" >"$unpacked/.cargo-checksum.json"
+        for file in LICENSE-APACHE LICENSE-MIT mesos-iac/README.md; do cmp "source/$file" "$unpacked/${file##*/}"; done
     done
-} >>Cargo.toml
-without_warnings cargo check --quiet
+
+    # This profile overrides those of the manifests, so that all builds share the dependencies.
+    export CARGO_HOME=$place/cargo
+    mkdir "$CARGO_HOME"
+    cat >"$CARGO_HOME/config.toml" <<EOF
+source.crates-io.replace-with = "test"
+source.test.directory = "$registry"
+
+[profile.dev]
+debug = false
+debug-assertions = false
+
+$(sed -n '/^\[profile.dev.package/,$p' source/mesos-iac/templates/new/profile.toml)
+EOF
+}
+
+# Installs the program with the features of a new project, which can then reuse the build.
+install_program() {
+    without_warnings cargo install --quiet --debug --locked --force --features testing --bin mesos-iac "$@"
+}
+
+# Creates and tests a cluster and a crate of roles in the directory $1. Both must have the dependency $2.
+try_projects() {
+    mesos-iac new "$1/lab"
+    mesos-iac new "$1/mail-roles" --role
+    for project in mail-roles lab; do
+        cd "$place/$1/$project"
+        grep -qF "mesos-iac = { $2" Cargo.toml
+        actionlint .github/workflows/ci.yml
+        cargo fmt --check
+        without_warnings cargo test --quiet
+        grep -q 'ok. 2 passed' "$place/output"
+        # All dependencies must have the tested versions.
+        untested=$(comm -23 <(checksums Cargo.lock) <(checksums "$repository/Cargo.lock") | wc -l)
+        [ "$untested" = "$(grep -A3 '^name = "mesos-iac' Cargo.lock | grep -c '^checksum' || true)" ]
+    done
+    without_warnings cargo run --quiet -- check --deny-warnings
+    without_warnings cargo run --quiet -- apply --sandbox target/sandbox
+    grep -qx 'server { listen 80; }' target/sandbox/web-2/etc/nginx/conf.d/site.conf
+    cargo run --quiet -- plan --sandbox target/sandbox --detailed-exitcode
+    commit .
+
+    cargo add --quiet --path ../mail-roles
+    sed -i 's/\.role(WebServer)/&.role(mail_roles::Server)/' src/main.rs
+    without_warnings cargo run --quiet -- apply --sandbox target/sandbox
+    grep -qx 'greeting = hello' target/sandbox/web-1/etc/mail-roles.conf
+    commit .
+}
+
+from_packages() {
+    install_program mesos-iac
+    try_projects packages 'version = '
+}
+
+from_git() {
+    git -C source branch team/stable
+    install_program --git "file://$place/source" --branch team/stable mesos-iac
+    # The projects must use the commit of the program, although the branch has moved on.
+    installed=$(git -C source rev-parse HEAD)
+    git -C source switch --quiet team/stable
+    commit source
+    try_projects git "git = \"file://$place/source\", branch = \"team/stable\""
+    [ "$(grep -c "#$installed" Cargo.lock)" = 4 ]
+}
+
+# Runs the step of the generated workflow that reviews a pull request.
+review_step() {
+    cd packages/lab
+    sed -n 's/^ *run: //p' .github/workflows/ci.yml | GITHUB_STEP_SUMMARY=$place/summary bash -e
+    grep -q 'greeting = hello' "$place/summary"
+}
+
+# Programs of earlier releases could register commands with names that are now built in.
+own_commands() {
+    mesos-iac new own
+    cd own
+    for name in completions diff history new secrets; do
+        echo "mesos_iac::program_command!(|| mesos_iac::cli::clap::Command::new(\"$name\"),
+            |_| Ok(mesos_iac::cli::CommandOutput::new(\"own\".into())));" >>src/main.rs
+    done
+    for name in completions diff history new secrets; do [ "$(cargo run --quiet -- "$name")" = own ]; done
+}
+
+snapshots_and_agents() {
+    mesos-iac new lab
+    cd lab
+    echo '#[test] fn lab_matches_snapshot() { mesos_iac::assert_cluster_snapshot!("lab", cluster()); }' >>src/main.rs
+    INSTA_UPDATE=always without_warnings cargo test --quiet
+    without_warnings cargo test --quiet
+
+    block 'use mesos_iac::kinds::support' guide/custom-kinds | sed 's/^struct/pub struct/' >src/lib.rs
+    echo 'use lab as _;' >>src/main.rs
+    mkdir src/bin
+    block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
+    sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
+    # Without `@1`, Cargo would select the newest release and rebuild everything.
+    cargo add --quiet serde@1 --features derive
+    block 'cargo install' guide/custom-kinds | sed 's/^cargo install/& --quiet --debug/' | without_warnings bash -e
+    grep -q '"site.hosts-entry":1' "$place/output"
+    without_warnings target/installed/bin/lab check
+    # To save time, build the static agent without optimization. It lacks some crates that the profile above names.
+    cp -a "$CARGO_HOME" "$place/agent-cargo"
+    sed -i '/^\[profile/,$d' "$place/agent-cargo/config.toml"
+    CARGO_HOME=$place/agent-cargo XDG_CACHE_HOME=$place/cache \
+        CARGO_PROFILE_AGENT_OPT_LEVEL=0 CARGO_PROFILE_AGENT_LTO=off CARGO_PROFILE_AGENT_CODEGEN_UNITS=16 \
+        without_warnings target/installed/bin/lab build-agent
+    static_agent=$(sed -n 's/^built the agent for [^:]*: //p' "$place/output")
+    [[ $(readelf --program-headers "$static_agent") != *INTERP* ]]
+    "$static_agent" kinds | grep -q site.hosts-entry
+    # The program rejects an agent from other sources. Other features must not change the digests of the sources.
+    digests=$(source_digests target/installed/bin/lab)
+    for agent in "$static_agent" target/installed/bin/lab-agent; do
+        diff <(echo "$digests") <(source_digests "$agent")
+    done
+}
+
+composed_roles() {
+    cp -r source/tests/outside .
+    cd outside
+    sed -i '/^mesos-iac = /d' Cargo.toml
+    grep '^mesos-iac = ' ../packages/lab/Cargo.toml >>Cargo.toml
+    cp ../packages/lab/Cargo.lock .
+    cargo fmt --check
+    without_warnings cargo test --quiet --workspace
+}
+
+# Checks a dependency by path with the default features, and with the versions that `cargo update` would select.
+newest_dependencies() {
+    cd newest
+    block 'use mesos_iac::prelude::*;' start/getting-started >src/main.rs
+    without_warnings cargo check --quiet
+}
+
+for step in publish from_packages own_commands composed_roles from_git snapshots_and_agents newest_dependencies review_step; do
+    echo "== $step (after $SECONDS s)"
+    cd "$place"
+    "$step"
+done

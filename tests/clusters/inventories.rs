@@ -20,9 +20,13 @@ pub(crate) fn cluster() -> Result<Cluster> {
 }
 
 fn dump_inventory(path: &str, directories: &[String]) -> Result<Value> {
+    let inventory = match std::path::Path::new(path).extension() {
+        Some(extension) if extension == "sh" => ansible::script(path)?,
+        _ => ansible::read(path)?,
+    };
     let inventory = directories
         .iter()
-        .try_fold(ansible::read(path)?, ansible::Inventory::with_variables_from)?;
+        .try_fold(inventory, ansible::Inventory::with_variables_from)?;
     let mut dump = listing::inventory_to_json(&inventory);
     dump["warnings"] = inventory.warnings().iter().map(ToString::to_string).collect();
     for host in inventory.hosts() {

@@ -10,8 +10,9 @@
 
 mod haproxy;
 mod kills;
-mod secrets;
 mod reports;
+mod secrets;
+mod shells;
 mod sshd;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]

@@ -1,6 +1,7 @@
 //! Tests the commands of a cluster program: their arguments, output and errors.
 
 mod bad_input;
+mod completions;
 mod diff;
 mod history;
 mod input_types;

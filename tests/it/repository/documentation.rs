@@ -28,11 +28,11 @@ fn assert_described<'w>(page: &str, words: impl IntoIterator<Item = &'w str>) {
 #[test]
 fn manual_describes_every_command() {
     let help = Lab::new("stacki_mesos").run(&["--help"]).expect(0).stdout;
-    let (_, commands) = help.split_once("Commands:\n").unwrap();
-    let (commands, _) = commands.split_once("\n\n").unwrap();
+    let (commands, _) = help.split_once("Options:\n").unwrap();
     let names: Vec<&str> = commands
         .lines()
-        .filter_map(|line| line.split_whitespace().next())
+        .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
+        .filter(|name| !name.is_empty())
         .collect();
     assert!(names.contains(&"apply"));
     let page = read_page("reference/commands.md");

@@ -34,7 +34,7 @@ fn describe_command(program: &Frozen, words: &str, lines: &mut BTreeSet<String>)
     let mut position = 0;
     for (heading, entry) in help_entries(&help) {
         let (syntax, description) = entry.split_once("  ").unwrap_or((&entry, ""));
-        if heading == "Commands:" {
+        if heading.starts_with("Commands") {
             describe_command(program, format!("{words} {syntax}").trim_start(), lines);
             continue;
         }

@@ -1,8 +1,10 @@
 use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, Selection};
 use super::commands::{self, ListSubject};
+use super::completions::{self, CompletionsArguments};
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code;
+use super::help;
 use super::in_lab;
 use super::inputs_file;
 use super::limited_compile;
@@ -16,6 +18,7 @@ use crate::machines::with_launched_machines;
 use crate::model::{Cluster, Error, Inputs, Problems, Result};
 use crate::report::View;
 use crate::words::escape_each_line;
+use clap::error::ErrorKind;
 use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _};
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -70,18 +73,26 @@ fn parse_and_run(
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
 ) -> ExitCode {
-    let program = match registered::add_commands(program) {
+    let mut program = match registered::add_commands(program.subcommand(CompletionsArguments::command())) {
         Ok(program) => program,
         Err(error) => return report_result(Err(error), environment),
     };
     program
-        .try_get_matches()
-        .and_then(|matches| run_selected_command(&matches, cluster, environment))
+        .try_get_matches_from_mut(Environment::arguments())
+        .or_else(|error| match error.kind() {
+            // Grouping renders the help, which other runs should not pay for.
+            ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                help::group_commands(program.clone()).try_get_matches()
+            }
+            _ => Err(error),
+        })
+        .and_then(|matches| run_selected_command(&mut program, &matches, cluster, environment))
         .unwrap_or_else(|error| print_clap_message(&other_tools::add_hint(error), environment))
 }
 
 /// Runs the selected command, which is either built in or registered by another crate.
 fn run_selected_command(
+    program: &mut clap::Command,
     matches: &ArgMatches,
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
@@ -100,7 +111,13 @@ fn run_selected_command(
                 Ok(with_launched_machines(cluster, &global.machines)?)
             }),
         }),
-        None => run_built_in_command(Cli::from_arg_matches(matches)?, cluster, environment),
+        None => match matches.subcommand_matches(completions::NAME) {
+            Some(arguments) => {
+                let arguments = CompletionsArguments::from_arg_matches(arguments)?;
+                completions::run(&arguments, program, || cluster().ok())
+            }
+            None => run_built_in_command(Cli::from_arg_matches(matches)?, cluster, environment),
+        },
     };
     Ok(report_result(result, environment))
 }

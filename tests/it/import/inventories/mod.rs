@@ -1,5 +1,6 @@
 //! Tests of importing hosts and attributes from Ansible inventories and Stacki tables.
 
+mod dynamic;
 #[path = "../../../inventories/listing.rs"]
 mod listing;
 mod mapping;

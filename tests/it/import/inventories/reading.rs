@@ -11,11 +11,11 @@ use std::path::PathBuf;
 
 const SAMPLES: [&str; 4] = ["syntax.ini", "nested.yml", "script.json", "directory"];
 
-fn sample_path(name: &str) -> PathBuf {
+pub(super) fn sample_path(name: &str) -> PathBuf {
     repository().join("tests/inventories/samples").join(name)
 }
 
-fn recorded_ansible_result(name: &str) -> serde_json::Value {
+pub(super) fn recorded_ansible_result(name: &str) -> serde_json::Value {
     let path = repository()
         .join("tests/inventories/answers")
         .join(name)

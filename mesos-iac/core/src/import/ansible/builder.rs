@@ -55,6 +55,11 @@ impl InventoryBuilder {
         self.groups.iter().map(|group| group.name.as_str())
     }
 
+    /// Returns the names of the hosts, in the order of their indexes.
+    pub(super) fn host_names(&self) -> Vec<String> {
+        self.hosts.iter().map(|host| host.name.clone()).collect()
+    }
+
     pub(super) fn find_host(&self, name: &str) -> Option<usize> {
         self.host_indexes.get(name).copied()
     }

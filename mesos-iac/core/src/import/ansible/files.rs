@@ -67,7 +67,8 @@ pub(super) fn add_inventory_source(builder: &mut InventoryBuilder, source: &Sour
             .strip_prefix("#!")
             .is_some_and(|rest| rest.trim_start().starts_with('/')) =>
         {
-            unsupported("cannot run an inventory script")
+            let hint = format!("call `ansible::script(PATH)` in the definition; or {EXPORT_HINT}");
+            Err(error_at(&at, "cannot run an inventory script").hint(hint))
         }
         ".toml" => unsupported("unsupported inventory format TOML: expected INI, YAML or JSON"),
         ".json" => structured::add_json(builder, source),

@@ -16,6 +16,7 @@
 mod builder;
 mod connection;
 pub(crate) mod document;
+mod dynamic;
 mod files;
 mod ini;
 mod inventory;
@@ -29,6 +30,7 @@ mod yaml;
 mod yaml_events;
 
 pub use crate::secret_stores::ansible_vault::VaultPasswords;
+pub use dynamic::{command, script};
 pub use inventory::{Inventory, InventoryGroup, InventoryHost};
 
 use super::source::{Source, start_of};
@@ -41,7 +43,7 @@ use std::path::Path;
 ///
 /// # Errors
 /// A file is unreadable or invalid, or the inventory has no hosts. Inventory scripts and plugin configuration files are
-/// also rejected.
+/// also rejected: use [`script`] or [`command`] for them.
 pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
     read_files(path.as_ref(), None)
 }

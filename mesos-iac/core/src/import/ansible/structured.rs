@@ -133,7 +133,11 @@ fn read_group_sections(builder: &mut InventoryBuilder, group: Variable) -> Resul
     Ok(known)
 }
 
-fn add_flat_inventory(builder: &mut InventoryBuilder, groups: Vec<Variable>, at: &Location) -> Result<(), Problem> {
+pub(super) fn add_flat_inventory(
+    builder: &mut InventoryBuilder,
+    groups: Vec<Variable>,
+    at: &Location,
+) -> Result<(), Problem> {
     let mut host_variables = None;
     for group in groups {
         if group.name == "_meta" {
@@ -168,7 +172,7 @@ fn add_flat_inventory(builder: &mut InventoryBuilder, groups: Vec<Variable>, at:
     Ok(())
 }
 
-fn add_flat_group(builder: &mut InventoryBuilder, group: Variable) -> Result<(), Problem> {
+pub(super) fn add_flat_group(builder: &mut InventoryBuilder, group: Variable) -> Result<(), Problem> {
     let index = builder.find_or_add_group(&group.name, &group.at);
     let sections = match group.value {
         Data::List(_) => vec![Variable {

@@ -107,6 +107,24 @@ impl HostSelection {
         })
     }
 
+    /// Returns a term such as `role=web` for each role, environment, appliance and group of the hosts.
+    #[cfg(feature = "controller")]
+    pub(crate) fn label_terms(cluster: &Cluster) -> BTreeSet<String> {
+        let roles = OnceCell::new();
+        let labels = Labels { cluster, roles };
+        let mut terms = BTreeSet::new();
+        for label in Label::ALL {
+            for value in (0..cluster.hosts().len()).flat_map(|host| labels.values_of(label, host)) {
+                let value = match label {
+                    Label::Role => short_role_name(value).split('[').next().unwrap_or_default(),
+                    _ => value,
+                };
+                terms.insert(format!("{}={value}", label.name()));
+            }
+        }
+        terms
+    }
+
     fn tests(&self) -> impl Iterator<Item = &Test> {
         self.items.iter().flat_map(|item| &item.terms).map(|term| &term.test)
     }
