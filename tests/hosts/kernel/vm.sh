@@ -29,7 +29,7 @@ running() { [ -s "$dir/pid" ] && grep -qaF "$dir/root.img" "/proc/$(cat "$dir/pi
 
 build() {
     running && { echo "the machine is running" >&2; exit 1; }
-    "$(dirname "$0")/../../images/install.sh" qemu-system-x86 e2fsprogs
+    "$(dirname "$0")/../../images/install.sh" qemu-system-x86 e2fsprogs iproute2
     local mirror root=$dir/tree
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $suite" 'Identifier: Packages' | head -n 1)
     [ -n "$mirror" ] || { echo "no apt source for Debian $suite; run apt-get update" >&2; exit 1; }
@@ -66,6 +66,8 @@ build() {
 
 start() {
     running && { echo "the machine is running" >&2; exit 1; }
+    # An ending qemu loses its command line before it closes its port.
+    while [ -n "$(ss -Hltn "sport = :$port")" ] && ((SECONDS < 30)); do sleep 0.1; done
     local disks=() name
     for name in root b c; do
         # cache=unsafe is enough: what qemu has written outlives qemu, and what the guest has not written is lost.
