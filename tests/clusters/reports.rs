@@ -97,7 +97,7 @@ pub(crate) fn cluster() -> Result<Cluster> {
         .set(DATABASE_PORT, "5432")
         .set(EXTRA_FILE, "")
         .set(HAS_PASSWORD, true)
-        .hosts(hosts(&format!("web-[1-{count}]")).role(Storefront))
+        .hosts(hosts(format!("web-[1-{count}]")).role(Storefront))
         .hosts(hosts("db-[1-3]").role(Orders))
         .hosts(host("pooler").role(Pooler))
         .build()

@@ -18,7 +18,8 @@ pub(super) fn commands_name_existing_tests() {
     let mut count = 0;
     let parts = fs::read_dir(repository().join("docs")).unwrap();
     for page in parts.flat_map(|part| fs::read_dir(part.unwrap().path()).unwrap()) {
-        let text = fs::read_to_string(page.unwrap().path()).unwrap();
+        // The manual also has pictures.
+        let text = String::from_utf8_lossy(&fs::read(page.unwrap().path()).unwrap()).into_owned();
         for rest in text.split("`cargo hosts ").skip(1) {
             let mut words = rest
                 .strip_prefix('\'')

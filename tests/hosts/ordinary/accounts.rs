@@ -18,6 +18,7 @@ pub(crate) const TESTS: &[Test] = &[
         "command_reruns_after_service_restart",
         command_reruns_after_service_restart,
     ),
+    ("agent_without_secrets_leaks_none", agent_without_secrets_leaks_none),
     ("rotated_secret_is_not_drift", rotated_secret_is_not_drift),
     ("hashed_password_allows_login", hashed_password_allows_login),
     ("commands_receive_secrets_privately", commands_receive_secrets_privately),
@@ -117,6 +118,20 @@ fn hashed_password_allows_login(host: &Host<'_>) {
     host.with_env_var("PASSWORD", "second").apply("passwords");
     assert!(logs_in("operator1", "second") && !logs_in("operator1", "first: pä$$"));
     assert!(logs_in("operator2", "first: pä$$"));
+}
+
+fn agent_without_secrets_leaks_none(host: &Host<'_>) {
+    let program = host.program("secret-and-plain");
+    program.clone().with_env_var("PASSWORD", "hunter2").run(&["apply"], 0);
+    let status = ["status", "-v", "--without-secrets", "--drift-exitcode"];
+    program.run(&status, 0).assert_output_contains("needs a secret");
+    host.sh("cat /srv/secret >>/srv/plain");
+    let ran = program.run(&status, 2);
+    assert!(
+        ran.stdout.contains("-(hidden)") && !ran.stdout.contains("hunter2"),
+        "{}",
+        ran.stdout
+    );
 }
 
 fn commands_receive_secrets_privately(host: &Host<'_>) {

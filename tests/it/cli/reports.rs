@@ -13,9 +13,7 @@ fn assert_contains(text: &str, part: &str) {
 
 fn stop_services(fleet: &Fleet, host: &str) {
     let model = format!("hosts/{host}/.mesos-iac/machine.json");
-    let running = fleet.lab.read(&model);
-    assert_contains(&running, "\"running\": true");
-    fleet.write(&model, running.replace("\"running\": true", "\"running\": false"));
+    fleet.write(&model, fleet.lab.read(&model).replace(": \"active\"", ": \"inactive\""));
 }
 
 #[test]

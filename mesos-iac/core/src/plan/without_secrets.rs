@@ -75,7 +75,7 @@ fn hide_in_result(planned: &mut Planned, entry: Option<&Entry>) {
             match because {
                 Because::Unknowable(reason) if reason.ends_with(NOT_CHECKED) => NOT_CHECKED.clone_into(reason),
                 Because::Unknowable(reason) | Because::Waits { answer: reason, .. } => {
-                    HIDDEN_MESSAGE.clone_into(reason)
+                    HIDDEN_MESSAGE.clone_into(reason);
                 }
                 _ => {}
             }
