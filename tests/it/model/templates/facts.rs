@@ -29,7 +29,7 @@ impl Declares for SizedByFacts {
             1 => out.content(template!(source = "{% for disk in facts.disks if not disk.is_system %}{{ disk.path }}{% endfor %}", Choice)),
             3 => out.content(template!(source = "{{ ansible_facts.virtualization_type | d }}", Choice, dialect = "ansible")),
             4 => out.content(template!(source = "{{ ansible_facts.eth1 is defined }}", Choice, dialect = "ansible")),
-            5 => out.content(Listener { port: cx.observe(content_of("/port"))? }),
+            5 => out.content(Listener { port: cx.observe(content_of("/port").or(80))? }),
             _ => out.content(template!(
                 source = "{{ ansible_default_ipv4.netmask }} {{ ansible_facts.processor_vcpus }} {{ ansible_domain }} {{ hostvars.web.ansible_eth0.ipv4.address }}",
                 Choice, dialect = "ansible"
@@ -65,7 +65,7 @@ fn default_does_not_hide_an_unsupported_fact() {
 
 #[test]
 fn template_with_observed_value_has_the_interfaces() {
-    assert_contains(with_facts(SAVED, 5, rendered), "192.0.2.7:");
+    assert_contains(with_facts(SAVED, 5, rendered), "192.0.2.7:80");
 }
 
 #[test]
