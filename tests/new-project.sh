@@ -75,7 +75,7 @@ source.test.directory = "$registry"
 
 [profile.dev]
 debug = false
-debug-assertions = false
+debug-assertions = true
 
 $(sed -n '/^\[profile.dev.package/,$p' source/mesos-iac/templates/new/profile.toml)
 EOF

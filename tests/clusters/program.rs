@@ -80,3 +80,11 @@ fn main() -> ExitCode {
         _ => mesos_iac::main(selected_cluster),
     }
 }
+
+mesos_iac::program_command!(
+    || mesos_iac::cli::clap::Command::new("count").about("Count the hosts; {usage} stays text"),
+    |cx| Ok(mesos_iac::cli::CommandOutput::new(format!(
+        "{}\n",
+        cx.cluster()?.hosts().len()
+    )))
+);

@@ -52,7 +52,7 @@ impl Declares for Orders {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mut settings = Content::text(format!("port = {}\n", cx.get(DATABASE_PORT)?));
         if cx.get(HAS_PASSWORD)? {
-            settings = settings.and(password());
+            settings = settings.and(Content::secret(password().source().clone()));
         }
         let settings = cx.add(file("/etc/orders.conf").content(settings));
         cx.add(file("/etc/token").content(password()));
@@ -61,7 +61,7 @@ impl Declares for Orders {
         cx.add(
             line("/etc/client")
                 .matching("^login")
-                .content(Content::text("login ").and(password())),
+                .content(Content::text("login ").and(Content::secret(password().source().clone()))),
         );
         cx.add(line("/etc/client").matching("^retries").content("retries 3"));
         cx.add(service("orders").running().restart_on(settings));

@@ -23,7 +23,7 @@ pub(super) const CASES: &[Case] = &[
     ("passwords", |cx| {
         cx.add(user("operator1").password(Secret::from_env("PASSWORD")));
         add(cx, user("operator2").initial_password(Secret::from_env("PASSWORD")))
-}),
+    }),
     ("secret-and-plain", |cx| {
         cx.add(file("/srv/plain").content("public\n"));
         declare_secret_file(cx)

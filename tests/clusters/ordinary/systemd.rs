@@ -88,8 +88,8 @@ fn declare_service_that_crashes_late(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(
         service("late")
             .running()
-            .restart_on(unit)
-            .watch_for(std::time::Duration::from_secs(60)),
+            .watch_for(std::time::Duration::from_secs(60))
+            .restart_on(unit),
     );
     Ok(())
 }

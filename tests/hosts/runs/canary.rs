@@ -111,6 +111,13 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
     let page = canary.run(&["history", "--all", "--last=100", "--as=html"], 0);
     page.assert_output_contains("command[leak]");
     printed.push_str(&page.stdout);
+    let metrics = bed.path("canary.prom").display().to_string();
+    for words in [&["plan"][..], &["status", "--metrics", &metrics]] {
+        let page = canary.run(&[words, &["--as=html", "--set", "canary.rotated=true"]].concat(), 0);
+        page.assert_output_contains("/etc/canary/all");
+        printed.push_str(&page.stdout);
+    }
+    printed.push_str(&std::fs::read_to_string(&metrics).unwrap());
     for (words, expected) in [
         (&["history", "--all", "-v", "--last=100"][..], "command[leak]"),
         (&["history", "--last=1"], "rotated «env:CANARY_ENVIRONMENT»"),

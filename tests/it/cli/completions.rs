@@ -46,8 +46,9 @@ fn every_built_in_command_has_a_task() {
 
 #[test]
 fn registered_commands_are_listed_and_completed() {
-    let lab = Lab::new("released_stacki_mesos");
+    let lab = Lab::new("clusters");
     let help = lab.run(&["--help"]).expect(0).stdout;
     assert!(help.contains("Commands of this program:\n  count"), "{help}");
+    assert!(help.contains("{usage} stays text"), "{help}");
     assert_eq!(lab.run(&["completions", "zsh", "--line=lab cou"]).stdout, "count\n");
 }

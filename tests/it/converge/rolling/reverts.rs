@@ -94,7 +94,7 @@ fn package_stays_managed_and_pruned_file_returns() {
 fn service_that_read_no_change_is_not_restarted() {
     let mut site = FakeSite::new(2, ONE_AT_A_TIME);
     site.front.extra = |cx| {
-        let front = resource::<mesos_iac::kinds::Service>("front");
+        let front = resource::<Service>("front");
         cx.add(command(["migrate"]).creates("/migrated").before(front));
     };
     site.fake.prepare("h*", |system| system.with_command(["migrate"], 1));
@@ -107,11 +107,7 @@ fn service_that_read_no_change_is_not_restarted() {
 #[test]
 fn chain_of_restarts_is_repeated_in_order() {
     let mut site = site_with(|cx| {
-        cx.add(
-            service("a")
-                .running()
-                .restart_on(resource::<mesos_iac::kinds::Service>("front")),
-        );
+        cx.add(service("a").running().restart_on(resource::<Service>("front")));
     });
     let run = site.apply_broken();
     assert_eq!(
@@ -125,11 +121,7 @@ fn chain_of_restarts_is_repeated_in_order() {
 fn other_role_is_not_restarted_for_a_reverted_file() {
     let store = RoleSettings {
         extra: |cx| {
-            cx.add(
-                service("reader")
-                    .running()
-                    .restart_on(resource::<mesos_iac::kinds::File>("/etc/front")),
-            );
+            cx.add(service("reader").running().restart_on(resource::<File>("/etc/front")));
         },
         ..ONE_AT_A_TIME
     };
