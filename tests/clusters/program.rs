@@ -82,7 +82,7 @@ fn main() -> ExitCode {
 }
 
 mesos_iac::program_command!(
-    || mesos_iac::cli::clap::Command::new("count").about("Count the hosts; {usage} stays text"),
+    || clap::Command::new("count").about("Count the hosts; {usage} stays text"),
     |cx| Ok(mesos_iac::cli::CommandOutput::new(format!(
         "{}\n",
         cx.cluster()?.hosts().len()

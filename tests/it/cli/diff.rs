@@ -278,7 +278,7 @@ impl ConvergedExample {
 #[test]
 fn diff_equals_plan_for_fifty_random_edits() {
     let names =
-        "web_shop rolling_apps rolling_zookeeper stacki_mesos stacki_appliances ansible_mesos photon_agents secrets";
+        "web_shop rolling_apps rolling_zookeeper stacki_mesos stacki_appliances ansible_mesos docker_engine secrets";
     let examples: Vec<_> = names.split(' ').map(ConvergedExample::new).collect();
     let mut runner = TestRunner::deterministic();
     let edits = (0..500).map(|_| any::<(Index, Index, u8)>().new_tree(&mut runner).unwrap().current());

@@ -6,7 +6,7 @@ use crate::support::assert_snapshot;
 use mesos_iac::converge::RevertedTurn;
 
 const APPLY_BROKEN: &str = "apply --revert-failed --set release=broken";
-const LOG: &str = "hosts/app-1/var/lib/mesos-iac/turn-undo";
+const LOG: &str = "hosts/app-1/.mesos-iac/state/turn-undo";
 
 fn reverted_turn(run: &FakeRun) -> Option<&RevertedTurn> {
     run.events().iter().find_map(|(_, event)| match event {

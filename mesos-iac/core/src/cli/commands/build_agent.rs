@@ -131,7 +131,8 @@ pub(in crate::cli) fn build_agent(
             .arg("--target-dir")
             .arg(&directory)
             .env("CARGO_ENCODED_RUSTFLAGS", RUST_FLAGS),
-    )?;
+    )
+    .map_err(|error| CliError::failed("cannot build the agent").combine_with(error))?;
 
     let (executable, agents) = (
         directory.join(target).join("agent/static-agent"),
