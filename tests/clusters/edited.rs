@@ -28,7 +28,44 @@ impl Declares for Voter {
         } else if !is_edit("orphan") {
             cx.add(file("/etc/motd").content("hello\n"));
         }
+        if std::env::var_os("EXISTING").is_some() {
+            declare_existing(cx);
+        }
         Ok(())
+    }
+}
+
+/// Declares resources whose real state differs from that of an empty host.
+fn declare_existing(cx: &mut Cx<'_>) {
+    let flags = cx.add(directory("/etc/voter.d").exclusive());
+    if !is_edit("flag") {
+        cx.add(file("/etc/voter.d/quiet").content("yes\n"));
+    }
+    let (program, data, token) = (package("counter"), directory("/srv/votes"), file("/etc/token"));
+    let program = cx.add(if is_edit("latest") { program.latest() } else { program });
+    cx.add(service("counter").running().restart_on((flags, program)));
+    cx.add(if is_edit("exclusive") { data.exclusive() } else { data });
+    let secret: Secret = Secret::from_env("TOKEN");
+    cx.add(if is_edit("public") {
+        token.content("none")
+    } else {
+        token.content(secret)
+    });
+    let banner = file("/etc/issue").mode(0o644);
+    cx.add(if is_edit("unmanaged") {
+        banner
+    } else {
+        banner.content("hello\n")
+    });
+    if is_edit("adopt") {
+        let config = cx.add(file("/etc/cron.allow").content("root\n"));
+        cx.add(service("cron").running().restart_on(config));
+    } else if is_edit("stop") {
+        cx.add(service("cron").stopped());
+    } else if is_edit("rule") {
+        cx.add(ufw_rule().allow().port("22/tcp").absent());
+    } else if is_edit("entry") {
+        cx.add(hosts_entry("db.example.org").absent());
     }
 }
 

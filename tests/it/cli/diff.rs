@@ -59,6 +59,31 @@ fn fail_on_rejects_only_its_consequence() {
 }
 
 #[test]
+fn diff_allows_for_the_state_of_real_hosts() {
+    let lab = Lab::of_cluster("edited");
+    run(&lab, "diff --save old.json", ("EXISTING", "yes")).expect(0);
+    for (edit, option, status, expected) in [
+        ("flag", "restart", 4, "service[counter]"),
+        ("latest", "restart", 4, "service[counter]"),
+        ("adopt", "restart", 4, "if it already runs"),
+        ("stop", "restart", 4, "running: absent → no"),
+        ("exclusive", "removal", 4, "exclusive: absent → yes"),
+        ("rule", "removal", 4, "present: absent → no"),
+        ("entry", "removal", 4, "host db.example.org"),
+        ("public", "restart,removal", 0, "«env:TOKEN»"),
+        ("unmanaged", "restart,removal", 0, "content: 6 bytes → not declared"),
+    ] {
+        let ran = lab.run_with(
+            &["diff", "--against-file", "old.json", "--fail-on", option],
+            |command| {
+                command.envs([("EXISTING", "yes"), ("EDIT", edit)]);
+            },
+        );
+        assert!(ran.status == status && ran.stdout.contains(expected), "{edit}: {ran}");
+    }
+}
+
+#[test]
 fn diff_shows_changed_and_removed_workloads() {
     let lab = with_saved_definition(Lab::new("marathon_apps"));
     let mut old: Value = serde_json::from_str(&lab.read("old.json")).unwrap();

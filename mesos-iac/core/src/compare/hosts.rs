@@ -5,9 +5,9 @@ use super::resources::{ResourceChange, compare_resource, simulated_kinds};
 use super::updates::{Quorum, forecast_updates, turn_status};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::Event;
-use crate::kinds::Service;
+use crate::kinds::{Package, Service};
 use crate::model::run::turns::TurnStatus;
-use crate::model::{Diff, Entry, Kind as _, Ownership, Reason, RefreshAction, RemoteValue, ValueReader};
+use crate::model::{Diff, Entry, Kind as _, Ownership, Reason, RefreshAction, RemoteValue, Shown, ValueReader};
 use crate::plan::{
     Because, Doubt, Plan, Planned, PlannedOrphan, PlannedResource, PredictedResult, Predictions, Properties,
 };
@@ -194,9 +194,17 @@ impl HostPlanner<'_> {
             let before = remaining.remove(&entry.id);
             added.extend(before.is_none().then_some(&entry.id));
             let own = self.own_change(entry, before, *index);
-            let Some(change) = own.or_else(|| self.indirect_change(entry, &predictions)) else {
+            let Some(mut change) = own.or_else(|| self.indirect_change(entry, &predictions)) else {
                 continue;
             };
+            if may_restart_instead_of_start(entry, &predictions, &added)
+                && let Planned::WouldChange(diff) = &mut change.planned
+                && diff.has("running")
+                && !old_indices.is_empty()
+            {
+                diff.push("restarts", Shown::Absent, "if it already runs");
+                change.interrupts = true;
+            }
             predictions.record(entry, &change.planned, false);
             predictions.set_result(&entry.id, change.result);
             self.changing_values.extend(
@@ -275,6 +283,25 @@ impl HostPlanner<'_> {
             removes: false,
         })
     }
+}
+
+/// Returns whether a service watches a change, and may have run before the definition required that, as `ssh` does. A
+/// service with a new package or unit file is taken to be new.
+fn may_restart_instead_of_start(entry: &Entry, predictions: &Predictions<'_>, added: &HashSet<&ResourceId>) -> bool {
+    let Some(service) = entry.as_kind::<Service>() else {
+        return false;
+    };
+    let unit_file = format!("/{}", service.unit());
+    let installs = |id: &ResourceId| id.kind.as_str() == Package::KIND || id.key.ends_with(&unit_file);
+    service.is_running() == Some(true)
+        && entry
+            .refresh_on
+            .iter()
+            .any(|one| one.action == RefreshAction::Restart && predictions.is_changing(&one.on))
+        && !entry
+            .after
+            .iter()
+            .any(|edge| added.contains(&edge.on) && installs(&edge.on))
 }
 
 fn planned_resource(id: &ResourceId, planned: Planned) -> PlannedResource {

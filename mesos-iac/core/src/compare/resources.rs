@@ -8,11 +8,16 @@ use crate::kinds::{Command, Directory, Edit, File, Package, Service};
 use crate::model::{Check, Diff, Effect, Entry, Kind as _, RefreshAction, Resource, Result, Shown, hex, registry};
 use crate::plan::{Because, Doubt, Planned, PredictedResult, Properties, call_kind_catching_panics};
 use crate::system::FakeSystem;
+use crate::words::SecretSource;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The kinds that a host in memory imitates well enough to prove that nothing changes.
 const EXACT_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Package::KIND, Service::KIND, Command::KIND];
+
+/// The options of those kinds that require no state. Any other option may differ from the state of a real host, even if
+/// the host in memory happens to match.
+const PASSIVE_OPTIONS: [&str; 5] = ["backups", "ports", "time_out", "verify", "watch"];
 
 /// The effect of a new or changed declaration.
 #[derive(Debug, Clone)]
@@ -59,10 +64,13 @@ pub(super) fn compare_resource(
     let checked = (may_simulate && has_state && !is_conditional)
         .then(|| simulate(entry, old.as_ref()))
         .flatten();
+    let (before, now) = (old.as_ref().map(|old| properties(entry, old)), properties(entry, &new));
+    let is_passive =
+        EXACT_KINDS.contains(&kind) && before.as_ref().is_some_and(|before| differs_passively(before, &now));
     let (is_certain, result) = match &checked {
         Some(Check::Change(diff)) if !behavior.is_noticed(diff) => (true, PredictedResult::Same),
         Some(Check::Change(_)) => (true, PredictedResult::Changes),
-        Some(Check::NoChange) if old.is_some() && EXACT_KINDS.contains(&kind) => (false, PredictedResult::Same),
+        Some(Check::NoChange) if is_passive => (false, PredictedResult::Same),
         None if has_state && !is_conditional && kind != Command::KIND => (true, PredictedResult::Changes),
         Some(Check::NoChange) | None => (false, PredictedResult::Open),
     };
@@ -75,15 +83,19 @@ pub(super) fn compare_resource(
     let is_useful = |shown: &Shown| *shown != Shown::Secret && kind != Edit::KIND;
     diff.changes
         .retain(|change| is_useful(&change.from) && is_useful(&change.to));
-    properties(entry, &new).add_changes(old.as_ref().map(|old| properties(entry, old)).as_ref(), &mut diff);
+    now.add_changes(before.as_ref(), &mut diff);
     if diff.is_empty() && old.is_none() {
         diff.push("declared", false, true);
     }
     let stops = diff.change("running").is_some_and(|change| change.to == false.into());
     let replaces = old.is_some() && !is_simulated && behavior.is_refreshed_by_boot(RefreshAction::Restart);
+    let becomes_exclusive = kind == Directory::KIND
+        && now.has("exclusive", true)
+        && before.is_some_and(|before| !before.has("exclusive", true));
+    let removes = behavior.effects().removes || is_declared_absent(kind, &now) || becomes_exclusive;
     Some(ResourceChange {
         interrupts: stops || replaces || entry.is_reboot(),
-        removes: behavior.effects().removes && result != PredictedResult::Same,
+        removes: removes && result != PredictedResult::Same,
         planned: match (is_certain, result) {
             (true, _) => Planned::WouldChange(diff),
             (false, PredictedResult::Same) => uncertain("the declaration differs, but no change is expected", diff),
@@ -91,6 +103,24 @@ pub(super) fn compare_resource(
         },
         result,
     })
+}
+
+fn differs_passively(old: &Properties, new: &Properties) -> bool {
+    let mut diff = Diff::new();
+    new.add_changes(Some(old), &mut diff);
+    diff.changes
+        .iter()
+        .all(|change| PASSIVE_OPTIONS.contains(&change.property.as_str()))
+}
+
+/// Recognizes `.absent()`. The effects of a kind report a removal only if it matters for the order.
+fn is_declared_absent(kind: &str, properties: &Properties) -> bool {
+    match kind {
+        "core.file-capabilities" => properties.has("permitted", "0") && properties.has("inheritable", "0"),
+        "core.kernel-module" => properties.has("files.1.present", false) && properties.has("files.2.present", false),
+        "core.known-host" => properties.has("keys", "[]"),
+        _ => properties.has("present", false) || properties.has("absent", true),
+    }
 }
 
 fn uncertain(reason: &str, diff: Diff) -> Planned {
@@ -140,14 +170,31 @@ fn simulate(new: &Entry, old: Option<&Variants>) -> Option<Check> {
         }
         new.resource.behavior().check(&system)
     };
-    call_kind_catching_panics("check", check).ok()
+    let mut checked = call_kind_catching_panics("check", check).ok()?;
+    if let (Check::Change(diff), Some(old)) = (&mut checked, &old) {
+        // A declaration without the old secret takes its stand-in for ordinary text.
+        for secret in old.secrets().unwrap_or_default() {
+            let value = stand_in(&secret);
+            for change in &mut diff.changes {
+                if matches!(&change.from, Shown::Value(text) | Shown::Text(text) if text.contains(&value)) {
+                    change.from = Shown::Secret;
+                }
+            }
+        }
+    }
+    Some(checked)
+}
+
+/// Returns the value of a secret on a host in memory.
+fn stand_in(secret: &SecretSource) -> String {
+    hex(secret.to_string().as_bytes())
 }
 
 /// Gives a host the directories, accounts and secrets that a resource needs.
 fn add_prerequisites(mut system: FakeSystem, entry: &Entry) -> FakeSystem {
     for secret in entry.secrets().unwrap_or_default() {
-        let stand_in = hex(secret.to_string().as_bytes());
-        system = system.with_secret(secret, &stand_in);
+        let value = stand_in(&secret);
+        system = system.with_secret(secret, &value);
     }
     let effects = entry.resource.behavior().effects();
     for effect in effects.reads.iter().chain(&effects.writes) {

@@ -1,6 +1,6 @@
 //! Lists the declared properties of any resource, from its serialized form.
 
-use crate::kinds::Edit;
+use crate::kinds::{Directory, Edit};
 use crate::model::{Catalog, Content, Diff, Entry, Kind as _, Shown};
 use crate::words::{ResourceId, SECRET_FIELD, Secret};
 use serde::Deserialize as _;
@@ -12,6 +12,9 @@ const GROUPS: [&str; 6] = ["attributes", "file", "invocation", "options", "priva
 
 /// Fields that may repeat the key of their resource.
 const KEYS: [&str; 7] = ["name", "path", "key", "device", "package", "table", "pattern"];
+
+/// Fields whose value `false` is a requirement, and not an unused option.
+const STATES: [&str; 5] = ["enabled", "loaded", "login", "running", "value"];
 
 /// The properties of a declaration that have a value, by name. A secret is shown as its source.
 #[derive(Debug, Default)]
@@ -29,7 +32,18 @@ impl Properties {
         };
         // `provides` affects only the order.
         (properties.0).retain(|name, value| !is_key(name, value) && !name.starts_with("provides"));
+        if id.kind.as_str() == Edit::KIND {
+            // The target repeats the key.
+            properties.0.remove("target");
+        } else if id.kind.as_str() == Directory::KIND && resource[Directory::KIND]["exclusive"].is_object() {
+            properties.0.insert("exclusive".to_owned(), true.into());
+        }
         properties
+    }
+
+    /// Returns whether a property has this value.
+    pub(crate) fn has(&self, name: &str, value: impl Into<Shown>) -> bool {
+        self.0.get(name) == Some(&value.into())
     }
 
     /// Adds a value. Each field of an object becomes a property of its own.
@@ -66,19 +80,29 @@ impl Properties {
         let names: BTreeSet<&String> = old.iter().flat_map(|old| old.0.keys()).chain(self.0.keys()).collect();
         for name in names {
             let (from, to) = (old.and_then(|old| old.0.get(name)), self.0.get(name));
-            let is_default = |to: &Shown| *to == Shown::from(name == "present") || *to == Shown::from("[]");
+            let is_default = |to: &Shown| {
+                let unused = Shown::from(name.rsplit('.').next() == Some("present"));
+                // The managed entries of a directory are resources of their own.
+                name == "exclusive.owned"
+                    || !STATES.contains(&name.as_str()) && (*to == unused || *to == Shown::from("[]"))
+            };
+            if to.is_none() && self.has("present", false) {
+                continue;
+            }
             let is_shown = diff.changes[..known].iter().any(|change| {
                 // A kind that generates a file shows its properties in the text of that file.
                 change.property == name.replace('_', " ")
                     || change.property == *name
+                    || change.property == "exists" && name == "present"
                     || matches!((&change.to, to), (Shown::Text(text), Some(Shown::Text(part))) if text.contains(part))
             });
             if from != to && !is_shown && (old.is_some() || !to.is_some_and(is_default)) {
-                diff.push(
-                    name,
-                    from.cloned(),
-                    to.cloned().unwrap_or_else(|| "not declared".into()),
-                );
+                let from = match (from, to) {
+                    // A diff of lines would claim that the text is replaced.
+                    (Some(text @ Shown::Text(_)), None) => Some(Shown::Value(text.to_string())),
+                    _ => from.cloned(),
+                };
+                diff.push(name, from, to.cloned().unwrap_or_else(|| "not declared".into()));
             }
         }
     }
