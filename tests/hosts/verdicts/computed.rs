@@ -15,6 +15,7 @@ pub(super) fn group() -> Group {
     const TESTS: &[Test] = &[
         ("setting_is_a_quarter_of_the_memory", setting_is_a_quarter_of_the_memory),
         ("changed_fact_stops_only_its_users", changed_fact_stops_only_its_users),
+        ("default_route_agrees_with_ip", default_route_agrees_with_ip),
         ("address_on_loopback_is_no_route", address_on_loopback_is_no_route),
         ("token_from_json_reaches_other_host", token_from_json_reaches_other_host),
         ("failures_hide_computed_secrets", failures_hide_computed_secrets),
@@ -96,4 +97,18 @@ fn tree_reaches_other_host(client: &Host<'_>) {
         assert_eq!(client.sh("md5sum /srv/pki/key"), digest);
         program.run(&["apply", "--detailed-exitcode"], 0);
     }
+}
+
+fn default_route_agrees_with_ip(client: &Host<'_>) {
+    client.sh("ip link set eth0 mtu 1480 && ip route add default via 198.18.0.1");
+    client.program_for_all("memory").run(&["facts", "--save"], 0);
+    let mac =
+        client.sh("ip route del default && ip link set eth0 mtu 1500 && ip -br link show eth0 | awk '{ print $3 }'");
+    let saved: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(client.bed.path("facts.json")).unwrap()).unwrap();
+    let route = &saved["hosts"]["client"]["default_ipv4"];
+    assert!(
+        route["interface"] == "eth0" && route["mtu"] == 1480 && route["mac"] == mac.trim(),
+        "{saved}"
+    );
 }

@@ -116,6 +116,7 @@ fn diff_rejects_damaged_and_newer_files() {
         ),
     ] {
         std::fs::write(lab.path("old.json"), content).unwrap();
+        lab.run(&["diff", "--save", "old.json"]).expect(1);
         let ran = run(&lab, DIFF, ("EDIT", "")).expect(1);
         assert!(ran.stderr.contains(expected), "{ran}");
     }

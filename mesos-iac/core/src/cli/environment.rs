@@ -41,10 +41,10 @@ impl Environment {
 
     /// Returns the current user and machine: `anna@workstation`.
     pub(super) fn user_at_machine(&self) -> String {
-        let user = self
-            .user
-            .as_ref()
-            .map_or_else(|| "unknown".into(), |user| user.to_string_lossy());
+        let user = self.user.as_ref().map_or_else(
+            || user_name_from_passwd().map_or("unknown".into(), Into::into),
+            |user| user.to_string_lossy(),
+        );
         let machine = rustix::system::uname();
         format!("{user}@{}", machine.nodename().to_string_lossy())
     }

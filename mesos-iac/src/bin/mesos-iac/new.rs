@@ -185,7 +185,10 @@ fn render_files(name: &str, is_role: bool, origin: &Origin, workspace: Workspace
     if workspace != Workspace::Member {
         manifest += template!("profile.toml");
         files.push((".github/workflows/ci.yml", [template!("workflow.yml"), steps].concat()));
-        files.push((".gitignore", "/target/\n*.snap.new\n*.pending-snap\n".to_owned()));
+        files.push((
+            ".gitignore",
+            "/target/\n*.snap.new\n*.pending-snap\n.rejected-*\n".to_owned(),
+        ));
         files.push(("Cargo.lock", render_lock_file(origin)));
     }
     files.push(("Cargo.toml", manifest));

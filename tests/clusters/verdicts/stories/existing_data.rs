@@ -13,7 +13,7 @@ pub(super) const STORIES: &[Story] = &[
             Apply,
             Sh("rm /srv/first"),
             NOTHING,
-            Run("plan --prune", 4, "its content would be lost"),
+            Run("orphans", 0, "cannot be removed"),
             Run("apply --prune", 4, "its content would be lost"),
             Sh("ln -s second /srv/first"),
             Run("apply --prune", 4, "its content would be lost"),

@@ -157,8 +157,21 @@ pub(in crate::cli) fn diff<'e>(
 
 fn save(definition: &StoredDefinition, file: &Path) -> Result<ExitCode, CliError> {
     let json = serde_json::to_vec(definition)?;
+    let has_other_content = || {
+        file.is_file()
+            && read_file(file).map_or(true, |old| {
+                !old.is_empty() && StoredDefinition::from_json(&old).is_err()
+            })
+    };
     match file == Path::new("-") {
         true => std::io::stdout().write_all(&json)?,
+        false if has_other_content() => {
+            let error = CliError::usage(format!(
+                "cannot replace {}: it is not a saved definition",
+                file.display()
+            ));
+            return Err(error.with_hint("choose another file, or delete this one"));
+        }
         false => std::fs::write(file, json).map_err(|error| {
             CliError::usage(format!("cannot write {}: {error}", file.display())).with_hint("choose a writable file")
         })?,

@@ -106,9 +106,9 @@ impl PackedArchive {
         let (name, argument);
         let (words, top) = match self.compression()? {
             "" => {
-                // `zip` follows a link to a directory if a slash comes after it, and reads its input for the name `-`.
+                // `zip` follows a link to a directory if `/.` comes after it, and reads its input for the name `-`.
                 let is_tree = is_directory(&real)?;
-                let slash = if is_tree && !is_directory(declared)? { "/" } else { "" };
+                let slash = if is_tree && !is_directory(declared)? { "/." } else { "" };
                 name = format!("./{}{slash}", declared.file_name());
                 let mut words = vec!["zip", "--quiet", "--recurse-paths", "--no-wild"];
                 words.extend(is_tree.then_some("--symlinks"));

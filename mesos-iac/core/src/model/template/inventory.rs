@@ -84,7 +84,15 @@ impl HostVariables<'_> {
             ["group_names"] => Some(group_names(&self.host).into_iter().collect()),
             ["inventory_hostname"] => Some(self.host.name().as_str().into()),
             ["inventory_hostname_short"] => self.host.name().as_str().split('.').next().map(Json::from),
-            ["ansible_host"] => Some(self.host.host().address().unwrap_or(self.host.name().as_str()).into()),
+            ["ansible_host"] => {
+                let host = self.host.host();
+                let reached = if host.is_local() {
+                    host.name().as_str()
+                } else {
+                    host.reached_at()
+                };
+                Some(host.address().unwrap_or(reached).into())
+            }
             ["ansible_facts", name] => ansible_facts::get(&self.host, name)?,
             [name] if is_host_variable(name) => ansible_facts::get(&self.host, name.trim_start_matches("ansible_"))?,
             _ => None,

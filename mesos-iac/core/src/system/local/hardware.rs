@@ -20,14 +20,14 @@ const TRANSIENT_DIRECTORIES: [&str; 7] = [
 ];
 
 /// Returns the text of a file without the white space around it. A missing file counts as empty.
-pub(super) fn read(path: impl AsRef<Path>) -> String {
+fn read(path: impl AsRef<Path>) -> String {
     String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default())
         .trim()
         .to_owned()
 }
 
 /// Returns the paths in a directory, sorted. A missing directory counts as empty.
-pub(super) fn list(directory: impl AsRef<Path>) -> BTreeSet<PathBuf> {
+fn list(directory: impl AsRef<Path>) -> BTreeSet<PathBuf> {
     std::fs::read_dir(directory)
         .into_iter()
         .flatten()
@@ -36,7 +36,7 @@ pub(super) fn list(directory: impl AsRef<Path>) -> BTreeSet<PathBuf> {
         .collect()
 }
 
-pub(super) fn name_of(path: &Path) -> String {
+fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 

@@ -1,6 +1,6 @@
-//! Reads network interfaces and default routes. Only netlink lists all addresses with their interfaces.
+//! Reads network interfaces and default routes. Only netlink lists all addresses with their interfaces. In a
+//! container, `/sys` may even show the interfaces of the outer machine.
 
-use super::hardware::{list, name_of, read};
 use crate::model::{DefaultRoute, InterfaceAddress, NetworkInterface};
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 use std::io;
@@ -14,8 +14,12 @@ const TRANSIENT_PREFIXES: [&str; 10] = [
 const HEADER_BYTES: usize = 16;
 const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
+const RTM_GETLINK: u16 = 18;
 const RTM_GETADDR: u16 = 22;
 const NLM_F_REQUEST_DUMP: u16 = 0x301;
+const IFLA_ADDRESS: u16 = 1;
+const IFLA_IFNAME: u16 = 3;
+const IFLA_MTU: u16 = 4;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
 const IFA_F_TEMPORARY: u8 = 1;
@@ -23,18 +27,19 @@ const IFA_F_TEMPORARY: u8 = 1;
 pub(super) struct Network(pub(super) Vec<NetworkInterface>);
 
 pub(super) fn read_network() -> io::Result<Network> {
-    let addresses = dump_addresses()?;
+    let addresses = dump(RTM_GETADDR, 8, parse_address)?;
     let is_transient = |name: &str| {
         let is_docker_bridge = name
             .strip_prefix("br-")
             .is_some_and(|id| id.len() == 12 && id.chars().all(|c| c.is_ascii_hexdigit()));
         is_docker_bridge || TRANSIENT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
     };
-    let interfaces = list("/sys/class/net")
+    let mut links = dump(RTM_GETLINK, 16, parse_link)?;
+    links.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
+    let interfaces = links
         .into_iter()
-        .filter(|path| !is_transient(&name_of(path)))
-        .filter_map(|path| {
-            let index: u32 = read(path.join("ifindex")).parse().ok()?;
+        .filter(|(_, link)| !is_transient(&link.name))
+        .map(|(index, link)| {
             let mut own: Vec<_> = addresses
                 .iter()
                 .filter(|(owner, _)| *owner == index)
@@ -42,12 +47,7 @@ pub(super) fn read_network() -> io::Result<Network> {
                 .collect();
             // The first IPv4 address is the primary one, but IPv6 addresses have the order in which they arrived.
             own.sort_by_key(|own| own.address.is_ipv6().then_some(own.address));
-            Some(NetworkInterface {
-                name: name_of(&path),
-                mac: read(path.join("address")),
-                mtu: read(path.join("mtu")).parse().ok()?,
-                addresses: own,
-            })
+            NetworkInterface { addresses: own, ..link }
         });
     Ok(Network(interfaces.collect()))
 }
@@ -127,18 +127,18 @@ impl Network {
     }
 }
 
-/// Returns all addresses, each with the index of its interface.
-fn dump_addresses() -> io::Result<Vec<(u32, InterfaceAddress)>> {
+/// Returns all objects of a `kind`. The request has an empty filter of `filter_bytes`.
+fn dump<T>(kind: u16, filter_bytes: u8, parse: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     let socket = rustix::net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
     let request = [
-        &24_u32.to_ne_bytes()[..],
-        &RTM_GETADDR.to_ne_bytes(),
+        &(16 + u32::from(filter_bytes)).to_ne_bytes()[..],
+        &kind.to_ne_bytes(),
         &NLM_F_REQUEST_DUMP.to_ne_bytes(),
-        &[0; 16],
+        &vec![0; 8 + usize::from(filter_bytes)],
     ]
     .concat();
     rustix::net::send(&socket, &request, SendFlags::empty())?;
-    let (mut addresses, mut buffer) = (Vec::new(), vec![0; 64 * 1024]);
+    let (mut objects, mut buffer) = (Vec::new(), vec![0; 64 * 1024]);
     loop {
         let (length, _) =
             rustix::io::retry_on_intr(|| rustix::net::recv(&socket, &mut buffer[..], RecvFlags::empty()))?;
@@ -149,30 +149,52 @@ fn dump_addresses() -> io::Result<Vec<(u32, InterfaceAddress)>> {
                 u16::from_ne_bytes([header[4], header[5]]),
                 rest.get(HEADER_BYTES..length),
             ) {
-                (NLMSG_DONE, _) => return Ok(addresses),
+                (NLMSG_DONE, _) => return Ok(objects),
                 (NLMSG_ERROR, _) | (_, None) => return Err(io::Error::other("the kernel rejected the request")),
-                (_, Some(message)) => addresses.extend(parse_address(message)),
+                (_, Some(message)) => objects.extend(parse(message)),
             }
             rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
         }
     }
 }
 
-fn parse_address(message: &[u8]) -> Option<(u32, InterfaceAddress)> {
-    let (&[_, prefix, flags, _, index @ ..], mut rest) = message.split_first_chunk::<8>()?;
-    let mut address = None;
-    while let Some(&[low, high, kind @ ..]) = rest.first_chunk::<4>() {
+/// Returns the value of one attribute in a list.
+fn find_attribute(mut rest: &[u8], wanted: u16) -> Option<&[u8]> {
+    loop {
+        let &[low, high, kind @ ..] = rest.first_chunk::<4>()?;
         let length = usize::from(u16::from_ne_bytes([low, high]));
         let bytes = rest.get(4..length)?;
-        // On a point-to-point link, `IFA_ADDRESS` is the address of the peer.
-        if u16::from_ne_bytes(kind) == IFA_LOCAL || u16::from_ne_bytes(kind) == IFA_ADDRESS && address.is_none() {
-            address = <[u8; 4]>::try_from(bytes)
-                .map(IpAddr::from)
-                .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
-                .ok();
+        if u16::from_ne_bytes(kind) == wanted {
+            return Some(bytes);
         }
-        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+        rest = rest.get(length.next_multiple_of(4)..)?;
     }
+}
+
+/// Returns an interface without its addresses, and its index.
+fn parse_link(message: &[u8]) -> Option<(u32, NetworkInterface)> {
+    let (header, rest) = message.split_first_chunk::<16>()?;
+    let mac = find_attribute(rest, IFLA_ADDRESS).unwrap_or_default().chunks(1);
+    let interface = NetworkInterface {
+        name: String::from_utf8_lossy(find_attribute(rest, IFLA_IFNAME)?)
+            .trim_end_matches('\0')
+            .to_owned(),
+        mac: mac.map(crate::model::hex).collect::<Vec<_>>().join(":"),
+        mtu: u32::from_ne_bytes(*find_attribute(rest, IFLA_MTU)?.first_chunk()?),
+        addresses: Vec::new(),
+    };
+    Some((u32::from_ne_bytes(*header[4..].first_chunk()?), interface))
+}
+
+/// Returns an address, and the index of its interface.
+fn parse_address(message: &[u8]) -> Option<(u32, InterfaceAddress)> {
+    let (&[_, prefix, flags, _, index @ ..], rest) = message.split_first_chunk::<8>()?;
+    // On a point-to-point link, `IFA_ADDRESS` is the address of the peer.
+    let bytes = find_attribute(rest, IFA_LOCAL).or_else(|| find_attribute(rest, IFA_ADDRESS))?;
+    let address = <[u8; 4]>::try_from(bytes)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .ok();
     let address = address.filter(|address| address.is_ipv4() || flags & IFA_F_TEMPORARY == 0)?;
     Some((u32::from_ne_bytes(index), InterfaceAddress { address, prefix }))
 }
