@@ -13,7 +13,7 @@ const DIFF: &str = "diff --against-file old.json";
 
 fn run(lab: &Lab, line: &str, variable: (&str, &str)) -> ProgramOutput {
     lab.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
-        _ = command.envs([variable])
+        _ = command.envs([variable]);
     })
 }
 

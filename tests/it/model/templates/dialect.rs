@@ -109,7 +109,7 @@ fn inventory_variables_describe_the_cluster() {
     let cluster = Cluster::new("shop")
         .hosts(host("web").os(Os::debian("12")).role(Balancer))
         .hosts(host("a").addr("192.0.2.1").in_group("app"))
-        .hosts(host("b").addr("192.0.2.2").in_group("app").set(Web::PORT, 81));
+        .hosts(host("b").connect("192.0.2.2").in_group("app").set(Web::PORT, 81));
     assert_eq!(
         rendered(&cluster.build().unwrap()),
         "['ungrouped'] 192.0.2.1:80 192.0.2.2:81 Debian"
