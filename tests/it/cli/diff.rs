@@ -292,7 +292,12 @@ impl ConvergedExample {
                 .into_iter()
                 .flatten()
                 .filter(|one| one["planned"]["Unknown"]["because"]["Unknowable"].is_string());
-            let unknown: Vec<_> = unknown.map(|one| &one["id"]).collect();
+            // A sandbox cannot download or unpack, so it plans these changes even without an edit.
+            let unedited = consequences(&self.plans["hosts"][host]["plan"], &[]);
+            let unapplied = both[1]
+                .iter()
+                .filter(|one| unedited.contains(&format!("change {}", one["id"])));
+            let unknown: Vec<_> = unknown.chain(unapplied).map(|one| &one["id"]).collect();
             let expected = consequences(&saved["plan"], &unknown);
             assert_eq!(consequences(&diff["hosts"][host], &unknown), expected, "{host} {edit}");
             has_effects |= !expected.is_empty();
