@@ -295,6 +295,8 @@ fn selinux_life_cycle(host: &Host<'_>) {
         pruning: Pruning::Keeps(REASON_EXISTED_BEFORE),
     }
     .verify(host);
+    // `semanage port` reads /etc/protocols, which a minimal Debian lacks.
+    host.sh("apt-get install -y -qq netbase");
     LifeCycle {
         case: "port",
         is_applied: "semanage port --extract | grep 'http_port_t.*8000-8002'",
