@@ -107,7 +107,7 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
         bed.run_on(host, "find /var/lib/mesos-iac/undo -type f -size +0 ! -name confirmed"),
         ""
     );
-    canary.run(&["apply", "--note", &format!("rotated {environment}")], 0);
+    canary.run(&["apply", "--note", &format!("rotated={environment}")], 0);
     let page = canary.run(&["history", "--all", "--last=100", "--as=html"], 0);
     page.assert_output_contains("command[leak]");
     printed.push_str(&page.stdout);
@@ -120,7 +120,7 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
     printed.push_str(&std::fs::read_to_string(&metrics).unwrap());
     for (words, expected) in [
         (&["history", "--all", "-v", "--last=100"][..], "command[leak]"),
-        (&["history", "--last=1"], "rotated «env:CANARY_ENVIRONMENT»"),
+        (&["history", "--last=1"], "rotated=«env:CANARY_ENVIRONMENT»"),
         (&["secrets", "held"], "file:canary.secret"),
     ] {
         for format in ["human", "json"] {

@@ -92,7 +92,8 @@ pub(super) fn compare_resource(
     let becomes_exclusive = kind == Directory::KIND
         && now.has("exclusive", true)
         && before.is_some_and(|before| !before.has("exclusive", true));
-    let removes = behavior.effects().removes || is_declared_absent(kind, &now) || becomes_exclusive;
+    let is_absent = behavior.declares_absence() || now.has("present", false) || now.has("absent", true);
+    let removes = is_absent || becomes_exclusive;
     Some(ResourceChange {
         interrupts: stops || replaces || entry.is_reboot(),
         removes: removes && result != PredictedResult::Same,
@@ -111,16 +112,6 @@ fn differs_passively(old: &Properties, new: &Properties) -> bool {
     diff.changes
         .iter()
         .all(|change| PASSIVE_OPTIONS.contains(&change.property.as_str()))
-}
-
-/// Recognizes `.absent()`. The effects of a kind report a removal only if it matters for the order.
-fn is_declared_absent(kind: &str, properties: &Properties) -> bool {
-    match kind {
-        "core.file-capabilities" => properties.has("permitted", "0") && properties.has("inheritable", "0"),
-        "core.kernel-module" => properties.has("files.1.present", false) && properties.has("files.2.present", false),
-        "core.known-host" => properties.has("keys", "[]"),
-        _ => properties.has("present", false) || properties.has("absent", true),
-    }
 }
 
 fn uncertain(reason: &str, diff: Diff) -> Planned {

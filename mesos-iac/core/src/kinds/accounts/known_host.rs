@@ -229,6 +229,10 @@ impl KnownHost {
 }
 
 impl Converge for KnownHost {
+    fn declares_absence(&self) -> bool {
+        self.keys.is_empty()
+    }
+
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (_, current, desired) = self.compute_edit(system)?;
         let mut diff = Diff::new();

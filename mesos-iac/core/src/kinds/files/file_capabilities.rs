@@ -154,6 +154,10 @@ impl FileCapabilities {
 }
 
 impl Converge for FileCapabilities {
+    fn declares_absence(&self) -> bool {
+        self.permitted == 0 && self.inheritable == 0
+    }
+
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let current = match system.entry(&target)?.map(|entry| entry.kind) {

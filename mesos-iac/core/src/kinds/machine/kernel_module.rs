@@ -181,6 +181,10 @@ impl Pruning for KernelModule {
 }
 
 impl Converge for KernelModule {
+    fn declares_absence(&self) -> bool {
+        !self.files.iter().any(File::is_present)
+    }
+
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         for file in &self.files {

@@ -111,6 +111,12 @@ pub trait Converge {
         false
     }
 
+    /// Returns whether the resource is declared `.absent()`. The effects report that only if it matters for the order.
+    #[doc(hidden)]
+    fn declares_absence(&self) -> bool {
+        self.effects().removes
+    }
+
     /// Returns the value that the resource gives as the source of an observation.
     #[doc(hidden)]
     fn observe(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
