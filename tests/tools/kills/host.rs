@@ -93,7 +93,12 @@ impl Host {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let run = fs::canonicalize(self.0.path().join("run")).unwrap();
         let mut steps: Vec<Step> = Vec::new();
-        for line in fs::read_to_string(trace.path()).unwrap().lines() {
+        let trace = fs::read_to_string(trace.path()).unwrap();
+        // The machine's unwritten data decides whether a run flushes many files with `syncfs` or on other threads, so
+        // another run may lack these calls. A kill at the next step leaves the same files.
+        let main_thread = trace.split(' ').next();
+        let is_repeatable = |line: &&str| line.split(' ').next() == main_thread && !line.contains(" syncfs(");
+        for line in trace.lines().filter(is_repeatable) {
             // A system call appears as `PID write(7</path>, …`. Skip the other lines, which report events such as the
             // exit of a process.
             let call = line
