@@ -1,0 +1,31 @@
+//! The input and the output of the agent's command `enroll`, which both `enroll` and join scripts call.
+
+use super::{KeyList, PublicKey, Version};
+use crate::pull::store::{Address, Login};
+use crate::words::{HostName, HumanDuration};
+use serde::{Deserialize, Serialize};
+
+/// The settings of a host that pulls. It has no `Debug`, because it contains secrets.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Enrollment {
+    pub(crate) format: u32,
+    /// Name of the host or of its pool.
+    pub(crate) host: HostName,
+    pub(crate) address: Address,
+    pub(crate) login: Option<Login>,
+    pub(crate) keys: KeyList,
+    /// Oldest head that the host accepts.
+    pub(crate) floor: Version,
+    /// Private key of the pool.
+    pub(crate) pool_key: Option<String>,
+    pub(crate) every: HumanDuration,
+    pub(crate) drift_every: HumanDuration,
+    pub(crate) repairs_drift: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Enrolled {
+    pub(crate) key: PublicKey,
+    /// Output of `uname -m`.
+    pub(crate) arch: String,
+}

@@ -1,0 +1,37 @@
+//! The names of the objects in a store.
+
+use super::{DAY, Digest, Id};
+use crate::words::HostName;
+
+pub(crate) const HEAD: &str = "head";
+pub(crate) const OBJECTS: &str = "objects/";
+pub(crate) const RUNS: &str = "reports/runs/";
+/// Copies of all heads.
+#[cfg(feature = "controller")]
+pub(crate) const LOG: &str = "log/";
+
+pub(crate) fn key_list(number: u32) -> String {
+    format!("keys/{number}")
+}
+
+pub(crate) fn object(digest: Digest) -> String {
+    format!("{OBJECTS}{digest}")
+}
+
+/// Returns the prefix of the latest reports of a pool, or of the named hosts.
+pub(crate) fn reports(pool: Option<&HostName>) -> String {
+    pool.map_or_else(|| "reports/now/".to_owned(), |pool| format!("reports/pools/{pool}/"))
+}
+
+pub(crate) fn report(pool: Option<&HostName>, id: Id) -> String {
+    format!("{}{id}", reports(pool))
+}
+
+/// Returns the prefix of the runs whose origin lies in the same day as `time`. Days are counted from 1970.
+pub(crate) fn runs_of_day(time: u64) -> String {
+    format!("{RUNS}{}/", time / DAY)
+}
+
+pub(crate) fn run(time: u64, id: Id, number: u64) -> String {
+    format!("{}{id}-{number}", runs_of_day(time))
+}
