@@ -5,7 +5,10 @@
 //! In the Photon document, the first slave fails to start, because Mesos 0.22 cannot parse the version number of Docker
 //! 1.8. `check` rejects that combination ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)), so
 //! this example uses Mesos 0.23. Unlike in the document, the systemd unit does not delete the slave's metadata at
-//! startup, so tasks survive a restart. Host names come from the definition instead of DHCP.
+//! startup, so tasks survive a restart. Three named hosts get their names from the definition.
+//!
+//! The document ends with a VM template whose clones join by themselves. These clones are the pool `workers`: run the
+//! script from `enroll --pool workers -o join.sh` in the template, and `publish` keeps all clones up to date.
 //!
 //! By default, the example assumes Photon's full image, which contains Docker and Mesos. With `PHOTON_IMAGE=minimal`,
 //! the hosts install both as packages.
@@ -15,6 +18,7 @@
 //! ```
 
 use mesos_iac::machines::{Heat, Machine, Network};
+use mesos_iac::pools::pool;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::agent;
@@ -39,6 +43,10 @@ struct HostName;
 
 impl Declares for HostName {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        // The members of a pool share one catalog, so they keep the names that DHCP gives them.
+        if cx.pool_name().is_some() {
+            return Ok(());
+        }
         let name = format!("{}\n", cx.host().name());
         let name = cx.add(file("/etc/hostname").content(name));
         let set = command(["hostname", "--file", "/etc/hostname"]).refresh_only();
@@ -101,6 +109,7 @@ fn cluster_with_source(source: fn(&str, Version) -> Source) -> Result<Cluster> {
                 .os(Os::any("photon"))
                 .addrs(["198.18.0.11", "198.18.0.12", "198.18.0.13"]),
         )
+        .pool(pool("workers").os(Os::any("photon")).at_most(5000))
         // Marathon runs on external masters, so this role makes `photon-1` send the apps to Marathon's API.
         .hosts_matching("photon-1", |host| {
             host.role(MarathonElsewhere::at(([198, 18, 0, 1], 8080), Version::new(0, 9, 0)))

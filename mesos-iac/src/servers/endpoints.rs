@@ -1,7 +1,8 @@
 //! Endpoints through which the server roles find each other.
 
 use super::checks::{check_port, check_word, parse_network};
-use crate::lint::{Level, Lint, LintCx};
+use super::firewall::has_firewall;
+use crate::lint::{Level, Lint, LintCx, LintHost};
 use crate::prelude::*;
 use crate::{lint_rule, nearest};
 use std::collections::BTreeSet;
@@ -155,7 +156,7 @@ impl Exporter {
 /// # Errors
 /// No host exposes the service, or such a host has no address.
 pub fn addresses_of(cx: &Cx<'_>, service: &str) -> Result<Vec<String>> {
-    let ports = cx.endpoints::<Port>();
+    let ports = reachable_endpoints::<Port>(cx);
     let offering = ports.iter().filter(|(_, port)| port.service() == service);
     let addresses = offering.map(|(host, port)| socket_address(cx, host, port.number));
     let addresses = addresses.collect::<Result<Vec<_>>>()?;
@@ -170,6 +171,15 @@ pub fn addresses_of(cx: &Cx<'_>, service: &str) -> Result<Vec<String>> {
         return Err(cx.no_endpoint_of(|app: &super::App| app.name == service, error));
     }
     Ok(addresses)
+}
+
+/// Returns the endpoints of the named hosts. A member of a pool also gets its own, which lookups do not list.
+pub(super) fn reachable_endpoints<'w, E: Endpoint>(cx: &Cx<'w>) -> Vec<(HostView<'w>, E)> {
+    let mut endpoints = cx.endpoints::<E>();
+    if cx.pool_name().is_some() {
+        endpoints.extend(cx.endpoints_here::<E>().into_iter().map(|own| (cx.host(), own)));
+    }
+    endpoints
 }
 
 /// Returns the part of an error that names the searched hosts.
@@ -234,7 +244,7 @@ pub static UNKNOWN_SERVICE: Lint = Lint {
 lint_rule!(check_clients => [&UNKNOWN_SERVICE]);
 
 fn check_clients(cx: &LintCx<'_>) {
-    let ports = cx.hosts().iter().flat_map(crate::lint::LintHost::endpoints::<Port>);
+    let ports = cx.hosts().iter().flat_map(LintHost::endpoints::<Port>);
     let offered: BTreeSet<&str> = ports.map(Port::service).chain([Exporter::SERVICE, "ssh"]).collect();
     for host in cx.hosts() {
         for Client { service } in host.endpoints::<Client>() {
@@ -242,7 +252,26 @@ fn check_clients(cx: &LintCx<'_>) {
                 let hint = nearest(service, offered.iter().copied(), "expose a `Port` of this service");
                 let finding = UNKNOWN_SERVICE.finding(format!("no host offers the service `{service}`"));
                 cx.report(finding.on(host.name()).hint(hint));
+            } else if host.view().pool_name().is_some() && is_closed_to_pools(cx, service) {
+                let message = format!("no host offers the service `{service}` to the members of a pool");
+                let hint = "open the port or the database for the network of the pool with `.open_to(…)`";
+                cx.report(UNKNOWN_SERVICE.finding(message).on(host.name()).hint(hint));
             }
         }
     }
+}
+
+/// Returns whether named hosts offer a service, and all of them admit only the addresses in the definition.
+fn is_closed_to_pools(cx: &LintCx<'_>, service: &str) -> bool {
+    let mut is_offered = false;
+    for host in cx.hosts().iter().filter(|host| host.view().pool_name().is_none()) {
+        for port in host.endpoints::<Port>().filter(|port| port.service() == service) {
+            let filters_clients = has_firewall(host) || service.starts_with("postgres/");
+            if port.is_public || !port.networks.is_empty() || !filters_clients {
+                return false;
+            }
+            is_offered = true;
+        }
+    }
+    is_offered
 }

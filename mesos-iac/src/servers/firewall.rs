@@ -118,14 +118,14 @@ pub static UNEXPOSED_PORT: Lint = Lint {
 
 lint_rule!(check_ports => [&UNEXPOSED_PORT]);
 
+pub(super) fn has_firewall(host: &crate::lint::LintHost<'_>) -> bool {
+    let mut roles = host.provenance().roles.iter();
+    roles.any(|role| role.role == "mesos_iac.firewall")
+}
+
 fn check_ports(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        if !host
-            .provenance()
-            .roles
-            .iter()
-            .any(|role| role.role == "mesos_iac.firewall")
-        {
+        if !has_firewall(host) {
             continue;
         }
         let is_exposed = |number| {

@@ -1,7 +1,7 @@
 //! PostgreSQL, its databases and their backups.
 
 use super::checks::{check_line, check_port, check_word, is_debian, parse_network};
-use super::endpoints::{Client, Clients, Port, address_of, no_host_has_it};
+use super::endpoints::{Client, Clients, Port, address_of, no_host_has_it, reachable_endpoints};
 use crate::nearest;
 use crate::prelude::*;
 use std::collections::BTreeMap;
@@ -114,7 +114,7 @@ impl Database {
     /// No host has the database, or several hosts have it.
     pub fn login(cx: &Cx<'_>, name: impl AsRef<str>) -> Result<DatabaseLogin> {
         let name = name.as_ref();
-        let all = cx.endpoints::<ServedDatabase>();
+        let all = reachable_endpoints::<ServedDatabase>(cx);
         let found: Vec<_> = all.iter().filter(|(_, served)| served.database.name == name).collect();
         match found[..] {
             [(host, served)] => Ok(DatabaseLogin {
@@ -133,7 +133,7 @@ impl Database {
             [(one, _), (two, _), ..] => Err(Error::message(format!(
                 "ambiguous database `{name}`: {} and {} both have it; rename one, or use `.separate_environments()`",
                 one.name(),
-                two.name()
+                two.pool_name().unwrap_or_else(|| two.name())
             ))),
         }
     }

@@ -40,7 +40,7 @@ struct ChronyConf {
 impl Declares for TimeSync {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let servers = cx.hosts_with::<TimeServer>();
-        if !servers.is_empty() && !servers.contains(cx) {
+        if !servers.is_empty() && !servers.contains(cx) && cx.pool_name().is_none() {
             cx.expose(Client::of(SERVICE));
         }
         Ok(())
@@ -49,7 +49,8 @@ impl Declares for TimeSync {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let (servers, is_server) = (cx.hosts_with::<TimeServer>(), cx.has_role::<TimeServer>());
         let mut sources = Vec::new();
-        if servers.is_empty() || is_server {
+        // A time server answers only the addresses in the definition, so the members of a pool cannot use it.
+        if servers.is_empty() || is_server || cx.pool_name().is_some() {
             for source in cx.attributes::<TimeSettings>()?.sources {
                 let is_address = check_word("source of time", &source, "-.:")?.parse::<IpAddr>().is_ok();
                 sources.push(format!("{} {source}", if is_address { "server" } else { "pool" }));

@@ -1,5 +1,5 @@
 use crate::kinds::mesos_agent::{AgentResource, Resources, Scalar, Value};
-use crate::model::{Endpoint, WorkloadCx};
+use crate::model::{Endpoint, HostView, WorkloadCx};
 use crate::roles::mesos::{MesosAgent, MesosAgentAt};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -25,6 +25,8 @@ pub struct AgentView {
     ports: Option<Vec<RangeInclusive<u16>>>,
     /// Amount of each resource, in thousandths. Mesos uses the same precision.
     amounts: BTreeMap<String, u64>,
+    /// Maximum number of members, if the view describes a pool.
+    pool_limit: Option<u32>,
 }
 
 /// Ports that an agent offers by default.
@@ -45,6 +47,7 @@ impl AgentView {
             zone: None,
             ports: None,
             amounts: BTreeMap::new(),
+            pool_limit: None,
         }
     }
 
@@ -132,16 +135,36 @@ pub(super) fn declared_agents(cx: &WorkloadCx<'_>) -> Vec<AgentView> {
     if cx.lacks_endpoints_of::<MesosAgent>() {
         return Vec::new();
     }
-    let from_role = cx.endpoints::<MesosAgentAt>().into_iter();
-    let from_role = from_role.map(|(host, agent)| AgentView::from_role(host.name().as_str(), &agent));
-    let exposed = cx.endpoints::<AgentView>().into_iter().map(|(_, agent)| agent);
+    let from_role = cx.endpoints_with_pools::<MesosAgentAt>().into_iter();
+    let from_role = from_role.map(|(host, agent)| AgentView::from_role(&host, &agent));
+    let exposed = cx
+        .endpoints_with_pools::<AgentView>()
+        .into_iter()
+        .map(|(host, agent)| agent.exposed_by(&host));
     from_role.chain(exposed).collect()
 }
 
 impl AgentView {
+    /// Makes the view describe all members if `host` is a pool.
+    pub(crate) fn exposed_by(mut self, host: &HostView<'_>) -> Self {
+        self.pool_limit = host.pool_limit();
+        self
+    }
+
+    /// Returns the number of agents that the view describes. A pool counts as full.
+    pub(super) fn agent_count(&self) -> u64 {
+        self.pool_limit.map_or(1, u64::from)
+    }
+
+    /// Returns whether the view describes a pool, and each member has its own, unknown value of `field`.
+    pub(super) fn differs_between_members(&self, field: &str) -> bool {
+        self.pool_limit.is_some() && matches!(field, "hostname" | "@hostname")
+    }
+
     /// Creates the view of an agent that the role [`MesosAgent`] runs.
-    pub(crate) fn from_role(host: &str, agent: &MesosAgentAt) -> Self {
-        let mut view = Self::new(host)
+    pub(crate) fn from_role(host: &HostView<'_>, agent: &MesosAgentAt) -> Self {
+        let mut view = Self::new(host.name().as_str())
+            .exposed_by(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
         (view.region, view.zone) = agent.domain.clone().unzip();

@@ -185,7 +185,7 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
     }
     let reason = match constraint.field() {
         "hostname" | "@hostname" => {
-            let count = candidate_agents(&placement, agents).count();
+            let count: u64 = candidate_agents(&placement, agents).map(AgentView::agent_count).sum();
             format!("agents that satisfy the constraints: {count}")
         }
         field => format!(
@@ -205,9 +205,8 @@ pub(super) fn candidate_agents<'a>(
     placement: &Placement,
     agents: &'a [AgentView],
 ) -> impl Iterator<Item = &'a AgentView> {
-    agents
-        .iter()
-        .filter(|agent| placement.fits.contains(&agent.host) || placement.not_checked.contains(&agent.host))
+    let hosts: BTreeSet<&String> = placement.fits.iter().chain(&placement.not_checked).collect();
+    agents.iter().filter(move |agent| hosts.contains(&agent.host))
 }
 
 /// Finds the Mesos agent that comes closest to offering the resources in `amounts`. Returns the agent's host and a

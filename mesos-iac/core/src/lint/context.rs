@@ -62,14 +62,14 @@ pub struct RenderedFile<'c> {
 
 impl<'c> LintCx<'c> {
     pub(super) fn new(cluster: &'c Cluster, compiled: &'c Compiled) -> Self {
-        let declared = cluster.hosts().iter().enumerate();
+        let declared = cluster.hosts_and_pools().iter().enumerate();
         let indices: HashMap<&HostName, usize> = declared.map(|(index, host)| (host.name(), index)).collect();
         let mut endpoints: HashMap<usize, Vec<&EndpointInstance>> = HashMap::new();
         for instance in &compiled.endpoints {
             endpoints.entry(instance.host).or_default().push(instance);
         }
         let mut large_files = LargeFiles::default();
-        let hosts = compiled.hosts.iter().filter_map(|host| {
+        let hosts = compiled.hosts_and_pools().filter_map(|host| {
             let index = *indices.get(host.name())?;
             let exposed = endpoints.remove(&index).unwrap_or_default();
             Some(LintHost::new(
@@ -106,7 +106,7 @@ impl<'c> LintCx<'c> {
         self.deployments
     }
 
-    /// Returns the hosts in declaration order.
+    /// Returns the hosts in declaration order, followed by the pools; see [`HostView::pool_name`].
     #[must_use]
     pub fn hosts(&self) -> &[LintHost<'c>] {
         &self.hosts

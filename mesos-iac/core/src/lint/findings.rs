@@ -38,16 +38,19 @@ pub(super) const LINTS_WITHOUT_RULE: &[&Lint] = &[&UNUSED_ALLOWANCE];
 /// list.
 #[must_use]
 pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
+    Findings::with_allowances(cluster, find_all(cluster, compiled))
+}
+
+/// Returns the findings of all rules and roles, including the allowed ones.
+pub(super) fn find_all(cluster: &Cluster, compiled: &Compiled) -> Vec<Finding> {
     let mut rules: Vec<&Rule> = inventory::iter::<Rule>().collect();
     // Sort the rules for stable output, because their registration order depends on the linker.
     rules.sort_by_key(|rule| rule.lints.first().map(|lint| lint.name));
     let cx = run_rules(&rules, cluster, compiled);
-    for host in &compiled.hosts {
+    for host in compiled.hosts_and_pools() {
         host.findings.iter().for_each(|finding| cx.report(finding.clone()));
     }
-    let mut findings = Allowances::of(cluster).apply(cx.into_findings());
-    findings.sort();
-    findings
+    cx.into_findings()
 }
 
 /// Runs half of the rules on each of two threads, and collects the findings in the order of `rules`. More threads would
@@ -69,6 +72,12 @@ fn run_rules<'c>(rules: &[&Rule], cluster: &'c Cluster, compiled: &'c Compiled) 
 }
 
 impl Findings {
+    pub(super) fn with_allowances(cluster: &Cluster, all: Vec<Finding>) -> Self {
+        let mut findings = Allowances::of(cluster).apply(all);
+        findings.sort();
+        findings
+    }
+
     /// Returns the findings that prevent `plan` and `apply`.
     #[must_use]
     pub fn errors(&self) -> Problems {
@@ -111,7 +120,7 @@ struct Allowances<'c> {
 impl<'c> Allowances<'c> {
     fn of(cluster: &'c Cluster) -> Self {
         let everywhere = cluster.allowed().iter().map(|allowance| (None, allowance));
-        let on_hosts = cluster.hosts().iter().flat_map(|host| {
+        let on_hosts = cluster.hosts_and_pools().iter().flat_map(|host| {
             let name = host.name();
             host.allowed().iter().map(move |allowance| (Some(name), allowance))
         });
@@ -147,13 +156,9 @@ impl<'c> Allowances<'c> {
     /// Returns a finding for each `.allow(…)` that suppressed nothing. An `.allow(…)` on a group of hosts counts as
     /// used if it suppressed a finding on any of them.
     fn unused_allowance_findings(&self) -> Vec<Finding> {
-        let is_used = |allowance: &Allowance| {
-            let used = |index: &usize| self.all[*index].1;
-            self.used
-                .iter()
-                .map(used)
-                .any(|other| other.at == allowance.at && ptr::eq(other.lint, allowance.lint))
-        };
+        let key = |allowance: &Allowance| (ptr::from_ref(allowance.lint), allowance.at.clone());
+        let used: BTreeSet<_> = self.used.iter().map(|index| key(self.all[*index].1)).collect();
+        let is_used = |allowance: &Allowance| used.contains(&key(allowance));
         let mut findings = Vec::<Finding>::new();
         for (_, allowance) in self.all.iter().filter(|(_, allowance)| !is_used(allowance)) {
             let message = format!(

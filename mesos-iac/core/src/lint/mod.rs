@@ -34,6 +34,8 @@
 //! mesos_iac::lint_rule!(motd => [&MOTD_TOO_LONG]);
 //! ```
 
+#[cfg(feature = "controller")]
+pub(crate) mod chunks;
 mod context;
 mod findings;
 pub(crate) mod rules;

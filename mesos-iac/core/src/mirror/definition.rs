@@ -181,7 +181,7 @@ impl Mirror {
     fn package_origin<'w>(&self, cx: &Cx<'w>, format: PackageFormat) -> Result<PackageOrigin<'w>> {
         let mut servers = cx.endpoints::<MirrorEndpoint>();
         servers.retain(|(_, MirrorEndpoint(server))| server.mirrors.iter().any(|mirror| mirror.name == self.name));
-        if servers.iter().any(|(host, _)| host.name() == cx.name()) {
+        if servers.iter().any(|(host, _)| *host == cx.host()) {
             return Ok(PackageOrigin::Serving);
         }
         if let Some(url) = &self.url {

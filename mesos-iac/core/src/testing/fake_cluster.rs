@@ -35,18 +35,19 @@ pub struct FakeCluster {
 }
 
 impl FakeCluster {
-    /// Creates a [`FakeHost`] for each host of a cluster, without applying anything.
+    /// Creates a [`FakeHost`] for each host of a cluster, without applying anything. A pool gets one member,
+    /// which has the name of the pool.
     ///
     /// # Errors
     /// The cluster does not compile.
     pub fn new(cluster: &Cluster) -> Result<Self, Problems> {
-        let compiled = cluster.compile()?;
+        let compiled = cluster.compile()?.with_pools_as_hosts();
         let hosts = compiled
             .hosts
             .iter()
             .map(|host| (host.name().clone(), create_host(&compiled, host)));
         Ok(Self {
-            cluster: cluster.clone(),
+            cluster: cluster.clone().with_pools_as_hosts(),
             hosts: hosts.collect(),
             compiled,
             limit: None,
@@ -63,8 +64,8 @@ impl FakeCluster {
     /// # Errors
     /// The cluster does not compile.
     pub fn redefine(&mut self, cluster: &Cluster) -> Result<&mut Self, Problems> {
-        self.compiled = cluster.compile()?;
-        self.cluster = cluster.clone();
+        self.compiled = cluster.compile()?.with_pools_as_hosts();
+        self.cluster = cluster.clone().with_pools_as_hosts();
         for host in &self.compiled.hosts {
             self.hosts
                 .entry(host.name().clone())

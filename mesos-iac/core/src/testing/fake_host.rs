@@ -155,7 +155,7 @@ pub(super) fn with_placeholder_secret(system: FakeSystem, secret: SecretSource) 
 /// lists the causes by host.
 pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeSystem) -> Result<(), String> {
     let mut fake = FakeCluster::new(cluster).map_err(|problems| problems.to_string())?;
-    if cluster.hosts().is_empty() {
+    if cluster.hosts_and_pools().is_empty() {
         return Ok(());
     }
     let mut offenders = fake.prepare("*", prepare).apply().failures();

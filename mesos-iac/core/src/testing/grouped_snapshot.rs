@@ -17,12 +17,16 @@ use std::fmt::Write as _;
 /// changes only the headings of its sections, and adds the resources that no other host has.
 #[must_use]
 pub fn grouped_snapshot_text(compiled: &Compiled) -> String {
-    let names = |hosts: &[usize]| fold_names(hosts.iter().map(|host| compiled.hosts[*host].name()));
-    let cluster = compiled.hosts.first().map_or("", |host| &host.catalog.cluster);
+    let all: Vec<&CompiledHost> = compiled.hosts_and_pools().collect();
+    let names = |hosts: &[usize]| fold_names(hosts.iter().map(|host| all[*host].name()));
+    let cluster = all.first().map_or("", |host| &host.catalog.cluster);
     let mut text = format!("cluster {cluster}\n");
     for host in &compiled.hosts {
         let address = host.catalog.declared.address.map(|address| format!(" at {address}"));
         let _infallible = writeln!(text, "host {}{}", host.name(), address.unwrap_or_default());
+    }
+    for pool in &compiled.pools {
+        let _infallible = writeln!(text, "pool {}", pool.name());
     }
     for (Section { hosts, .. }, blocks) in group_by_hosts(compiled) {
         let _infallible = write!(text, "\n======== {} ========\n", names(&hosts));
@@ -55,7 +59,7 @@ struct Section {
 /// Returns each distinct block once, in the section of the hosts that have it.
 fn group_by_hosts(compiled: &Compiled) -> BTreeMap<Section, Vec<Block>> {
     let mut hosts_by_block = BTreeMap::<Block, Vec<usize>>::new();
-    for (index, host) in compiled.hosts.iter().enumerate() {
+    for (index, host) in compiled.hosts_and_pools().enumerate() {
         let resources = describe_resources(compiled, host).into_iter().map(Block::Resource);
         for block in describe_host(host)
             .map(Block::Property)

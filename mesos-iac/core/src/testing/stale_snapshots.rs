@@ -73,7 +73,7 @@ impl AssertionPlace {
 fn find_stale_snapshots(name: &str, cluster: &str, compiled: &Compiled, place: &AssertionPlace) -> Vec<PathBuf> {
     let settings = insta::Settings::clone_current();
     let (prefix, suffix) = place.file_name_parts(name, &settings);
-    let hosts: HashSet<&str> = compiled.hosts.iter().map(|host| host.name().as_str()).collect();
+    let hosts: HashSet<&str> = compiled.hosts_and_pools().map(|host| host.name().as_str()).collect();
     let is_stale = |path: &PathBuf| {
         let file_name = path.file_name().and_then(|name| name.to_str());
         let host = file_name.and_then(|name| name.strip_prefix(&prefix)?.strip_suffix(&suffix));
@@ -96,7 +96,7 @@ fn find_stale_snapshots(name: &str, cluster: &str, compiled: &Compiled, place: &
 /// Deletes the snapshots of removed hosts if `INSTA_UPDATE` allows updates in place. Returns an error message if any
 /// such snapshot remains.
 pub(super) fn remove_stale_snapshots(name: &str, compiled: &Compiled, place: &AssertionPlace) -> Option<String> {
-    let cluster = &compiled.hosts.first()?.catalog.cluster;
+    let cluster = &compiled.hosts_and_pools().next()?.catalog.cluster;
     let mut stale = find_stale_snapshots(name, cluster, compiled, place);
     if std::env::var("INSTA_UPDATE").is_ok_and(|mode| ["always", "1", "force"].contains(&mode.as_str())) {
         stale.retain(|path| fs::remove_file(path).is_err());

@@ -1,9 +1,10 @@
 use super::read::mesos::{Daemon, read_mesos};
-use super::{add_host_locations, finding};
+use super::{finding, has_several_machines};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
-use crate::words::fold_names;
-use std::collections::{BTreeMap, HashMap};
+use crate::model::Host;
+use crate::words::{Location, fold_names};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 lints! {
     LOOPBACK_ADDRESS = Error "loopback-address": "a Mesos daemon uses a loopback address that other hosts cannot reach";
@@ -14,7 +15,7 @@ lints! {
 lint_rule!(check_addresses => [&LOOPBACK_ADDRESS, &FOREIGN_ADDRESS, &ADDRESS_TWICE]);
 
 fn check_addresses(cx: &LintCx<'_>) {
-    if cx.hosts().len() < 2 {
+    if !has_several_machines(cx) {
         return;
     }
     check_duplicate_addresses(cx);
@@ -65,9 +66,10 @@ fn is_loopback(address: &str) -> bool {
 }
 
 fn check_duplicate_addresses(cx: &LintCx<'_>) {
-    let mut owners: BTreeMap<&str, Vec<&LintHost<'_>>> = BTreeMap::new();
-    for host in cx.hosts() {
-        if let Ok(address) = host.view().addr() {
+    let mut owners: BTreeMap<&str, Vec<&Host>> = BTreeMap::new();
+    // In a large cluster, `cx.hosts()` may be only one chunk.
+    for host in cx.cluster().hosts() {
+        if let Some(address) = host.address() {
             owners.entry(address).or_default().push(host);
         }
     }
@@ -81,7 +83,12 @@ fn check_duplicate_addresses(cx: &LintCx<'_>) {
                 "give each host its own address with `.addr(…)`; if you connect to a host at a different address, set \
                  that address with `.connect(…)`",
             );
-            cx.report(add_host_locations(finding, hosts));
+            let places: BTreeSet<&Location> = hosts.into_iter().map(Host::declared_at).collect();
+            cx.report(
+                places
+                    .into_iter()
+                    .fold(finding, |finding, at| finding.at("hosts declared", at.clone())),
+            );
         }
     }
 }

@@ -163,7 +163,7 @@ fn check_updates(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: &MesosDaemonConfi
     let retired = cx
         .hosts()
         .iter()
-        .filter(|_| is_master)
+        .take_while(|_| is_master)
         .flat_map(LintHost::endpoints::<RetiredAgent>);
     let retired: Vec<_> = retired.filter(is_own).collect();
     let drains = is_master && (drains || retired.iter().any(|agent| agent.drains));

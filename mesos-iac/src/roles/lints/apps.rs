@@ -14,8 +14,11 @@ fn check_app_updates(cx: &LintCx<'_>) {
     let mut agents: Vec<AgentView> = Vec::new();
     for host in cx.hosts() {
         let from_role = host.endpoints::<MesosAgentAt>();
-        agents.extend(from_role.map(|agent| AgentView::from_role(host.name().as_str(), agent)));
-        agents.extend(host.endpoints::<AgentView>().cloned());
+        agents.extend(from_role.map(|agent| AgentView::from_role(&host.view(), agent)));
+        agents.extend(
+            host.endpoints::<AgentView>()
+                .map(|agent| agent.clone().exposed_by(&host.view())),
+        );
     }
     for app in find_stuck_apps(cx.cluster(), &agents) {
         let message = format!(

@@ -91,7 +91,7 @@ pub use zookeeper_values::*;
 pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNDRAINED_AGENT};
 pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIFFERS};
 
-use crate::lint::{Finding, Lint, LintHost};
+use crate::lint::{Finding, Lint, LintCx, LintHost};
 use crate::words::{Location, ResourceId};
 use mesos_iac_core::internal::PackageDirectories;
 use std::collections::BTreeSet;
@@ -130,4 +130,9 @@ fn add_host_locations<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Ite
     locations.into_iter().fold(finding, |finding, location| {
         finding.at("hosts declared", location.clone())
     })
+}
+
+/// Returns whether daemons may have to reach each other over the network.
+fn has_several_machines(cx: &LintCx<'_>) -> bool {
+    cx.hosts().len() > 1 || cx.hosts().iter().any(|host| host.view().pool_limit() > Some(1))
 }

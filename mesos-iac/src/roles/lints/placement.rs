@@ -68,7 +68,7 @@ fn read_offer(host: &LintHost<'_>, endpoint: &MesosAgentAt) -> Option<Offer> {
     let containerizers = text("containerizers", "mesos")?;
     let has = |name| containerizers.split(',').any(|own| own == name || own == "external");
     Some(Offer {
-        view: AgentView::from_role(host.name().as_str(), endpoint),
+        view: AgentView::from_role(&host.view(), endpoint),
         has_docker: has("docker"),
         has_mesos: has("mesos"),
         has_images: agent.get("image_providers").is_some(),

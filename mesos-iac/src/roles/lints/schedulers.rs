@@ -1,7 +1,6 @@
 //! Lints that check whether the Mesos masters can connect to schedulers such as Marathon. A scheduler advertises its
 //! address to the masters, which then open connections to that address.
 
-use super::finding;
 use super::read::commands::read_commands;
 use super::read::firewall::Firewall;
 use super::read::listeners::read_listeners;
@@ -9,6 +8,7 @@ use super::read::marathon::read_marathon;
 use super::read::mesos::{Daemon, read_mesos};
 use super::read::release;
 use super::read::shell::parse_variables;
+use super::{finding, has_several_machines};
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -25,7 +25,7 @@ lint_rule!(check_scheduler_reachability => [&LOOPBACK_HOST_NAME, &FIREWALL_BLOCK
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
 fn check_scheduler_reachability(cx: &LintCx<'_>) {
-    if cx.hosts().len() < 2 {
+    if !has_several_machines(cx) {
         return;
     }
     for host in cx.hosts() {

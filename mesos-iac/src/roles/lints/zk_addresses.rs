@@ -4,7 +4,7 @@ use super::read::marathon::{MarathonConfig, read_marathon};
 use super::read::mesos::{Daemon, FlagChannel, Setting, read_mesos};
 use super::read::zk_url::{self, ZkUrl};
 use super::read::{release, zoo_cfg};
-use super::{add_host_locations, finding};
+use super::{add_host_locations, finding, has_several_machines};
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -360,7 +360,7 @@ fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_,
         // on that default only if the definition installs the package. Otherwise the address on the host is unknown.
         let is_declared =
             client.setting.id.is_some() || release::find_installed_package(client.host, &["mesos"]).is_some();
-        if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
+        if client.url.is_loopback() && is_declared && has_several_machines(cx) && !has_zookeeper(client.host) {
             let message = format!(
                 "{} looks for ZooKeeper on its own host, which has none (set by {})",
                 client.name, client.setting.source

@@ -11,8 +11,8 @@ use crate::kinds::mesos_agent::{MesosAgentIdentityBuilder, MesosAgentPreconditio
 use crate::kinds::mesos_api::Masters;
 use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
 use crate::model::{
-    Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown,
-    MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder,
+    Code, Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown,
+    MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
 };
 use crate::roles::Version;
 use crate::roles::common::check_flags;
@@ -105,7 +105,7 @@ pub enum AgentAddress {
     /// Uses the address that the cluster definition declares for the host.
     Declared,
     /// Uses the first global IPv4 address of the interfaces that match this pattern, such as `eno*`. The host
-    /// determines the address each time the agent starts. This is useful for hosts with DHCP.
+    /// determines the address each time the agent starts. This is useful for hosts with DHCP, and required in a pool.
     OfInterface(String),
 }
 
@@ -116,7 +116,7 @@ pub struct MesosAgentAt {
     pub attributes: Attributes,
     /// Resources that the definition sets explicitly. The agent detects the remaining resources itself.
     pub resources: Resources,
-    /// Host name that the agent registers with.
+    /// Host name that the agent registers with. For a pool, this is the name of the pool.
     pub hostname: String,
     /// Port that the agent listens on.
     pub port: u16,
@@ -378,9 +378,15 @@ impl MesosAgent {
 
     /// Returns the name under which other roles know the agent. A host that detects its address needs no declared one.
     fn hostname<'h>(&self, host: &HostView<'h>) -> Result<&'h str> {
-        match self.address {
-            AgentAddress::Declared => host.addr(),
-            AgentAddress::OfInterface(_) => Ok(host.addr().unwrap_or(host.name().as_str())),
+        match (&self.address, host.pool_name()) {
+            (AgentAddress::Declared, None) => host.addr(),
+            (AgentAddress::Declared, Some(_)) => {
+                let problem = Problem::new(Code::InvalidInPool, "the members of a pool have no declared address");
+                let hint = "let each member detect it: `.address(AgentAddress::OfInterface(\"eth*\".into()))`";
+                Err(Problems::from(problem.hint(hint)).into())
+            }
+            (AgentAddress::OfInterface(_), None) => Ok(host.addr().unwrap_or(host.name().as_str())),
+            (AgentAddress::OfInterface(_), Some(pool)) => Ok(pool.as_str()),
         }
     }
 

@@ -9,6 +9,7 @@ pub struct Placement {
     /// Hosts whose agents satisfy all constraints.
     pub fits: Vec<String>,
     /// Hosts that could not be checked, because a constraint uses regular expression features that only Java supports.
+    /// Also lists the pools for which a constraint compares host names.
     pub not_checked: Vec<String>,
     /// Agent that violates the fewest constraints, for use in error messages. `None` unless every agent is known to
     /// violate a constraint.
@@ -98,7 +99,10 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
             .iter()
             .filter_map(|agent| agent.field(constraint.field()))
             .collect();
-        let values = values.len() as u64;
+        let pools = candidates
+            .iter()
+            .filter(|agent| agent.differs_between_members(constraint.field()));
+        let values = values.len() as u64 + pools.map(|pool| pool.agent_count() - 1).sum::<u64>();
         let number = || constraint.value().and_then(|value| value.parse::<u64>().ok());
         let per_value = match constraint.operator() {
             Operator::Unique => Some(1),
@@ -140,6 +144,11 @@ fn evaluate_constraint(constraint: &Constraint, agent: &AgentView) -> Evaluation
         false => Evaluation::Violated(reason),
     };
     match (operator, constraint.value()) {
+        (Operator::Cluster | Operator::Is | Operator::Like | Operator::Unlike, Some(_))
+            if agent.differs_between_members(field) =>
+        {
+            Evaluation::NotChecked
+        }
         (Operator::Cluster, Some(value)) if !value.is_empty() => {
             result(actual == value, format!("{field} is `{actual}`, not `{value}`"))
         }

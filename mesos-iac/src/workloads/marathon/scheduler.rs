@@ -255,16 +255,20 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
             }
         }
     }
+    let counts: BTreeMap<&str, u64> = agents
+        .iter()
+        .map(|agent| (agent.host.as_str(), agent.agent_count()))
+        .collect();
     let problem = |(port, users): (u16, Vec<(&App, BTreeSet<&str>)>)| {
         let hosts: BTreeSet<&str> = users.iter().flat_map(|(_, hosts)| hosts).copied().collect();
         let instances: u64 = users.iter().map(|(app, _)| u64::from(app.instances.unwrap_or(1))).sum();
-        let (last, _) = users.last().filter(|_| instances > hosts.len() as u64)?;
+        let room: u64 = hosts.iter().filter_map(|host| counts.get(host)).sum();
+        let (last, _) = users.last().filter(|_| instances > room)?;
         let names: Vec<String> = users.iter().map(|(app, _)| format!("`{}`", app.id)).collect();
         let message = format!(
-            "port {port} is used by {instances} instances of {}, but only {} declared Mesos agents can run them, one \
-             instance on each",
-            names.join(" and "),
-            hosts.len()
+            "port {port} is used by {instances} instances of {}, but only {room} declared Mesos agents can run them, \
+             one instance on each",
+            names.join(" and ")
         );
         let problem = Problem::new(Code::UnplaceableWorkload, message).at("declared", last.location.clone());
         Some(problem.hint(

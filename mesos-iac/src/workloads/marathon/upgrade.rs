@@ -43,7 +43,7 @@ fn to_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
     let placement = placement(&app.constraints, agents);
     let is_occupied = |port: &u16| {
         let hosts = candidate_agents(&placement, agents).filter(|agent| may_offer_port(agent, *port));
-        (1..=instances as usize).contains(&hosts.count())
+        (1..=u64::from(instances)).contains(&hosts.map(AgentView::agent_count).sum::<u64>())
     };
     Some(StuckApp {
         id: app.id.clone(),

@@ -22,7 +22,7 @@ pub(in crate::cli) fn check(session: &Session<'_>, deny_warnings: bool) -> Resul
     let (errors, warnings) = (session.findings.errors(), session.findings.warnings());
     match session.terminal.format {
         Format::Json => {
-            let value = json!({
+            let mut value = json!({
                 "cluster": session.cluster.name(),
                 "hosts": session.compiled.hosts.len(),
                 "resources": resource_count(session),
@@ -31,6 +31,9 @@ pub(in crate::cli) fn check(session: &Session<'_>, deny_warnings: bool) -> Resul
                 "warnings": warnings,
                 "allowed": session.findings.allowed.iter().map(allowed_finding_to_json).collect::<Vec<_>>(),
             });
+            if !session.compiled.pools.is_empty() {
+                value["pools"] = json!(session.compiled.pools.len());
+            }
             writeln!(std::io::stdout().lock(), "{value}")?;
         }
         Format::Human => print_findings(session, &errors, &warnings)?,
@@ -50,7 +53,7 @@ pub(in crate::cli) fn print_compile_errors(problems: &Problems) -> Result<ExitCo
 }
 
 fn resource_count(session: &Session<'_>) -> usize {
-    let hosts = session.compiled.hosts.iter();
+    let hosts = session.compiled.hosts_and_pools();
     hosts.map(|host| host.catalog.resources().count()).sum()
 }
 
@@ -85,6 +88,9 @@ fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems)
         count(session.compiled.hosts.len(), "host"),
         count(resource_count(session), "resource"),
     ];
+    if !session.compiled.pools.is_empty() {
+        summary.insert(1, count(session.compiled.pools.len(), "pool"));
+    }
     // Show the number of workloads only if there are any, because most definitions have none.
     if workload_count(session) > 0 {
         summary.push(count(workload_count(session), "workload"));

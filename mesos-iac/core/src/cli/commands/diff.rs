@@ -2,11 +2,12 @@ use crate::cli::args::{ExitCodeArguments, Format, GlobalArguments, Selection};
 use crate::cli::error::CliError;
 use crate::cli::exit_code;
 use crate::cli::revision::RevisionProgram;
-use crate::cli::selection::select_compiled_hosts;
+use crate::cli::selection::{select_compiled_hosts, with_pools_as_hosts};
 use crate::cli::session::Session;
 use crate::compare::{Comparison, StoredDefinition, compare};
 use crate::converge::Event;
 use crate::fleet::FleetEvent;
+use crate::plan::Plan;
 use crate::report::{FleetResults, Language, Review};
 use crate::words::{fold_names, join_list};
 use serde_json::json;
@@ -97,7 +98,10 @@ pub(in crate::cli) fn diff<'e>(
 ) -> Result<ExitCode, CliError> {
     global.format.reject_json_if(arguments.language != Language::Text)?;
     let store = || -> Result<_, CliError> {
-        let session = compile()?;
+        let mut session = compile()?;
+        // The members of a pool are unknown, so their batches cannot be predicted.
+        session.compiled.pool_updates.clear();
+        let session = with_pools_as_hosts(session);
         Ok((
             StoredDefinition::new(session.cluster.name(), &session.compiled)?,
             session,
@@ -225,6 +229,15 @@ fn print(session: &Session<'_>, mut comparison: Comparison, base: &str, language
             .old_cluster
             .map(|name| format!("the cluster was named {name}, so `apply` needs `--adopt`")),
     );
+    for pool in session.cluster.pools() {
+        let mut plans = comparison.plans.iter();
+        if plans.any(|(name, plan)| name == pool.name() && *plan != Plan::default()) {
+            notes.push(format!(
+                "{} is a pool: `publish` changes each of its members",
+                pool.name()
+            ));
+        }
+    }
     for (scheduler, plan) in comparison.workloads {
         let name = scheduler
             .to_lowercase()

@@ -20,7 +20,7 @@ pub(super) struct ScopedValue {
 /// Explains the value of an attribute. Lists the effective value first, followed by the values that it overrides.
 pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec) -> Explanation {
     let values = values_by_scope(cluster, host, spec);
-    let name = cluster.hosts()[host].name();
+    let name = cluster.hosts_and_pools()[host].name();
     let effective = effective_value(&values).unwrap_or_else(|| "not set, no default".to_owned());
     let mut lines = vec![format!("{} on {name}: {effective}", spec.name)];
     let width = |of: fn(&ScopedValue) -> String| values.iter().map(|one| of(one).chars().count()).max().unwrap_or(0);

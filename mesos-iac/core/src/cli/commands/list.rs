@@ -1,6 +1,6 @@
 use crate::cli::args::{Format, HostArgument, Selection};
 use crate::cli::error::CliError;
-use crate::cli::selection::{matching_hosts, select_compiled_hosts};
+use crate::cli::selection::{matching_hosts_and_pools, select_compiled_hosts};
 use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
 use crate::compile::CompiledHost;
@@ -45,7 +45,7 @@ pub(in crate::cli) fn list_attributes(
     all: bool,
     selection: &Selection,
 ) -> Result<ExitCode, CliError> {
-    matching_hosts(cluster, selection.limit.as_deref())?;
+    matching_hosts_and_pools(cluster, selection.limit.as_deref())?;
     table::write(terminal, &attribute_rows(cluster, all))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -84,7 +84,7 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             .iter()
             .map(|role| short_role_name(&role.role).to_owned())
             .collect();
-        Some(Row(vec![
+        let mut cells = vec![
             ("host", Cell::text(host.name())),
             ("address", Cell::optional_text(host.address())),
             ("appliance", Cell::optional_text(host.appliance_name())),
@@ -93,7 +93,12 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("resources", Cell::Number(compiled.catalog.resources().count())),
             ("environment", Cell::optional_text(host.environment_name())),
             ("groups", Cell::List(host.groups().map(str::to_owned).collect())),
-        ]))
+        ];
+        if !session.cluster.pools().is_empty() {
+            let limit = host.pool_limit.map(|limit| Cell::Number(limit as usize));
+            cells.push(("pool limit", limit.unwrap_or(Cell::Nothing)));
+        }
+        Some(Row(cells))
     };
     hosts.iter().filter_map(row).collect()
 }

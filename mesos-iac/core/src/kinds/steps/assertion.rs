@@ -89,7 +89,7 @@ impl Declare for AssertionBuilder {
             )));
         }
         let describe = |condition: Expression| {
-            let description = condition.describe(host.name());
+            let description = condition.describe(host.label());
             (condition, description)
         };
         let render = |mut guard: Guard| {

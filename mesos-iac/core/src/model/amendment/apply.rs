@@ -4,6 +4,7 @@ use super::Adjustment;
 use super::methods::{Action, Amendable, Amendment, AnyBuilder};
 use crate::kinds::Edit;
 use crate::model::define::declare::Links;
+use crate::model::define::member_data::rejecting_member_data;
 use crate::model::{
     Add, Anchor, Code, Cx, Draft, Error, HostView, Parts, Problem, Problems, Resource, Result, RoleInstance,
     catch_panic, short_role_name, short_type_name,
@@ -150,7 +151,7 @@ impl Cx<'_> {
 
     fn record_amendment_failure(&mut self, error: Error, at: &Location) {
         self.drafts.has_failed = true;
-        let place = |problem: Problem| problem.on(self.host.name()).at("amended", at.clone());
+        let place = |problem: Problem| problem.on(self.host.label()).at("amended", at.clone());
         self.problems.extend(error.into_problems(None).into_iter().map(place));
     }
 
@@ -316,7 +317,7 @@ impl Cx<'_> {
         };
         let overridden: Vec<bool> = edits.iter().enumerate().map(is_overridden).collect();
         for (one, _) in edits.iter().zip(overridden).filter(|(_, is_overridden)| !is_overridden) {
-            if let Err(error) = self.declare_amending_edit(one) {
+            if let Err(error) = rejecting_member_data(|| self.declare_amending_edit(one)) {
                 self.record_amendment_failure(error, one.at());
             }
         }

@@ -2,6 +2,7 @@
 
 use crate::kinds::Edit;
 use crate::model::define::declare::Links;
+use crate::model::define::pool::Pool;
 use crate::model::{
     Appliance, AttributeGroup, ClusterBuilder, Declare, Declared, Error, Host, HostView, Hosts, IncludeCx, Resource,
     Result,
@@ -270,6 +271,12 @@ amendment_methods!(Host, (mut self) -> Self, |amendment| {
 amendment_methods!(Hosts, (mut self) -> Self, |amendment| {
     for host in &mut self.hosts {
         host.settings.amendments.push(amendment.clone());
+    }
+    self
+});
+amendment_methods!(Pool, (mut self) -> Self, |amendment| {
+    if let Some(pool) = self.0.hosts.first_mut() {
+        pool.settings.amendments.push(amendment);
     }
     self
 });

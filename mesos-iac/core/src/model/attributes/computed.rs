@@ -3,6 +3,7 @@
 //! A [`HostView`] is `Copy`, so it cannot carry the chain of attributes that are being computed. The chain is in a
 //! thread-local variable instead.
 
+use crate::model::define::member_data::rejecting_member_data;
 use crate::model::{AttributeValue, Code, HostView, Key, Problem, Problems, Result, Value};
 use std::cell::RefCell;
 use std::fmt;
@@ -99,7 +100,7 @@ pub(in crate::model) fn compute_default<T>(
     }
     CHAIN.with_borrow_mut(|chain| chain.push(Frame { key, reads: Vec::new() }));
     let _guard = FrameGuard;
-    let result = compute();
+    let result = rejecting_member_data(compute);
     let reads = CHAIN.with_borrow_mut(|chain| chain.last_mut().map(|frame| std::mem::take(&mut frame.reads)));
     (result, reads.unwrap_or_default())
 }
@@ -113,5 +114,5 @@ fn cycle_problem(host: &HostView<'_>, cycle: &[&str]) -> Problem {
         "set one of these attributes, for example with `--set {}=VALUE`",
         cycle[0]
     );
-    problem.on(host.name()).hint(hint)
+    problem.on(host.label()).hint(hint)
 }

@@ -99,7 +99,7 @@ impl Predicate for FactPredicate {
             crate::model::Error::message(format!(
                 "cannot evaluate `{}` for {}: the host declares no {fact}",
                 self.describe(),
-                host.name()
+                host.label()
             ))
         };
         match self {

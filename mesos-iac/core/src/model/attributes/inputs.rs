@@ -168,12 +168,19 @@ impl Cluster {
         }
         let hosts = by_name
             .get(&input.pattern)
-            .map_or_else(|| pattern.select(self), |index| Ok(vec![*index]));
+            .map_or_else(|| pattern.select_with_pools(self), |index| Ok(vec![*index]));
         let hosts = hosts.unwrap_or_else(|error| {
             problems.push(error.into_problem(&format!("{origin}: "), &self.hosts));
             Vec::new()
         });
-        let matched = hosts.len();
+        let matched = hosts.iter().filter(|index| !self.hosts[**index].is_pool()).count();
+        if matched == 0
+            && !hosts.is_empty()
+            && let Some((field, _)) = section_fields(input).find(|(field, _)| !field.starts_with("set."))
+        {
+            let message = format!("{origin}: `{pattern}` matches only pools, which have no `{field}`");
+            problems.push(Problem::new(Code::InvalidInPool, message).hint("set only attributes in this section"));
+        }
         if matched > 1 && input.address.is_some() {
             let message = format!("{origin}: `{pattern}` matches {matched} hosts, but an address belongs to one host");
             problems.push(
@@ -277,7 +284,9 @@ fn apply_sections(host: &mut Host, sections: Vec<&HostSection<'_>>, problems: &m
         }
     }
     for section in others.iter().chain(&own) {
-        host.override_connection(section.input);
+        if !host.is_pool() {
+            host.override_connection(section.input);
+        }
         for assignment in &section.assignments {
             host.inputs.push(assignment.clone());
         }

@@ -1,4 +1,5 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
+use super::pool::Pool;
 use crate::model::{
     Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, FactsFile, IntoValue,
     Inventory, Key, Lint, Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest,
@@ -19,7 +20,10 @@ pub struct Cluster {
     environments: BTreeMap<String, AttributeGroup>,
     separates_environments: bool,
     systems: BTreeMap<String, AttributeGroup>,
+    /// The named hosts, followed by the pools.
     pub(crate) hosts: Vec<Host>,
+    /// Number of the first items of `hosts` that count as hosts.
+    host_count: usize,
     pub(crate) keys: BTreeMap<String, AttributeSpec>,
     pub(in crate::model) inputs: crate::model::Assignments,
     pub(crate) import_warnings: Problems,
@@ -51,6 +55,7 @@ pub struct ClusterBuilder {
     separates_environments: bool,
     systems: Vec<AttributeGroup>,
     hosts: Vec<Host>,
+    pools: Vec<Host>,
     allowed: Vec<Allowance>,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
@@ -88,6 +93,7 @@ impl Cluster {
             separates_environments: false,
             systems: Vec::new(),
             hosts: Vec::new(),
+            pools: Vec::new(),
             allowed: Vec::new(),
             workloads: Vec::new(),
             #[cfg(feature = "controller")]
@@ -109,14 +115,30 @@ impl Cluster {
         self.precedence
     }
 
-    /// Returns the hosts in order of declaration.
+    /// Returns the hosts in order of declaration. Pools are not among them.
     pub fn hosts(&self) -> &[Host] {
+        &self.hosts[..self.host_count]
+    }
+
+    pub(crate) fn pools(&self) -> &[Host] {
+        &self.hosts[self.hosts.partition_point(|host| !host.is_pool())..]
+    }
+
+    /// Returns the named hosts, followed by the pools. The index of a `HostView` refers to this list.
+    pub(crate) fn hosts_and_pools(&self) -> &[Host] {
         &self.hosts
+    }
+
+    /// Lists each pool as one host. The result must be neither compiled nor used for connections.
+    #[cfg(any(feature = "controller", feature = "testing"))]
+    pub(crate) fn with_pools_as_hosts(mut self) -> Self {
+        self.host_count = self.hosts.len();
+        self
     }
 
     #[cfg(feature = "controller")]
     pub(crate) fn hosts_mut(&mut self) -> &mut [Host] {
-        &mut self.hosts
+        &mut self.hosts[..self.host_count]
     }
 
     /// Returns the names of the appliances (the named types of hosts), sorted.
@@ -160,6 +182,9 @@ impl Cluster {
 
     /// Returns whether the host at index `other` is visible to roles on the host at index `from`.
     pub(in crate::model) fn is_visible(&self, from: usize, other: usize) -> bool {
+        if self.hosts[other].is_pool() {
+            return false;
+        }
         let [from, other] = [from, other].map(|index| self.hosts[index].environment_name());
         !self.separates_environments || from.is_none() || other.is_none() || from == other
     }
@@ -293,7 +318,7 @@ impl Cluster {
     /// Returns the index of a host in [`Cluster::hosts`].
     #[must_use]
     pub fn host_index(&self, name: &str) -> Option<usize> {
-        self.hosts.iter().position(|host| host.name().as_str() == name)
+        self.hosts().iter().position(|host| host.name().as_str() == name)
     }
 }
 
@@ -483,6 +508,12 @@ impl ClusterBuilder {
         self
     }
 
+    /// Adds a pool. It gets the roles and attributes of the cluster, but `hosts_matching` and `hosts_in` skip it.
+    pub fn pool(mut self, pool: Pool) -> Self {
+        self.pools.extend(pool.into_host(&mut self.problems));
+        self
+    }
+
     /// Applies the closure `change` to each previously declared host that matches the pattern. It is an error if no
     /// host matches.
     ///
@@ -544,7 +575,9 @@ impl ClusterBuilder {
         Ok(problems.into_result(cluster)?)
     }
 
-    fn assemble(self) -> (Cluster, Problems) {
+    fn assemble(mut self) -> (Cluster, Problems) {
+        let host_count = self.hosts.len();
+        self.hosts.append(&mut self.pools);
         let mut problems = self.problems;
         // The cluster name becomes part of paths on the hosts, so validate it like a host name.
         if HostName::new(&self.name).is_err() {
@@ -613,6 +646,7 @@ impl ClusterBuilder {
             separates_environments: self.separates_environments,
             systems,
             hosts: self.hosts,
+            host_count,
             keys,
             inputs: crate::model::Assignments::new(),
             import_warnings: Problems::new(),
@@ -666,6 +700,7 @@ fn check_hosts(
                     .at("declared", first.clone())
                     .at("declared again", host.declared_at().clone())
                     .hint(match first == host.declared_at() {
+                        _ if host.is_pool() => "give the pool a name that no host and no other pool has",
                         true => "declare each host once; for overlapping groups of an inventory, use `.hosts_in(…)`",
                         false => "to change a host that is already declared, use `.hosts_matching(…)`",
                     }),

@@ -1,3 +1,4 @@
+use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::rolling_update::UpdateDrafts;
 use crate::model::{
     Add, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint, EndpointInstance, Error,
@@ -40,7 +41,7 @@ impl RoleInstance {
     /// Runs `call` on the role. If the role panics, catches the panic and returns it as an error in the cluster
     /// definition.
     pub(crate) fn call_catching_panics(&self, call: impl FnOnce(&dyn Declares) -> Result<()>) -> Result<()> {
-        let panicked = match catch_panic(|| call(self.role.behavior())) {
+        let panicked = match catch_panic(|| rejecting_member_data(|| call(self.role.behavior()))) {
             Ok(result) => return result,
             Err(panicked) => panicked,
         };
@@ -77,6 +78,9 @@ fn convert_to_problems(
 ) -> Problems {
     let mut all = Problems::new();
     for mut problem in error.into_problems(Some(role)) {
+        if problem.code == Code::InvalidInPool && problem.host.is_none() {
+            problem.message = format!("role {}: {}", short_role_name(role), problem.message);
+        }
         problem.host.get_or_insert_with(|| host.clone());
         problem.resource = problem.resource.or_else(|| resource.cloned());
         all.push(match problem.places.iter().any(|place| place.at == *at) {
@@ -162,10 +166,14 @@ impl<'w> ExposeCx<'w> {
     /// restarts.
     ///
     /// # Errors
-    /// The path, the command or an option of the observation is invalid.
+    /// The path, the command or an option of the observation is invalid, or the role belongs to a pool.
     #[track_caller]
     pub fn observe<T>(&mut self, observation: Observation<T>) -> Result<Observed<T>> {
         let at = Location::caller();
+        if self.host.host().is_pool() {
+            let hint = "export it from a named host; if only the member needs the value, observe it in `declare`";
+            return Err(invalid_in_pool("a pool cannot export a value", at, hint));
+        }
         let name = name_with_instance(self.role);
         let role = Dependency::Role {
             role: (self.role as &dyn Any).type_id(),
@@ -174,7 +182,7 @@ impl<'w> ExposeCx<'w> {
         };
         let (parts, value) = observation
             .build(&self.host, role)
-            .map_err(|error| convert_to_problems(error, name, self.host.name(), ("observed", &at), None))?;
+            .map_err(|error| convert_to_problems(error, name, self.host.label(), ("observed", &at), None))?;
         self.observations.push(Draft {
             is_exposed: true,
             ..Draft::new(parts, name, at)
@@ -346,7 +354,7 @@ impl<'w> Cx<'w> {
             self.stage = None;
             self.drafts.has_failed = true;
             self.problems
-                .extend(instance.error_to_problems(error, self.host.name()));
+                .extend(instance.error_to_problems(error, self.host.label()));
         }
         if let Ok(problems) = self.lookup_problems.get_mut().map(std::mem::take) {
             self.drafts.has_failed |= !problems.is_empty();
@@ -359,7 +367,7 @@ impl<'w> Cx<'w> {
         self.problems.extend(convert_to_problems(
             error,
             self.role,
-            self.host.name(),
+            self.host.label(),
             (label, &at),
             resource,
         ));
@@ -532,7 +540,7 @@ impl<'w> Cx<'w> {
         });
         let (parts, value) = observation
             .build(&self.host, earlier)
-            .map_err(|error| convert_to_problems(error, self.role, self.host.name(), ("observed", &at), None))?;
+            .map_err(|error| convert_to_problems(error, self.role, self.host.label(), ("observed", &at), None))?;
         self.push_draft::<()>(parts, at, "Observation");
         Ok(value)
     }
@@ -633,7 +641,7 @@ impl<'w> Cx<'w> {
     /// detected in the compiled catalog, write a [lint rule](crate::lint::Rule) instead: a rule finds the problem in
     /// the resources of every role, not only this one.
     pub fn report(&mut self, finding: Finding) {
-        let finding = finding.on(self.host.name());
+        let finding = finding.on(self.host.label());
         if !self.findings.contains(&finding) {
             self.findings.push(finding);
         }

@@ -404,7 +404,7 @@ impl<B: Declare> Declared<B> {
 }
 
 /// A resource with its dependencies and refreshes.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Parts {
     pub(crate) id: ResourceId,
     pub(crate) resource: Box<dyn Resource>,
@@ -616,7 +616,7 @@ pub struct Drafts {
 }
 
 /// A resource as a role declared it, before the catalog is compiled.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Draft {
     pub(crate) parts: Parts,
     pub(crate) at: Location,

@@ -72,6 +72,8 @@ pub(crate) struct UnappliedImport {
 pub struct Host {
     name: HostName,
     at: Location,
+    /// Maximum number of members, if this value represents a pool.
+    pub(crate) pool_limit: Option<u32>,
     address: Option<String>,
     connect: Option<String>,
     user: Option<String>,
@@ -139,6 +141,7 @@ impl Host {
         Self {
             name,
             at,
+            pool_limit: None,
             address: None,
             connect: None,
             user: None,
@@ -161,6 +164,10 @@ impl Host {
             unapplied_import: None,
             allowed: Vec::new(),
         }
+    }
+
+    pub(crate) const fn is_pool(&self) -> bool {
+        self.pool_limit.is_some()
     }
 
     /// Sets the host's own address: an IP address or a DNS name. Templates and other hosts use this address. The

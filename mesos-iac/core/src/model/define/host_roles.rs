@@ -44,7 +44,7 @@ impl<'w> HostRoles<'w> {
         if let Some(first) = known.find(|other| other.role.name() == instance.role.name() && other.name() == name) {
             if !first.role.equals(&*instance.role) {
                 let problem = unequal_roles_problem(first, instance);
-                self.problems.push(problem.on(self.host.name()));
+                self.problems.push(problem.on(self.host.label()));
             }
             return;
         }
@@ -63,7 +63,7 @@ impl<'w> HostRoles<'w> {
                 .and_then(|own| check_instance_name(&own).err()),
         };
         if let Some(message) = error {
-            let problem = Problem::new(Code::InvalidValue, message).on(self.host.name());
+            let problem = Problem::new(Code::InvalidValue, message).on(self.host.label());
             return self.problems.push(problem.at("assigned", instance.at.clone()));
         }
         self.open.push(instance.clone());
@@ -78,7 +78,7 @@ impl<'w> HostRoles<'w> {
             }
             Err(error) => self
                 .problems
-                .extend(instance.error_to_problems(error, self.host.name())),
+                .extend(instance.error_to_problems(error, self.host.label())),
         }
         self.instances.extend(self.open.pop());
     }

@@ -1,3 +1,4 @@
+use super::member_data::MemberData;
 use crate::model::attributes::computed;
 use crate::model::{
     Arch, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
@@ -28,13 +29,35 @@ impl<'w> HostView<'w> {
     }
 
     pub(crate) fn host(&self) -> &'w Host {
-        &self.cluster.hosts()[self.index]
+        &self.cluster.hosts_and_pools()[self.index]
     }
 
-    /// Returns the name of the host.
+    /// Returns the name of the host. The members of a pool have no names, so a role that calls this method for a pool
+    /// does not compile. Lints and schedulers get the name of the pool.
     #[must_use]
+    #[track_caller]
     pub fn name(&self) -> &'w HostName {
+        if self.host().is_pool() {
+            MemberData::Name.record_use(Some(Location::caller()));
+        }
+        self.label()
+    }
+
+    /// Returns the name of the host or of the pool, for messages and references.
+    pub(crate) fn label(&self) -> &'w HostName {
         self.host().name()
+    }
+
+    /// Returns the name of the pool, or `None` for a named host.
+    #[must_use]
+    pub fn pool_name(&self) -> Option<&'w HostName> {
+        self.host().is_pool().then(|| self.label())
+    }
+
+    /// Returns the maximum number of members of the pool, or `None` for a named host.
+    #[must_use]
+    pub fn pool_limit(&self) -> Option<u32> {
+        self.host().pool_limit
     }
 
     /// Returns the location of the host's declaration.
@@ -58,15 +81,18 @@ impl<'w> HostView<'w> {
     /// Returns the declared address of the host.
     ///
     /// # Errors
-    /// No address is declared.
+    /// No address is declared. A pool has none.
     #[track_caller]
     pub fn addr(&self) -> Result<&'w str> {
         // Get the caller's location outside the closure. Inside the closure, `Location::caller` would not return the
         // caller of this method.
         let at = Location::caller();
+        if self.host().is_pool() {
+            return Err(MemberData::Address.to_error(Some(at)));
+        }
         self.host().address().ok_or_else(|| {
             AttributeError::NoAddress {
-                host: self.name().clone(),
+                host: self.label().clone(),
                 at,
             }
             .into()
@@ -144,7 +170,7 @@ impl<'w> HostView<'w> {
         value.ok_or_else(|| {
             AttributeError::Unset {
                 key: key.name().to_owned(),
-                host: self.name().clone(),
+                host: self.label().clone(),
                 searched: format_searched_scopes(self.cluster.precedence()),
                 declared: self.cluster.attributes().get(key.name()).map(|spec| spec.at.clone()),
                 at,
@@ -206,7 +232,7 @@ impl<'w> HostView<'w> {
                 map.insert(name.to_owned(), value.into());
             }
         };
-        insert("name", Some(self.name().to_string()));
+        insert("name", (!self.host().is_pool()).then(|| self.label().to_string()));
         insert("address", self.host().address().map(ToOwned::to_owned));
         insert("appliance", self.appliance().map(ToOwned::to_owned));
         insert("os", self.os().map(|os| os.id.clone()));
@@ -219,14 +245,14 @@ impl<'w> HostView<'w> {
 
 impl fmt::Debug for HostView<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "HostView({})", self.name())
+        write!(f, "HostView({})", self.label())
     }
 }
 
 impl PartialEq for HostView<'_> {
     /// Returns whether both views show the same host.
     fn eq(&self, other: &Self) -> bool {
-        self.name() == other.name()
+        self.label() == other.label()
     }
 }
 

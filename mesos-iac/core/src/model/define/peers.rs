@@ -45,7 +45,11 @@ impl<'w> World<'w> {
             failed_exposes: Vec::new(),
             hosts_missing_roles: BTreeSet::new(),
             hosts_missing_endpoints: BTreeSet::new(),
-            incomplete_lookups: cluster.hosts().iter().map(|_| AtomicBool::new(false)).collect(),
+            incomplete_lookups: cluster
+                .hosts_and_pools()
+                .iter()
+                .map(|_| AtomicBool::new(false))
+                .collect(),
             found: Mutex::default(),
         }
     }
@@ -237,7 +241,7 @@ impl<'w> Cx<'w> {
                 short_role_name(first.role),
                 short_role_name(second.role)
             );
-            let problem = Problem::new(Code::FailedDeclaration, message).on(self.host.name());
+            let problem = Problem::new(Code::FailedDeclaration, message).on(self.host.label());
             let roles = self.world.roles[self.host.index()].iter();
             let exposing = roles.filter(|role| [first.role, second.role].contains(&role.name()));
             let problem = problem.at("used", Location::caller());
@@ -259,7 +263,7 @@ impl<'w> Cx<'w> {
             .collect()
     }
 
-    fn local_endpoints(&self) -> &[EndpointInstance] {
+    pub(crate) fn local_endpoints(&self) -> &[EndpointInstance] {
         // The endpoints are sorted by host.
         let (all, host) = (&self.world.endpoints, self.host.index());
         &all[all.partition_point(|one| one.host < host)..all.partition_point(|one| one.host <= host)]

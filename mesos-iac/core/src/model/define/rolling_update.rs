@@ -1,5 +1,6 @@
 //! The builder API with which roles declare rolling updates.
 
+use super::member_data::invalid_in_pool;
 use crate::model::run::updates::{CompiledHostCheck, UpdateSettings};
 use crate::model::{
     Add, Cx, Entry, Error, Gate, HostView, MaxDown, Probe, Result, Role, RoleInstance, Rollout, instance_of,
@@ -11,6 +12,7 @@ use std::any::{Any, TypeId, type_name};
 use std::fmt;
 use std::time::Duration;
 
+const NAMED_HOSTS_HINT: &str = "assign the role to named hosts, which `apply` updates";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_TIMEOUT_OR_PAUSE: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
@@ -513,11 +515,15 @@ impl Cx<'_> {
 
     #[track_caller]
     fn add_drain<R: Role>(&mut self, host: &HostView<'_>, instance: Option<&str>, resource: impl Add) -> Result<()> {
+        if self.host.host().is_pool() {
+            let message = "a pool cannot take part in the drains of `during_update_of`";
+            return Err(invalid_in_pool(message, Location::caller(), NAMED_HOSTS_HINT));
+        }
         let roles = self.world.roles.get(host.index()).into_iter().flatten();
         let roles = roles.filter(|role| (&*role.role as &dyn Any).is::<R>());
         let names: Vec<&'static str> = roles.map(RoleInstance::name).collect();
         let Some(role) = names.iter().copied().find(|name| instance_of(name) == instance) else {
-            let (role, host) = (short_type_name(type_name::<R>()), host.name());
+            let (role, host) = (short_type_name(type_name::<R>()), host.label());
             let instances = join_list(names.iter().filter_map(|name| instance_of(name)));
             return Err(Error::message(match instance {
                 _ if names.is_empty() => format!(
@@ -549,6 +555,10 @@ impl Cx<'_> {
             if let Some(update) = role.rolling_update(self)? {
                 let draft = update.build(instance.name(), &self.host)?;
                 reject_observed_values(&draft.rules)?;
+                if let Some(need) = draft.rules.controller_need(None).filter(|_| self.host.host().is_pool()) {
+                    let message = format!("a pool cannot update this role: {need}");
+                    return Err(invalid_in_pool(message, draft.at, NAMED_HOSTS_HINT));
+                }
                 self.updates.roles.push(draft);
             }
             Ok(())

@@ -111,7 +111,11 @@ impl HostSelection {
     #[cfg(feature = "controller")]
     pub(crate) fn label_terms(cluster: &Cluster) -> BTreeSet<String> {
         let roles = OnceCell::new();
-        let labels = Labels { cluster, roles };
+        let labels = Labels {
+            cluster,
+            hosts: cluster.hosts(),
+            roles,
+        };
         let mut terms = BTreeSet::new();
         for label in Label::ALL {
             for value in (0..cluster.hosts().len()).flat_map(|host| labels.values_of(label, host)) {
@@ -142,11 +146,34 @@ impl HostSelection {
     /// Returns the indices of the selected hosts. Each term must be known, so that a misspelled name cannot select the
     /// wrong hosts.
     pub(crate) fn select(&self, cluster: &Cluster) -> Result<Vec<usize>, SelectionError> {
+        self.select_among(cluster, cluster.hosts())
+    }
+
+    /// Like [`Self::select`], but also selects pools.
+    pub(crate) fn select_with_pools(&self, cluster: &Cluster) -> Result<Vec<usize>, SelectionError> {
+        self.select_among(cluster, cluster.hosts_and_pools())
+    }
+
+    /// Returns a pool that the selection asks for with a pattern that matches no host.
+    #[cfg(feature = "controller")]
+    pub(crate) fn find_named_pool<'c>(&self, cluster: &'c Cluster) -> Option<&'c Host> {
+        let mut terms = self.items.iter().flat_map(|item| &item.terms);
+        terms.find_map(|term| match &term.test {
+            Test::Name(pattern) if !term.is_negated => {
+                let pool = cluster.pools().iter().find(|pool| pattern.matches(pool.name()));
+                pool.filter(|_| !cluster.hosts().iter().any(|host| pattern.matches(host.name())))
+            }
+            _ => None,
+        })
+    }
+
+    fn select_among(&self, cluster: &Cluster, hosts: &[Host]) -> Result<Vec<usize>, SelectionError> {
         let labels = Labels {
             cluster,
+            hosts,
             roles: OnceCell::new(),
         };
-        let names: Vec<&HostName> = cluster.hosts().iter().map(Host::name).collect();
+        let names: Vec<&HostName> = hosts.iter().map(Host::name).collect();
         self.select_with(&names, |label, value| labels.find(label, value))
     }
 
@@ -193,18 +220,18 @@ impl HostSelection {
 /// The roles, environments, appliances and groups of the hosts.
 struct Labels<'c> {
     cluster: &'c Cluster,
+    hosts: &'c [Host],
     roles: OnceCell<Vec<HostRoles<'c>>>,
 }
 
 impl Labels<'_> {
     fn roles(&self) -> &[HostRoles<'_>] {
         let collect = |host| HostRoles::collect(self.cluster, host);
-        self.roles
-            .get_or_init(|| (0..self.cluster.hosts().len()).map(collect).collect())
+        self.roles.get_or_init(|| (0..self.hosts.len()).map(collect).collect())
     }
 
     fn values_of(&self, label: Label, index: usize) -> Vec<&str> {
-        let host = &self.cluster.hosts()[index];
+        let host = &self.hosts[index];
         match label {
             Label::Role => self.roles()[index].instances.iter().map(RoleInstance::name).collect(),
             Label::Environment => Vec::from_iter(host.environment_name()),
@@ -215,7 +242,7 @@ impl Labels<'_> {
 
     /// Returns for each host whether it has the label.
     fn find(&self, label: Label, value: &str) -> Result<Vec<bool>, SelectionError> {
-        let hosts = 0..self.cluster.hosts().len();
+        let hosts = 0..self.hosts.len();
         let is_named = |own: &&str| match label {
             Label::Role => is_role_named(own, value),
             _ => *own == value,

@@ -55,6 +55,14 @@ impl<'w> WorkloadCx<'w> {
     /// Returns all endpoints of type `E`, each with its host. The result is in host order.
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
+        let mut endpoints = self.endpoints_with_pools::<E>();
+        endpoints.retain(|(host, _)| !host.host().is_pool());
+        endpoints
+    }
+
+    /// Like [`Self::endpoints`], but also returns those of pools. A pool can run workloads, but cannot deploy them.
+    #[must_use]
+    pub fn endpoints_with_pools<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world.endpoints_of()
     }
 

@@ -246,7 +246,7 @@ impl<T> Observation<T> {
             steps: options.steps,
         };
         reader.check_fallback()?;
-        let value: ValueRef = reader.value_ref(host.name());
+        let value: ValueRef = reader.value_ref(host.label());
         let mut declared = match options.after {
             Some(dependencies) => reader.after(dependencies),
             None => reader.after(default_after),

@@ -76,6 +76,10 @@ pub enum Code {
     UnknownFamily,
     /// An amendment that matches no resource, or that cannot be applied.
     InvalidAmendment,
+    /// A role or an input that needs a named host, but belongs to a pool.
+    InvalidInPool,
+    /// A resource that would keep its host from pulling.
+    StopsPulling,
 }
 
 impl Serialize for Code {
@@ -106,6 +110,8 @@ impl Code {
             Self::ForeignHandle => "foreign-handle",
             Self::UnknownFamily => "unknown-family",
             Self::InvalidAmendment => "invalid-amendment",
+            Self::InvalidInPool => "invalid-in-pool",
+            Self::StopsPulling => "stops-pulling",
             Self::Cycle => "cycle",
             Self::InvalidFlag => "invalid-flag",
             Self::Lint(name) => name,

@@ -5,6 +5,7 @@ use crate::model::{Entry, MaxUnavailable, Probe, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fmt;
 use std::net::IpAddr;
 
 /// The rolling updates and drains in which one host takes part.
@@ -77,6 +78,37 @@ pub(crate) struct UpdateSettings {
     pub(crate) effect: Option<String>,
     /// True if the first installation starts the role's services in a turn, after all other turns.
     pub(crate) new_hosts_go_last: bool,
+}
+
+impl UpdateSettings {
+    /// Returns why only `apply` can grant the turns of the role. `drainer` is a host that drains the role, if any.
+    pub(crate) fn controller_need(&self, drainer: Option<&HostName>) -> Option<ControllerNeed> {
+        if self.limits.contains(&MaxUnavailable::OneWithQuorum) {
+            Some(ControllerNeed::Quorum)
+        } else if self.leader_check.is_some() {
+            Some(ControllerNeed::LeaderLast)
+        } else {
+            drainer.cloned().map(ControllerNeed::DrainedBy)
+        }
+    }
+}
+
+/// The reason why a host that pulls cannot update a role by itself.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ControllerNeed {
+    Quorum,
+    LeaderLast,
+    DrainedBy(HostName),
+}
+
+impl fmt::Display for ControllerNeed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Quorum => f.write_str("it must keep a quorum"),
+            Self::LeaderLast => f.write_str("its leader goes last"),
+            Self::DrainedBy(host) => write!(f, "{host} drains it"),
+        }
+    }
 }
 
 /// A [`HostCheck`](crate::model::HostCheck) compiled for one host, in a form that can be sent to that host.

@@ -1,5 +1,7 @@
 use super::{FactValues, HostFacts};
+use crate::model::define::member_data::MemberData;
 use crate::model::{Error, HostView, Result};
+use crate::words::Location;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -94,8 +96,12 @@ impl<'w> HostView<'w> {
     /// Returns the facts that `facts --save` has stored for the host.
     ///
     /// # Errors
-    /// The file is invalid, or has no facts of the host.
+    /// The file is invalid, or has no facts of the host. A pool has none.
+    #[track_caller]
     pub fn facts(&self) -> Result<HostFacts<'w>> {
+        if self.host().is_pool() {
+            return Err(MemberData::Facts.to_error(Some(Location::caller())));
+        }
         let file = &self.cluster().facts;
         let values = file
             .hosts(self.cluster_name())?

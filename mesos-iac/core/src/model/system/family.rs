@@ -147,7 +147,7 @@ impl HostView<'_> {
                 )
                 .hint("use the `ID` of /etc/os-release; declare a derivative with `.os_like(Os::new(…), Family::…)`"),
             };
-            Problems::from(problem.on(self.name()).at("host declared", self.declared_at().clone())).into()
+            Problems::from(problem.on(self.label()).at("host declared", self.declared_at().clone())).into()
         })
     }
 
@@ -162,7 +162,7 @@ impl HostView<'_> {
         }
         let family = self.require_family()?;
         let problem = Problem::new(Code::UnknownFamily, format!("missing value for the family {family}"))
-            .on(self.name())
+            .on(self.label())
             .at("used", crate::words::Location::caller())
             .hint(format!("add `.on(Family::{family:?}, …)` or `.otherwise(…)`"));
         Err(Problems::from(problem).into())

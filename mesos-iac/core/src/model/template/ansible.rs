@@ -8,6 +8,7 @@ use super::render::is_out_of_fuel;
 use super::secret_guard::{PrintableSecret, RenderGuard};
 use super::source::{SourceKey, absent, is_absent};
 use super::{TemplateError, TemplateSource, custom_filters};
+use crate::model::define::member_data::rejecting_member_data;
 use crate::model::{AttributeError, Content, Error, HostView, Result};
 use mesos_iac_jinja::{Answer, Context, LazyVariables, Program, Stop, is_host_variable};
 use serde::Serialize;
@@ -181,6 +182,15 @@ impl LazyVariables for RemoteVariables {
 
 /// Renders a template that may read the inventory, the attributes of other hosts, and facts.
 pub(super) fn render_for_host(
+    source: &TemplateSource,
+    context: &[(&'static str, Json)],
+    host: &HostView<'_>,
+    field: FieldReader,
+) -> Result<Content> {
+    rejecting_member_data(|| render_with_lookups(source, context, host, field))
+}
+
+fn render_with_lookups(
     source: &TemplateSource,
     context: &[(&'static str, Json)],
     host: &HostView<'_>,

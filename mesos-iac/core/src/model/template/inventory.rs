@@ -3,6 +3,7 @@
 use super::ansible::attribute_variable;
 use super::ansible_facts;
 use super::source::{absent, is_absent};
+use crate::model::define::member_data::MemberData;
 use crate::model::{Cluster, Error, HostView, Result};
 use mesos_iac_jinja::{Answer, is_host_variable};
 use serde_json::Value as Json;
@@ -32,8 +33,9 @@ fn index_of(cluster: &Cluster) -> &Index {
     cluster.inventory.0.get_or_init(|| {
         let mut index = Index::default();
         index.groups.insert("ungrouped".to_owned(), Vec::new());
-        for host in (0..cluster.hosts().len()).map(|position| HostView::new(cluster, position)) {
-            index.hosts.insert(host.name().to_string(), host.index());
+        // Lookups skip the pools, but their groups exist.
+        for host in (0..cluster.hosts_and_pools().len()).map(|position| HostView::new(cluster, position)) {
+            index.hosts.insert(host.label().to_string(), host.index());
             for group in group_names(&host).into_iter().chain(["all"]) {
                 index.groups.entry(group.to_owned()).or_default().push(host.index());
             }
@@ -64,7 +66,20 @@ pub(super) struct HostVariables<'w> {
 impl HostVariables<'_> {
     pub(super) fn get(&self, path: &[&str]) -> Result<Answer> {
         let index = index_of(self.host.cluster());
+        let is_pool = self.host.host().is_pool();
+        let reject = |data: MemberData| {
+            data.record_use(None);
+            data.to_error(None)
+        };
+        let fact = |name: &str| {
+            ansible_facts::get(&self.host, name).map_err(|error| match error {
+                Error::Problems(_) if is_pool => reject(MemberData::Facts),
+                error => error,
+            })
+        };
         let json = match path {
+            ["inventory_hostname" | "inventory_hostname_short"] if is_pool => return Err(reject(MemberData::Name)),
+            ["ansible_host"] if is_pool => return Err(reject(MemberData::Address)),
             ["groups" | "hostvars" | "ansible_facts"] => return Ok(Answer::Map),
             ["hostvars", name, rest @ ..] => {
                 let other = index
@@ -93,8 +108,8 @@ impl HostVariables<'_> {
                 };
                 Some(host.address().unwrap_or(reached).into())
             }
-            ["ansible_facts", name] => ansible_facts::get(&self.host, name)?,
-            [name] if is_host_variable(name) => ansible_facts::get(&self.host, name.trim_start_matches("ansible_"))?,
+            ["ansible_facts", name] => fact(name)?,
+            [name] if is_host_variable(name) => fact(name.trim_start_matches("ansible_"))?,
             _ => None,
         };
         Ok(json.map_or(Answer::Undefined, Answer::Value))

@@ -1,6 +1,7 @@
 use super::ansible;
 use super::cache::render_cached;
 use super::deferred::serializing_variable;
+use crate::model::define::member_data::MemberData;
 use crate::model::{Content, Error, HostView, Result};
 use crate::words::Location;
 use crate::words::secret::OWN_FIELDS;
@@ -135,11 +136,25 @@ impl AttributeTemplate {
         }
         context.push(("host", host.template_value()));
         context.push(("cluster", serde_json::json!({ "name": host.cluster_name() })));
-        Ok(render_cached(&self.source, &context)?)
+        render_cached(&self.source, &context).map_err(|error| {
+            let message = error.to_string();
+            let lacks = |field: &str| {
+                let spellings = [format!("`host.{field}`"), format!("`host['{field}']`")];
+                host.host().is_pool() && spellings.iter().any(|path| message.contains(path.as_str()))
+            };
+            match (lacks("name"), lacks("address")) {
+                (true, _) => MemberData::Name.to_error(None),
+                (_, true) => MemberData::Address.to_error(None),
+                _ => Error::from(error),
+            }
+        })
     }
 
     /// Returns the variable `facts`. It has only the facts that the template names, because a run verifies all that it has.
     fn facts_variable(&self, host: &HostView<'_>) -> Result<serde_json::Value> {
+        if host.host().is_pool() {
+            return Err(MemberData::Facts.to_error(None));
+        }
         let words = |text: &'static str| text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '.');
         let tags = self
             .source
