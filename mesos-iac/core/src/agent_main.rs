@@ -3,9 +3,10 @@
 
 use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
+use crate::pull::client;
 use crate::state::STATE_DIRECTORY;
 use crate::system::local::{LocalSystem, disable_core_dumps};
-use crate::words::{SecretSource, SecretText};
+use crate::words::{SecretSource, SecretText, visible};
 use std::collections::BTreeMap;
 #[cfg(feature = "controller")]
 use std::collections::hash_map::DefaultHasher;
@@ -102,16 +103,25 @@ macro_rules! agent_command {
 /// * `agent` serves a controller over standard input and output.
 /// * `guard` and `undo` revert an unconfirmed run. The host starts these commands by itself.
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
+/// * `--pull-client COMMAND` runs a command of a host that pulls. Those for people also have short names.
 /// * The name of a registered [`AgentCommand`] runs that command.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
     // Keep the optimizer from removing the source digests as unused. A cluster program searches the agent executable
     // for these digests, to check that both executables were built from the same sources.
     std::hint::black_box(source_digests());
-    let mut arguments = std::env::args_os().skip(1);
+    let mut arguments = std::env::args_os();
+    let program = arguments.next()?;
     let first = arguments.next()?;
     if let Some(command) = inventory::iter::<AgentCommand>().find(|command| first == command.name) {
         let arguments: Vec<OsString> = arguments.collect();
         return Some(without_core_dumps(|| (command.run)(&arguments)));
+    }
+    if first == client::ARGUMENT || client::is_short_command(Path::new(&program), &first) {
+        let words: Vec<OsString> = (first != client::ARGUMENT).then_some(first).into_iter().chain(arguments).collect();
+        return Some(without_core_dumps(|| {
+            let result = client::run(&words, &LocalMachine, &mut std::io::stdin(), &mut std::io::stdout());
+            report_result(result.map_err(|error| visible(&error.to_string())))
+        }));
     }
     if arguments.next().is_some() {
         return None;
@@ -177,7 +187,8 @@ pub fn agent_main() -> ExitCode {
     run_as_agent().unwrap_or_else(|| {
         report_result(Err(
             "mesos-iac uploads this program to the hosts and starts it there; to list its resource kinds, run \
-             `mesos-iac-agent kinds`"
+             `mesos-iac-agent kinds`; a host that pulls also has the commands `status`, `pull`, `pause`, `resume` and \
+             `leave`"
                 .to_owned(),
         ))
     })

@@ -20,11 +20,20 @@ impl FileLock {
     /// # Errors
     /// The kernel cannot lock the file.
     pub fn try_take(file: File) -> io::Result<Result<Self, File>> {
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Self::try_lock(file, FlockOperation::NonBlockingLockExclusive)
+    }
+
+    fn try_lock(file: File, operation: FlockOperation) -> io::Result<Result<Self, File>> {
+        match flock(&file, operation) {
             Ok(()) => Ok(Ok(Self(file))),
             Err(Errno::WOULDBLOCK) => Ok(Err(file)),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Like [`Self::try_take`], but admits other shared locks.
+    pub(crate) fn try_share(file: File) -> io::Result<Result<Self, File>> {
+        Self::try_lock(file, FlockOperation::NonBlockingLockShared)
     }
 
     /// Waits until the file is unlocked, and locks it.

@@ -13,7 +13,7 @@ const MIN_BLOB_BYTES: usize = 32 * 1024;
 const DIGEST_FIELD: &str = "mesos_iac.blob";
 
 /// Returns whether encoded JSON may contain a string that is large enough to be sent as a blob.
-pub(super) fn may_have_large_text(json: &[u8]) -> bool {
+pub(crate) fn may_have_large_text(json: &[u8]) -> bool {
     let mut is_escaped = false;
     let is_quote = |byte: &u8| {
         let is_quote = *byte == b'"' && !is_escaped;
@@ -24,7 +24,7 @@ pub(super) fn may_have_large_text(json: &[u8]) -> bool {
 }
 
 /// Moves the large texts of a message to `blobs`, and leaves their digests in the message.
-pub(super) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
+pub(crate) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
     match json {
         Json::String(text) if text.len() >= MIN_BLOB_BYTES => {
             let digest = crate::model::hex(&Sha256::digest(text.as_bytes()));
@@ -43,7 +43,7 @@ pub(super) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, 
 ///
 /// # Errors
 /// The blob for a digest is missing, or is not UTF-8.
-pub(super) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
+pub(crate) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
     match json {
         Json::Object(map) => {
             if map.len() == 1
@@ -66,7 +66,7 @@ pub(super) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<
 }
 
 /// Stores a received blob under its digest. Computes the digest instead of trusting a digest from the sender.
-pub(super) fn store_by_digest(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
+pub(crate) fn store_by_digest(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
     blobs.insert(crate::model::hex(&Sha256::digest(&bytes)), bytes);
 }
 

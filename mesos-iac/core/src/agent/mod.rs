@@ -2,7 +2,7 @@
 //!
 //! A [`Frame`] holds the bytes of a message. The messages are [`Request`] and [`Answer`]. [`serve`] runs the agent.
 
-mod blobs;
+pub(crate) mod blobs;
 mod details;
 pub(crate) mod exchange;
 mod frame;
@@ -24,10 +24,9 @@ pub use handshake::{GREETING, PROTOCOL, kinds_digest, refuse};
 pub use protocol::{
     Answer, Confirm, Hello, Mode, Refusal, Request, RunOptions, SecretValue, Welcome, decode_answer, encode_requests,
 };
-#[cfg(feature = "controller")]
 pub(crate) use recorder::Recording;
 pub use serve::{Machinery, serve};
-#[cfg(any(feature = "controller", feature = "testing"))]
+pub(crate) use serve::{check_hello, machine_id};
 pub(crate) use work::{RunContext, execute_run};
 
 /// Environment variable that makes the agent report its commands and times. Older agents ignore it.

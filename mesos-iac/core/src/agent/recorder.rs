@@ -11,6 +11,7 @@ use crate::state::Store;
 use crate::state::history::{
     Action, HistoryDirectory, LogEntry, PropertyChange, RecordedChange, RunLog, RunOrigin, RunRecord, RunResult, now,
 };
+use crate::state::pushes::PULL_USER;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
@@ -62,7 +63,11 @@ impl Recording<'_> {
             .cloned()
             .unwrap_or_else(|| RunOrigin::new(command, options.who.clone()));
         let directory = HistoryDirectory::new(self.state, !system.is_simulated());
-        let resumed = exchange.resumption().and_then(|_| directory.resume_run(&origin));
+        // A pulled release starts anew after a reboot or a kill, but has only one record.
+        let resumed = match options.who == PULL_USER {
+            true => directory.resume_run(&origin).inspect(RunLog::finish_reboots),
+            false => exchange.resumption().and_then(|_| directory.resume_run(&origin)),
+        };
         // A run that leaves the state does not know whether a revert is due.
         directory.close_abandoned_runs(options.leaves_state || store.unconfirmed().is_some());
         let time = origin.time;

@@ -154,6 +154,22 @@ pub(crate) fn planned_status(
     status
 }
 
+/// Returns the status of a role outside a run, with the result of its health checks.
+pub(crate) fn current_status(
+    update: &RoleUpdate,
+    system: &dyn ReadSystem,
+    ledger: &Ledger,
+    unfinished: &UnfinishedRoles,
+) -> RoleStatus {
+    let inspector = RoleInspector { update, system, ledger };
+    let mut status = inspector.initial_status(unfinished);
+    status.health = inspector.health(inspector.run_health_checks().is_ok());
+    if !status.is_new && !status.is_open {
+        status.progress = RoleProgress::Done;
+    }
+    status
+}
+
 fn run_checks(system: &dyn ReadSystem, checks: &[CompiledHostCheck]) -> Result<()> {
     checks
         .iter()

@@ -289,7 +289,8 @@ impl Run<'_, '_> {
                 OrphanOutcome::Released(reason.unwrap_or_else(|| format!("{} manages it now", successor.id)))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
-                match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {
+                let recorded = self.store.record_push([&orphan.id]).map_err(|error| error.to_string());
+                match recorded.and_then(|()| self.prepare()).and_then(|()| self.record_orphan_undo_steps(&orphan)) {
                     Ok(()) => self.prune_and_restore(catalog, &orphan, may_be_removed),
                     Err(reason) => OrphanOutcome::Failed(reason),
                 }

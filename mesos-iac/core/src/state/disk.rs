@@ -10,7 +10,7 @@ use std::path::Path;
 const TEMP_EXTENSION: &str = "new";
 
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
-pub(super) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), StateError> {
+pub(crate) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), StateError> {
     let temp_path = path.with_extension(TEMP_EXTENSION);
     // An interrupted run may have left the temporary file behind, so remove it. No other run can be writing that file:
     // callers either hold the host's lock or pass a unique `path`.
@@ -101,7 +101,7 @@ pub(super) fn remove_temp_files(directory: &Path) -> Result<(), StateError> {
 }
 
 /// Flushes a file's directory, so that the file's creation, renaming or removal survives a crash.
-pub(super) fn sync_parent_directory(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_parent_directory(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(directory) => File::open(directory)?.sync_all(),
         None => Ok(()),

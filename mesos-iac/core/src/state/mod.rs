@@ -5,7 +5,7 @@
 //! *before* the change that they describe. At the end of a run, the journal is merged into the ledger, which is
 //! replaced atomically.
 
-mod disk;
+pub(crate) mod disk;
 mod error;
 pub(crate) mod history;
 mod journal;
@@ -14,6 +14,7 @@ mod ledger;
 mod lock;
 mod masked_files;
 mod owner;
+pub(crate) mod pushes;
 mod reports;
 mod store;
 mod turn_log;

@@ -1,11 +1,12 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
-use super::history::{LogEntry, RunLog};
+use super::history::{LogEntry, RunLog, RunOrigin};
 use super::journal::Journal;
 use super::key::HostDigestKey;
 use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK_FILE, Lock};
 use super::owner::{self, HostIdentity, StoredStateAction, Takeover};
+use super::pushes::{PushLog, PushRecord};
 use super::turn_log::TurnLog;
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
@@ -19,7 +20,7 @@ use std::sync::Arc;
 /// Default state directory of a host.
 pub const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 
-const LEDGER_FILE: &str = "ledger.json";
+pub(super) const LEDGER_FILE: &str = "ledger.json";
 const JOURNAL_FILE: &str = "journal";
 
 /// The state of a host during a run. The store holds the host's lock.
@@ -36,6 +37,8 @@ pub struct Store {
     unconfirmed: Option<Armed>,
     unfinished_roles: UnfinishedRoles,
     run_log: Option<Arc<RunLog>>,
+    /// Set if this run is a push to a host that pulls.
+    push: Option<(PushLog, RunOrigin)>,
     pub(crate) turn_log: TurnLog,
 }
 
@@ -60,6 +63,7 @@ impl Store {
             unconfirmed: None,
             unfinished_roles: UnfinishedRoles::default(),
             run_log: None,
+            push: None,
             turn_log: TurnLog::default(),
         }
     }
@@ -130,6 +134,7 @@ impl Store {
             unconfirmed,
             unfinished_roles: UnfinishedRoles::read(directory),
             run_log: None,
+            push: None,
             turn_log: TurnLog::of(directory),
         };
         if decision == StoredStateAction::Discard {
@@ -182,6 +187,18 @@ impl Store {
 
     pub(crate) fn set_run_log(&mut self, log: Arc<RunLog>) {
         self.run_log = Some(log);
+    }
+
+    /// Makes this run record its changes in `log`.
+    pub(crate) fn start_push(&mut self, log: PushLog, origin: RunOrigin) {
+        log.forget_declarations();
+        self.push = Some((log, origin));
+    }
+
+    /// Records that this run is about to change resources, if it is a push to a host that pulls.
+    pub(crate) fn record_push<'i>(&self, ids: impl IntoIterator<Item = &'i ResourceId>) -> Result<(), StateError> {
+        let Some((log, origin)) = &self.push else { return Ok(()) };
+        log.append(PushRecord::new(origin, ids.into_iter().cloned().collect()))
     }
 
     /// Adds progress that has no event to the run's record in the history.

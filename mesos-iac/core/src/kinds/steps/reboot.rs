@@ -126,6 +126,9 @@ fn diff_for_reboot(reason: &str) -> Check {
 }
 
 impl Reboot {
+    pub(crate) const NO_CONTROLLER: &'static str =
+        "cannot reboot: only `apply` of a cluster program can reconnect to the host";
+
     /// Returns whether the resource has conditions that test a path or run a command.
     pub(crate) const fn has_path_or_command_conditions(&self) -> bool {
         !(self.paths.is_empty() && self.guards.is_empty())
@@ -180,9 +183,7 @@ impl Converge for Reboot {
     /// host.
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if !system.is_simulated() {
-            return Err(Error::message(
-                "cannot reboot: only `apply` of a cluster program can reconnect to the host",
-            ));
+            return Err(Error::message(Self::NO_CONTROLLER));
         }
         for path in &self.paths {
             let is_volatile = ["/run/", "/var/run/"]

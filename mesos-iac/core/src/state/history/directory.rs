@@ -131,6 +131,7 @@ impl HistoryDirectory {
     /// Moves a file to its archive, and removes the oldest files there. Without a `record`, changes are assumed.
     pub(super) fn archive(&self, path: &Path, record: Option<&RunRecord>) -> io::Result<()> {
         let archive = match record {
+            Some(record) if record.is_idle_repair() => return fs::remove_file(path),
             Some(record) if record.is_idle() => UNCHANGED,
             Some(record) if !record.has_changes() => FAILED,
             _ => CHANGED,
@@ -187,6 +188,23 @@ impl HistoryDirectory {
         let selected = filter.select(records.into_values());
         items.extend(selected.into_iter().map(|record| HistoryItem::Run(Box::new(record))));
         items
+    }
+
+    /// Returns the files of the finished runs that have changed or failed something, by their names.
+    pub(crate) fn eventful_runs(&self) -> io::Result<BTreeMap<String, PathBuf>> {
+        let paths = self.list(CHANGED.name)?.into_iter().chain(self.list(FAILED.name)?);
+        Ok(paths.filter_map(|path| Some((path.file_name()?.to_str()?.to_owned(), path))).collect())
+    }
+
+    /// Returns the runs whose result is not final.
+    pub(crate) fn open_runs(&self) -> Vec<RunRecord> {
+        let paths = self.list(OPEN_RUNS).unwrap_or_default();
+        paths.iter().filter_map(|path| Self::read_record(path)).collect()
+    }
+
+    /// Returns the run in a file, or `None` if the file is unreadable.
+    pub(crate) fn read_record(path: &Path) -> Option<RunRecord> {
+        Some(read_run(path).ok()??.to_record())
     }
 
     fn list(&self, directory: &str) -> io::Result<BTreeSet<PathBuf>> {

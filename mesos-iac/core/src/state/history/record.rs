@@ -28,6 +28,9 @@ pub(crate) struct RunOrigin {
 }
 
 impl RunOrigin {
+    /// Command of a run with which a host that pulls repairs drift.
+    pub(crate) const REPAIR: &'static str = "repair";
+
     /// Creates the origin of a run that starts now, with a new ID.
     pub(crate) fn new(command: &str, person: String) -> Self {
         let time = now();
@@ -97,6 +100,13 @@ impl RunRecord {
     pub(super) fn has_changes(&self) -> bool {
         let is_change = |change: &RecordedChange| !matches!(change.action, Action::Failed | Action::Pending);
         self.omitted > 0 || self.changes.iter().any(is_change)
+    }
+
+    /// Returns whether the run was to repair drift, and has neither changed nor failed anything.
+    pub(super) fn is_idle_repair(&self) -> bool {
+        self.origin.command == RunOrigin::REPAIR
+            && self.result != RunResult::Failed
+            && self.changes.iter().all(|change| change.action == Action::Pending)
     }
 
     /// Returns whether the run has succeeded without a change.

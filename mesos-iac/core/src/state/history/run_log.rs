@@ -2,7 +2,7 @@
 
 use super::directory::{HistoryDirectory, open_file, read_file};
 use super::entries::{LogEntry, RunProgress, to_line};
-use super::record::{RunRecord, RunResult};
+use super::record::{Action, RecordedChange, RunRecord, RunResult};
 use super::system_journal;
 use crate::file_lock::FileLock;
 use rustix::fs::OFlags;
@@ -80,6 +80,16 @@ impl RunLog {
 
     pub(crate) fn append(&self, entry: LogEntry) {
         self.file().append(entry);
+    }
+
+    /// Records the reboots that the run has begun as made. A run that starts anew finds them unchanged.
+    pub(crate) fn finish_reboots(&self) {
+        let record = self.file().progress.to_record();
+        for change in record.changes {
+            if change.action == Action::Unfinished && change.resource.starts_with("reboot[") {
+                self.append(LogEntry::Change(RecordedChange::new(Action::Changed, change.resource)));
+            }
+        }
     }
 
     /// Reports the run to the system journal, and archives its file unless a reboot or a confirmation follows.

@@ -1,0 +1,148 @@
+//! Chooses the actions of a tick.
+
+use super::job::{Job, Task};
+use super::state::{Attempt, State};
+use crate::pull::format::{Progress, Release};
+
+/// Number of runs or reboots that may come to nothing before a bundle counts as failed.
+pub(super) const MAX_STARTS: u32 = 10;
+
+/// The result of reading the head.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Contact {
+    Unreachable,
+    /// The store answers, but the head or the index is unusable.
+    Refused,
+    Current,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Selection {
+    Keep,
+    Adopt(Box<Attempt>),
+    /// The newest bundle has not started, and is no longer due.
+    Withdraw,
+}
+
+/// The next step towards the newest bundle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Advance {
+    Run,
+    Reboot,
+    GiveUp,
+}
+
+/// Returns whether `interval` has passed. A clock that was set back delays this by at most one interval.
+pub(super) const fn has_passed(interval: u64, since: u64, now: u64) -> bool {
+    now.abs_diff(since) >= interval
+}
+
+impl State {
+    /// Returns the bundle that the host may start now. Without a current head, the rollout may have halted.
+    fn due_attempt(&self, contact: Contact) -> Option<Attempt> {
+        let release = self
+            .trust
+            .release()
+            .filter(|_| contact == Contact::Current && self.pause.is_none())?;
+        let rows = self.rows.as_ref()?;
+        let own = rows.own.as_ref().filter(|row| row.is_due(release));
+        let bundle = match own {
+            Some(row) => row.bundle,
+            None if self.bundles.installed().is_some() => return None,
+            None => rows.pool.as_ref()?.bundle_for_new_member(release)?,
+        };
+        Some(Attempt {
+            bundle,
+            origin: release.origin.clone(),
+            confirm_within: release.confirm_within,
+            replaces_push: own.and_then(|row| row.replaces_push.clone()),
+            is_join: own.is_none(),
+            has_turn: own.is_none_or(|row| row.place > 0),
+            progress: Progress::Running,
+            starts: 0,
+            reboots: 0,
+            rebooting_from: None,
+        })
+    }
+
+    pub(super) fn select_bundle(&self, contact: Contact) -> Selection {
+        match (self.due_attempt(contact), &self.bundles.newest) {
+            (Some(due), Some(newest)) if due.bundle == newest.bundle && !self.is_called_again(&due, newest) => {
+                Selection::Keep
+            }
+            (Some(due), _) => Selection::Adopt(Box::new(due)),
+            (
+                None,
+                Some(Attempt {
+                    progress: Progress::Running,
+                    starts: 0,
+                    ..
+                }),
+            ) => Selection::Withdraw,
+            (None, _) => Selection::Keep,
+        }
+    }
+
+    /// Returns whether the publisher has counted the host anew for a bundle that it has not reported as applied.
+    fn is_called_again(&self, due: &Attempt, newest: &Attempt) -> bool {
+        let replaces_more = due.replaces_push.is_some() && due.replaces_push != newest.replaces_push;
+        matches!(self.progress(), Progress::Failed(_) | Progress::Pushed(_))
+            && !due.is_join
+            && (replaces_more || due.has_turn && due.origin.id != newest.origin.id)
+    }
+
+    pub(super) fn choose_advance(&self, contact: Contact, is_check_due: bool, boot: &str) -> Option<Advance> {
+        let newest = self.bundles.newest.as_ref().filter(|_| self.pause.is_none())?;
+        let may_start = newest.starts > 0 || self.due_attempt(contact).is_some_and(|due| due.bundle == newest.bundle);
+        match newest.progress {
+            Progress::Running if newest.starts >= MAX_STARTS => Some(Advance::GiveUp),
+            Progress::Running if newest.rebooting_from.as_deref() == Some(boot) => Some(Advance::Reboot),
+            Progress::Running => may_start.then_some(Advance::Run),
+            // Another try may make changes that no run has confirmed yet, so it needs the store.
+            Progress::Failed(_) | Progress::Pushed(_) => {
+                (may_start && is_check_due && contact != Contact::Unreachable).then_some(Advance::Run)
+            }
+            Progress::Waiting | Progress::Applied | Progress::Reverted(_) => None,
+        }
+    }
+
+    /// Returns the check for drift. A repair is not confirmed, so only a bundle that has succeeded may repair.
+    pub(super) fn choose_check(&self, repairs_drift: bool) -> Option<Job> {
+        let installed = self.bundles.installed()?;
+        let reverted = self.bundles.newest.as_ref().filter(|newest| newest.is_reverted());
+        let must_end_turn = reverted.is_some() && self.bundles.findings.roles.values().any(|role| role.is_open);
+        let repairs = (repairs_drift || must_end_turn)
+            && self.pause.is_none()
+            && installed.progress == Progress::Applied
+            && reverted.is_none_or(|reverted| reverted.bundle != installed.bundle);
+        Some(Job {
+            bundle: installed.bundle,
+            task: if repairs { Task::Repair } else { Task::Plan },
+        })
+    }
+
+    pub(super) fn progress(&self) -> Progress {
+        match (&self.bundles.newest, &self.bundles.findings.push) {
+            (Some(newest), Some(push)) if newest.progress == Progress::Applied => Progress::Pushed(push.clone()),
+            (Some(newest), _) => newest.progress.clone(),
+            (None, _) => Progress::Waiting,
+        }
+    }
+
+    fn watched_release(&self) -> Option<&Release> {
+        let row = self.rows.as_ref()?.own.as_ref()?;
+        self.trust.release().filter(|_| row.is_watched)
+    }
+
+    pub(super) fn is_in_rollout(&self) -> bool {
+        self.watched_release()
+            .is_some_and(|release| !release.is_complete && release.halted.is_none())
+    }
+
+    pub(super) fn must_answer_roll_call(&self) -> bool {
+        let (answered, current) = (self.outbox.seen, self.trust.version());
+        self.watched_release().is_some_and(|release| {
+            answered != current && (answered.release != current.release || answered.step < release.roll_call)
+        })
+    }
+}

@@ -1,0 +1,323 @@
+//! Runs the catalog of a bundle in this process, as the agent does for a controller.
+
+use super::Result;
+use super::coordinator::SoloCoordinator;
+use super::host::{Connection, REQUEST_LIMIT};
+use super::tick::Client;
+use super::watchdog::note_progress;
+use crate::agent::{Confirm, Mode, Recording, RunContext, RunOptions, execute_run};
+use crate::converge::{Control, Event, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status};
+use crate::model::run::exchange::{CoordinatorMessage, Exchange, HostMessage, Phase, Reading, RunExtras, Uplink};
+use crate::model::run::turns::RoleStatus;
+use crate::model::run::updates::RoleUpdate;
+use crate::model::{Catalog, Entry, Ledger, Redactor, Sha256Digest, Step, System, Uploads};
+use crate::plan::Plan;
+use crate::pull::format::{BundleBody, Digest, ObjectKind, names};
+use crate::pull::store::Store as _;
+use crate::state::history::RunOrigin;
+use crate::state::pushes::PULL_USER;
+use crate::state::{HostIdentity, Store, Takeover, UnfinishedRoles};
+use crate::words::{ResourceId, SecretSource, SecretText};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::mpsc::{Sender, channel};
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+/// The settings of one run.
+#[derive(Default)]
+pub(super) struct RunRequest {
+    pub(super) origin: Option<RunOrigin>,
+    pub(super) confirm: Option<Confirm>,
+    pub(super) only: Option<BTreeSet<ResourceId>>,
+    pub(super) has_turn: bool,
+    pub(super) may_reboot: bool,
+}
+
+#[derive(Default)]
+pub(super) struct RunOutcome {
+    pub(super) plan: Plan,
+    /// First error, with its secrets redacted.
+    pub(super) failure: Option<String>,
+    pub(super) is_success: bool,
+    pub(super) coordinator: SoloCoordinator,
+}
+
+pub(super) struct Engine<'c> {
+    pub(super) client: &'c Client<'c>,
+    pub(super) body: BundleBody,
+    secrets: BTreeMap<SecretSource, SecretText>,
+}
+
+impl Client<'_> {
+    fn takeover(&self) -> Takeover {
+        // A member may be the clone of a machine with stored state.
+        Takeover {
+            reimaged: self.keys.pool.is_some(),
+            ..Takeover::default()
+        }
+    }
+
+    /// Reads the managed resources. Fails for the state of another cluster, host or machine.
+    pub(super) fn read_ledger(&self) -> Result<Ledger> {
+        let identity = HostIdentity {
+            cluster: self.settings.keys.cluster.clone(),
+            host: self.settings.host.clone(),
+            machine: self.host.machine_id()?,
+        };
+        let ledger = Store::look(&self.directory.state, &identity, &self.takeover());
+        Ok(ledger.map_err(|error| format!("{error}; {}", error.hint()))?)
+    }
+
+    /// Returns a function that reads the head over new connections, until that succeeds or `within` has passed.
+    pub(super) fn store_probe(&self, within: Duration) -> impl Fn() -> std::result::Result<(), String> + Sync + use<> {
+        // One lost packet must not use up the whole time.
+        let limit = (within / 4).clamp(Duration::from_secs(2), REQUEST_LIMIT);
+        let store = self.host.connect(&self.settings.address, self.login(), limit);
+        move || {
+            note_progress(within);
+            retry(within, || store.get(names::HEAD, ObjectKind::HEAD))
+                .map(drop)
+                .map_err(|error| error.to_string())
+        }
+    }
+}
+
+impl<'c> Engine<'c> {
+    pub(super) fn new(client: &'c Client<'c>, body: BundleBody) -> Result<Self> {
+        let mut secrets = BTreeMap::new();
+        for secret in &body.secrets {
+            let value = BASE64
+                .decode(&secret.base64)
+                .map_err(|_| "a secret is not valid base64")?;
+            secrets.insert(secret.source.clone(), SecretText::new(value));
+        }
+        Ok(Self { client, body, secrets })
+    }
+
+    /// Opens the machine anew, so that no run sees the cached answers of another one.
+    pub(super) fn system(&self) -> Result<Box<dyn System>> {
+        Ok(self.client.host.machinery().system(self.secrets.clone())?)
+    }
+
+    pub(super) fn roles(&self) -> &[RoleUpdate] {
+        self.body
+            .extras
+            .turns
+            .as_ref()
+            .map(|updates| updates.roles.as_slice())
+            .unwrap_or_default()
+    }
+
+    pub(super) fn check_roles(&self) -> Result<BTreeMap<String, RoleStatus>> {
+        let (system, ledger) = (self.system()?, self.client.read_ledger()?);
+        let unfinished = UnfinishedRoles::read(&self.client.directory.state);
+        let check = |update: &RoleUpdate| {
+            (
+                update.role.clone(),
+                current_status(update, &*system, &ledger, &unfinished),
+            )
+        };
+        Ok(self.roles().iter().map(check).collect())
+    }
+
+    /// Executes a run. After an error, nothing was changed.
+    pub(super) fn run(&self, catalog: &Catalog, mode: Mode, request: RunRequest) -> Result<RunOutcome> {
+        let (client, state) = (self.client, self.client.directory.state.as_path());
+        let mut system = self.system()?;
+        let store = Connection {
+            address: client.settings.address.clone(),
+            login: client.login().cloned(),
+            limit: REQUEST_LIMIT,
+        };
+        system.set_uploads(Box::new(StoredPackages {
+            store,
+            digests: self.body.packages.clone(),
+        }));
+        let (sender, messages) = channel();
+        let exchange = self.open_exchange(mode, &request, sender.clone());
+        let reach_store = client.store_probe(
+            request
+                .confirm
+                .as_ref()
+                .map_or(Duration::ZERO, |confirm| confirm.within.0),
+        );
+        let options = RunOptions {
+            who: PULL_USER.to_owned(),
+            takeover: client.takeover(),
+            confirm: request.confirm.clone(),
+            ..RunOptions::default()
+        };
+        let redactor = Redactor::new(&self.secrets);
+        let secrets = self.secrets.keys().map(ToString::to_string).collect();
+        let context = RunContext {
+            system: &*system,
+            state: Some(state),
+            memory: None,
+            recording: Some(Recording {
+                state,
+                origin: request.origin.as_ref(),
+                secrets,
+            }),
+            machine: client.host.machine_id()?,
+            redactor: &redactor,
+            exchange: &exchange,
+        };
+        let roles = self.roles();
+        let controlled = (0..roles.len()).filter(|role| self.body.controlled_roles.contains(&roles[*role].role));
+        let mut coordinator = SoloCoordinator::new(controlled.collect(), request.has_turn);
+        let longest_wait = catalog.entries.iter().filter_map(wait_limit).max().unwrap_or_default();
+        let mut outcome = RunOutcome::default();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                for message in messages.into_iter().map_while(std::convert::identity) {
+                    exchange.deliver(coordinator.answer(message, &reach_store));
+                }
+            });
+            let _end = EndOfRun(sender);
+            execute_run(context, mode, catalog, &options, Control::new(), &mut |event| {
+                note_progress(longest_wait);
+                outcome.add(event);
+            })
+        })?;
+        Ok(RunOutcome { coordinator, ..outcome })
+    }
+
+    fn open_exchange(&self, mode: Mode, request: &RunRequest, sender: Sender<Option<HostMessage>>) -> Exchange {
+        let mut extras = RunExtras {
+            only: request.only.clone(),
+            ..self.body.extras.clone()
+        };
+        if mode != Mode::Apply {
+            extras.turns = None;
+        }
+        let exchange = Exchange::new(
+            extras,
+            LocalUplink {
+                sender,
+                may_reboot: request.may_reboot,
+            },
+        );
+        let mut values: BTreeMap<_, _> = self.body.values.iter().cloned().collect();
+        for id in &self.body.extras.imports {
+            let reading = values
+                .remove(id)
+                .unwrap_or_else(|| Reading::Failed("the release lacks this value".to_owned()));
+            let message = |phase| CoordinatorMessage::Value {
+                id: id.clone(),
+                phase,
+                reading: reading.clone(),
+            };
+            exchange.deliver([Phase::Plan, Phase::Apply].map(message));
+        }
+        exchange
+    }
+}
+
+impl RunOutcome {
+    fn add(&mut self, event: Event) {
+        let mut failure = None;
+        match event {
+            Event::Planned(plan) => self.plan = plan,
+            Event::RunFinished(summary) => self.is_success = summary.is_success(),
+            Event::Retrying { pause, .. } => note_progress(pause.0),
+            Event::ResourceFinished {
+                id,
+                outcome: Outcome::Failed(reason),
+                ..
+            }
+            | Event::RefreshFinished {
+                target: id,
+                outcome: RefreshOutcome::Failed(reason),
+                ..
+            } => {
+                failure = Some(format!("{id}: {reason}"));
+            }
+            Event::TurnFinished(TurnResult {
+                role,
+                outcome: TurnOutcome::Failed(reason),
+            }) => {
+                failure = Some(format!("turn of {role}: {reason}"));
+            }
+            Event::Damaged(reason) => failure = Some(reason),
+            _ => {}
+        }
+        self.failure = self.failure.take().or(failure);
+    }
+}
+
+fn wait_limit(entry: &Entry) -> Option<Duration> {
+    match entry.resource.behavior().step()? {
+        Step::Wait { timeout, .. } => Some(timeout),
+        Step::EveryApply { .. } | Step::Reboot => None,
+    }
+}
+
+/// Repeats `attempt` until it succeeds or `limit` has passed.
+pub(super) fn retry<T, E>(
+    limit: Duration,
+    mut attempt: impl FnMut() -> std::result::Result<T, E>,
+) -> std::result::Result<T, E> {
+    let started = Instant::now();
+    loop {
+        let result = attempt();
+        if result.is_ok() || started.elapsed() >= limit {
+            return result;
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+}
+
+struct LocalUplink {
+    sender: Sender<Option<HostMessage>>,
+    may_reboot: bool,
+}
+
+impl Uplink for LocalUplink {
+    fn send(&self, message: HostMessage) {
+        self.sender.send(Some(message)).ok();
+    }
+
+    fn is_stopped(&self) -> bool {
+        false
+    }
+
+    fn can_reboot(&self) -> bool {
+        self.may_reboot
+    }
+}
+
+/// Ends the thread of the coordinator when it is dropped, even after a panic.
+struct EndOfRun(Sender<Option<HostMessage>>);
+
+impl Drop for EndOfRun {
+    fn drop(&mut self) {
+        self.0.send(None).ok();
+    }
+}
+
+struct StoredPackages {
+    store: Connection,
+    digests: BTreeSet<Digest>,
+}
+
+impl fmt::Debug for StoredPackages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StoredPackages")
+    }
+}
+
+impl Uploads for StoredPackages {
+    fn copy(&self, sha256: &Sha256Digest, target: &mut dyn io::Write) -> io::Result<()> {
+        let digest = sha256
+            .to_string()
+            .parse::<Digest>()
+            .ok()
+            .filter(|digest| self.digests.contains(digest));
+        let digest = digest.ok_or_else(|| io::Error::other("the release lacks this file"))?;
+        self.store
+            .download(&names::object(digest), ObjectKind::PACKAGE, target)
+            .map_err(io::Error::other)
+    }
+}

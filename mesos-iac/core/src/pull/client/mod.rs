@@ -1,0 +1,31 @@
+//! The commands of the agent on a host that pulls.
+//!
+//! A timer starts a *tick*, which reads the head, chooses what to do, and reports. It leaves each *job* to a *worker*:
+//! a process of the agent that the bundle names, which may be older than the agent of the tick. `trust` and `choice`
+//! do no I/O.
+
+mod agents;
+mod choice;
+mod commands;
+mod coordinator;
+mod directory;
+mod engine;
+mod enroll;
+mod fetch;
+mod host;
+mod job;
+mod pushes;
+mod reporting;
+mod state;
+#[cfg(all(test, feature = "controller"))]
+mod tests;
+mod tick;
+mod trust;
+mod units;
+mod watchdog;
+mod worker;
+
+pub(crate) use commands::{ARGUMENT, is_short_command, run};
+
+/// Every error ends as the text of a report or of a message.
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;

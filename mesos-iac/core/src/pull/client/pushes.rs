@@ -1,0 +1,79 @@
+//! Compares the plan of a bundle with the changes that `apply` has made.
+
+use super::Result;
+use super::job::cut_list;
+use crate::plan::{Because, Doubt, Plan, Planned};
+use crate::pull::format::Push;
+use crate::state::history::{HistoryDirectory, RunResult};
+use crate::state::pushes::{PushLog, PushRecord};
+use crate::words::ResourceId;
+use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
+
+const MAX_RESOURCE_BYTES: usize = 16 << 10;
+
+/// Drops the pushed changes that were reverted or that `plan` agrees with, and returns the others.
+pub(super) fn settle_pushes(state: &Path, plan: &Plan, exempt: &BTreeSet<&ResourceId>) -> Result<Vec<PushRecord>> {
+    let log = PushLog::of(state);
+    let stored = log.read()?;
+    let runs = HistoryDirectory::new(state, true).eventful_runs().unwrap_or_default();
+    let is_reverted = |id: &&str| {
+        let file = runs.iter().find(|(name, _)| name.contains(*id));
+        file.and_then(|(_, path)| HistoryDirectory::read_record(path))
+            .is_some_and(|run| run.result == RunResult::Reverted)
+    };
+    let mut reverted: BTreeSet<&str> = stored.iter().map(|record| record.origin.id.as_str()).collect();
+    reverted.retain(is_reverted);
+    let planned: HashMap<_, _> = plan
+        .resources
+        .iter()
+        .map(|resource| (&resource.id, &resource.planned))
+        .collect();
+    let mut records = stored.clone();
+    for PushRecord { origin, resources } in &mut records {
+        let is_in_force = !reverted.contains(origin.id.as_str());
+        resources.retain(|id| is_in_force && !exempt.contains(id) && planned.get(id) != Some(&&Planned::NoChange));
+    }
+    if records != stored {
+        log.replace(&records)?;
+    }
+    Ok(records)
+}
+
+/// Returns the pushed changes that `plan` would undo, without those up to the push `replaced`.
+pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Option<&str>) -> Option<Push> {
+    let touched = plan.resources.iter().filter(|resource| may_undo(&resource.planned));
+    let touched: BTreeSet<ResourceId> = touched.map(|resource| resource.id.clone()).collect();
+    let later = records
+        .iter()
+        .rev()
+        .take_while(|record| Some(record.origin.id.as_str()) != replaced);
+    let later: Vec<&PushRecord> = later.filter(|record| !record.resources.is_empty()).collect();
+    let is_pushed = |id: &ResourceId| later.iter().any(|record| record.resources.contains(id));
+    let mut resources: Vec<ResourceId> = touched.into_iter().filter(is_pushed).collect();
+    let origin = &later.first().filter(|_| !resources.is_empty())?.origin;
+    cut_list(&mut resources, MAX_RESOURCE_BYTES);
+    Some(Push {
+        id: origin.id.clone(),
+        author: origin.person.clone(),
+        time: origin.time / 1000,
+        resources,
+    })
+}
+
+fn may_undo(planned: &Planned) -> bool {
+    match planned {
+        // No plan ever agrees with such a guard, so the conflict would never end.
+        Planned::NoChange
+        | Planned::Unknown {
+            because: Because::GuardNotRun | Because::Unknowable(_),
+            ..
+        } => false,
+        Planned::Unknown {
+            doubt: Doubt::Whether,
+            because: Because::Upstream(_),
+            as_it_stands,
+        } => as_it_stands.is_some(),
+        _ => true,
+    }
+}

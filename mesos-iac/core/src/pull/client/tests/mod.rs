@@ -1,0 +1,6 @@
+//! Ticks of a fake host against a store in memory, and workers in a sandbox.
+
+mod fixture;
+mod threats;
+mod ticks;
+mod workers;

@@ -1,0 +1,165 @@
+//! Ticks with the real worker, which changes a sandbox.
+
+use super::fixture::{FakeHost, OWN, body};
+use crate::agent::{Machinery as _, Mode, RunContext, RunOptions, execute_run};
+use crate::converge::Control;
+use crate::model::run::exchange::Exchange;
+use crate::model::{Diff, Redactor, Shown};
+use crate::plan::{Plan, Planned, PlannedResource};
+use crate::pull::client::job::Findings;
+use crate::pull::format::{ObjectKind, Progress, names};
+use crate::state::pushes::{PULL_USER, PushLog};
+use std::collections::BTreeMap;
+
+fn applied_host(is_rolling: bool) -> FakeHost {
+    let mut host = FakeHost::enrolled();
+    host.has_real_worker = true;
+    host.publish_to(OWN, &body("one", is_rolling));
+    host.tick();
+    assert_eq!(host.report().progress, Progress::Applied);
+    host
+}
+
+fn read(host: &FakeHost) -> String {
+    std::fs::read_to_string(host.root.path().join("web/motd")).unwrap()
+}
+
+fn edit_by_hand(host: &FakeHost) {
+    std::fs::write(host.root.path().join("web/motd"), "edited").unwrap();
+}
+
+fn push(host: &FakeHost, who: &str, text: &str) {
+    let system = host.system(BTreeMap::new()).unwrap();
+    let context = RunContext {
+        system: &*system,
+        state: host.state_directory(),
+        memory: None,
+        recording: None,
+        machine: Some(host.machine.to_owned()),
+        redactor: &Redactor::new(&BTreeMap::new()),
+        exchange: &Exchange::default(),
+    };
+    let options = RunOptions {
+        who: who.to_owned(),
+        ..RunOptions::default()
+    };
+    execute_run(
+        context,
+        Mode::Apply,
+        &body(text, false).catalog,
+        &options,
+        Control::new(),
+        &mut |_| {},
+    )
+    .unwrap();
+}
+
+#[test]
+fn repair_in_an_outage_is_uploaded_once() {
+    let mut host = applied_host(false);
+    edit_by_hand(&host);
+    host.bucket().is_away = true;
+    host.check_drift();
+    assert_eq!(read(&host), "one");
+    host.bucket().is_away = false;
+    host.check_drift();
+    host.check_drift();
+    let stored = host
+        .bucket()
+        .objects
+        .keys()
+        .filter(|name| name.starts_with(names::RUNS))
+        .count();
+    assert_eq!((stored, host.report().runs), (2, 2));
+}
+
+#[test]
+fn rolling_role_changes_only_in_a_release() {
+    let mut host = applied_host(true);
+    edit_by_hand(&host);
+    host.check_drift();
+    assert_eq!(read(&host), "edited");
+    assert_eq!(
+        (host.report().plan.unwrap().resources.len(), host.report().runs),
+        (1, 1)
+    );
+    host.publish_to(OWN, &body("two", true));
+    host.tick();
+    let mut controlled = body("three", true);
+    controlled.controlled_roles = host.report().roles.into_keys().collect();
+    host.publish_to(OWN, &controlled);
+    host.tick();
+    assert_eq!(read(&host), "two");
+    assert!(matches!(host.report().progress, Progress::Failed(reason) if reason.contains("apply --limit web")));
+}
+
+#[test]
+fn push_stays_until_it_is_replaced() {
+    // A run with the user of pulls records nothing, like an agent of an earlier release.
+    for (who, author) in [
+        ("user@laptop", "user@laptop"),
+        (PULL_USER, "a user of an earlier release"),
+    ] {
+        let mut host = applied_host(false);
+        push(&host, who, "pushed");
+        host.check_drift();
+        host.publish("two");
+        host.tick();
+        let Progress::Pushed(found) = host.report().progress else {
+            panic!("{:?}", host.report())
+        };
+        assert_eq!((found.author.as_str(), read(&host).as_str()), (author, "pushed"));
+        host.row.replaces_push = Some(found.id);
+        host.publish_row();
+        host.tick();
+        assert_eq!(read(&host), "two");
+        push(&host, who, "later");
+        host.check_drift();
+        assert_eq!(read(&host), "later");
+    }
+}
+
+#[test]
+fn release_that_agrees_ends_a_push() {
+    let mut host = applied_host(false);
+    push(&host, "user@laptop", "two");
+    host.publish("two");
+    host.tick();
+    edit_by_hand(&host);
+    host.check_drift();
+    assert_eq!(
+        (host.report().progress, read(&host).as_str()),
+        (Progress::Applied, "two")
+    );
+}
+
+#[test]
+fn release_waits_for_a_push() {
+    let mut host = applied_host(false);
+    let _lock = PushLog::of(&host.directory.state).lock_for_push().unwrap();
+    host.publish("two");
+    host.tick();
+    assert_eq!(
+        (host.report().progress, read(&host).as_str()),
+        (Progress::Running, "one")
+    );
+}
+
+#[test]
+fn large_plan_is_cut_to_fit_a_report() {
+    let mut diff = Diff::new();
+    diff.push("content", Shown::Absent, Shown::Text("x".repeat(2000)));
+    let resource = PlannedResource {
+        id: "file[/a]".parse().unwrap(),
+        planned: Planned::WouldChange(diff),
+        cause: None,
+        seal: None,
+    };
+    let findings = Findings::of_plan(Plan {
+        resources: vec![resource; 2000],
+        ..Plan::default()
+    });
+    assert!(ObjectKind::REPORT.encode(&findings).is_ok());
+    let kept = findings.plan.unwrap().resources.len();
+    assert!(kept > 200 && kept + findings.omitted == 2000, "{kept}");
+}

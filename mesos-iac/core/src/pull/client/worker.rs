@@ -1,0 +1,356 @@
+//! Executes a job in the agent that its bundle names.
+
+use super::Result;
+use super::engine::{Engine, RunOutcome, RunRequest, retry};
+use super::job::{Findings, Job, JobResult, Task, cut_message};
+use super::pushes::{find_conflict, settle_pushes};
+use super::state::Attempt;
+use super::tick::Client;
+use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
+use crate::converge::is_drain_in_place;
+use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, hex, short_role_name};
+use crate::plan::{Certainty, Plan, Planned};
+use crate::pull::format::{Digest, ObjectKind, Progress, Push};
+use crate::pull::store::StoreError;
+use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
+use crate::state::pushes::{PULL_USER, PushLog};
+use crate::state::{Hold, StateError, UndoLog, UnfinishedRoles};
+use crate::system::local::read_all_facts;
+use crate::words::ResourceId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// Time for which a run waits for the end of the boot. A unit that never starts must not block all releases.
+const BOOT_LIMIT: Duration = Duration::from_secs(300);
+
+/// Time from the start of a push in which it may return from a reboot, in milliseconds.
+const PUSH_REBOOT_LIMIT: u64 = 2 * 60 * 60 * 1000;
+
+/// The host cannot run a job at this moment.
+#[derive(Debug, thiserror::Error)]
+#[error("waiting for {0}")]
+struct Busy(&'static str);
+
+const OTHER_RUN: Busy = Busy("another run on the host");
+
+pub(super) fn work(client: &Client<'_>, job: &Job) -> JobResult {
+    match try_work(client, job) {
+        Ok((progress, findings)) => JobResult::Ended(progress, Box::new(findings)),
+        Err(error) => {
+            let is_temporary = error.is::<Busy>()
+                || matches!(error.downcast_ref::<StoreError>(), Some(StoreError::Unavailable(_)))
+                || matches!(
+                    error.downcast_ref::<Refusal>(),
+                    Some(Refusal::State(StateError::Locked(_) | StateError::Unconfirmed(_)))
+                );
+            let reason = cut_message(error);
+            if is_temporary {
+                JobResult::Postponed(reason)
+            } else {
+                JobResult::Refused(reason)
+            }
+        }
+    }
+}
+
+/// Executes a job. Returns an error only before the first change.
+fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
+    let mut engine = Engine::new(client, client.open_bundle(job.bundle)?.body()?)?;
+    if job.task == Task::Health {
+        return Ok((
+            Progress::Applied,
+            Findings {
+                roles: engine.check_roles()?,
+                ..Findings::default()
+            },
+        ));
+    }
+    let attempt = if let Task::Release(attempt) = &job.task {
+        Some(&**attempt)
+    } else {
+        None
+    };
+    wait_for_boot(client)?;
+    let facts = check_hello(&engine.body.hello, client.host.machinery())?;
+    let catalog = load_catalog(&mut engine, job.bundle)?;
+    // As with `apply`, a reboot may change facts such as the release of the kernel.
+    if attempt.is_none_or(|attempt| attempt.reboots == 0)
+        && let Some((_, used)) = catalog.all::<UsedFacts>().next()
+    {
+        used.verify(&read_all_facts(&facts)?)?;
+    }
+    let state = &client.directory.state;
+    let worker = Worker {
+        client,
+        engine,
+        catalog,
+        pushes: PushLog::of(state),
+        undo: UndoLog::of(state),
+    };
+    let _lock = worker.pushes.lock_for_pull()?.ok_or(OTHER_RUN)?;
+    let (plan, conflict) = worker.inspect(attempt)?;
+    let (progress, plan) = match (conflict, attempt) {
+        (Some(push), _) => (Progress::Pushed(push), Some(plan)),
+        (None, Some(attempt)) => worker.release(attempt)?,
+        (None, None) if job.task == Task::Repair && worker.needs_repair(&plan) => worker.repair()?,
+        (None, None) => (Progress::Applied, Some(plan)),
+    };
+    if !worker.is_armed()
+        && let Ok(ledger) = client.read_ledger()
+    {
+        worker.pushes.remember_declarations(&ledger);
+    }
+    let mut findings = plan.map(Findings::of_plan).unwrap_or_default();
+    match worker.engine.check_roles() {
+        Ok(roles) => findings.roles = roles,
+        Err(error) => findings.problem = Some(cut_message(error)),
+    }
+    Ok((progress, findings))
+}
+
+/// Waits until systemd has started the services, which would otherwise look stopped.
+fn wait_for_boot(client: &Client<'_>) -> Result<()> {
+    let is_stopping = retry(BOOT_LIMIT, || {
+        let answer = client
+            .host
+            .systemctl(&["show", "--property=SystemState"])
+            .unwrap_or_default();
+        match answer.trim().trim_start_matches("SystemState=") {
+            "initializing" | "starting" => Err(()),
+            state => Ok(state == "stopping"),
+        }
+    });
+    if is_stopping == Ok(true) {
+        Err(Busy("the shutdown of the host").into())
+    } else {
+        Ok(())
+    }
+}
+
+fn load_catalog(engine: &mut Engine<'_>, bundle: Digest) -> Result<Catalog> {
+    let mut texts = BTreeMap::new();
+    for text in &engine.body.texts {
+        let encrypted = engine.client.fetch_object(bundle, text.object, ObjectKind::TEXT)?;
+        blobs::store_by_digest(text.decrypt(&encrypted)?, &mut texts);
+    }
+    let mut json = engine.body.catalog.take();
+    blobs::restore_large_texts(&mut json, &texts)?;
+    Ok(serde_json::from_value(json).map_err(|error| ObjectKind::BUNDLE.error(error))?)
+}
+
+struct Worker<'c> {
+    client: &'c Client<'c>,
+    engine: Engine<'c>,
+    catalog: Catalog,
+    pushes: PushLog,
+    undo: UndoLog,
+}
+
+impl Worker<'_> {
+    fn is_armed(&self) -> bool {
+        !matches!(self.undo.armed(), Ok(None))
+    }
+
+    /// Plans the bundle, and returns the push that it would undo.
+    fn inspect(&self, attempt: Option<&Attempt>) -> Result<(Plan, Option<Push>)> {
+        let state = &self.client.directory.state;
+        // A killed run is not confirmed afterwards: its files may lock the host out only at a later reload.
+        if self.is_armed() && self.undo.is_waited_for()? {
+            return Err(Busy("the confirmation or the revert of an earlier run").into());
+        }
+        // Agents of earlier releases know only this lock. Its file is missing before the first run.
+        let hold = Hold::take(state);
+        let runs = HistoryDirectory::new(state, true);
+        let own = self.client.state.bundles.recent_origins();
+        let is_push_rebooting = runs.open_runs().iter().any(|run| {
+            let is_pulled = run.origin.person == PULL_USER || own.contains(&&run.origin);
+            !is_pulled && run.result == RunResult::Rebooting && history::now().abs_diff(run.started) < PUSH_REBOOT_LIMIT
+        });
+        if is_push_rebooting || matches!(hold, Err(StateError::Locked(_))) {
+            return Err(OTHER_RUN.into());
+        }
+        if !self.client.state.bundles.is_interrupted() {
+            runs.close_abandoned_runs(self.is_armed());
+        }
+        self.pushes.detect_unrecorded_push(&self.client.read_ledger()?)?;
+        let plan = self.plan()?;
+        let steps = self
+            .catalog
+            .entries
+            .iter()
+            .filter(|entry| entry.resource.behavior().step().is_some());
+        let records = settle_pushes(state, &plan, &steps.map(|entry| &entry.id).collect())?;
+        let conflict = find_conflict(
+            &records,
+            &plan,
+            attempt.and_then(|attempt| attempt.replaces_push.as_deref()),
+        );
+        Ok((plan, conflict))
+    }
+
+    /// Returns the differences between host and bundle. Commands for every apply and open drains are none.
+    fn plan(&self) -> Result<Plan> {
+        let system = self.engine.system()?;
+        let rules = self.engine.body.extras.turns.iter().flat_map(|updates| &updates.drains);
+        let drained: Vec<_> = rules
+            .filter(|rule| is_drain_in_place(rule, &*system))
+            .map(|rule| &rule.normal.id)
+            .collect();
+        let only = self.select_except(|entry| runs_in_every_apply(entry) || drained.contains(&&entry.id));
+        Ok(self
+            .engine
+            .run(
+                &self.catalog,
+                Mode::Plan,
+                RunRequest {
+                    only,
+                    ..RunRequest::default()
+                },
+            )?
+            .plan)
+    }
+
+    fn select_except(&self, is_excluded: impl Fn(&Entry) -> bool) -> Option<BTreeSet<ResourceId>> {
+        let selected = self.catalog.entries.iter().filter(|entry| !is_excluded(entry));
+        let selected: BTreeSet<_> = selected.map(|entry| entry.id.clone()).collect();
+        (selected.len() < self.catalog.entries.len()).then_some(selected)
+    }
+
+    fn needs_repair(&self, plan: &Plan) -> bool {
+        !plan.refreshes.is_empty()
+            || plan
+                .resources
+                .iter()
+                .any(|resource| resource.planned != Planned::NoChange)
+            || !UnfinishedRoles::read(&self.client.directory.state).updating.is_empty()
+            || self.is_armed()
+    }
+
+    fn apply(&self, request: RunRequest) -> Result<RunOutcome> {
+        self.pushes.forget_declarations();
+        self.engine.run(&self.catalog, Mode::Apply, request)
+    }
+
+    /// Repairs drift. All hosts may do so at once, so reboots and commands for every apply wait for a release.
+    fn repair(&self) -> Result<(Progress, Option<Plan>)> {
+        let outcome = self.apply(RunRequest {
+            origin: Some(RunOrigin::new(RunOrigin::REPAIR, PULL_USER.to_owned())),
+            only: self.select_except(|entry| runs_in_every_apply(entry) || entry.is_reboot()),
+            ..RunRequest::default()
+        })?;
+        Ok((
+            outcome
+                .failure
+                .map(cut_message)
+                .map_or(Progress::Applied, Progress::Failed),
+            self.plan().ok(),
+        ))
+    }
+
+    fn release(&self, attempt: &Attempt) -> Result<(Progress, Option<Plan>)> {
+        let is_first_run = attempt.progress == Progress::Running;
+        let within = attempt.confirm_within;
+        let reach_store = self.client.store_probe(within.0);
+        // An interrupted turn must end. If the store is away before the run, a revert could not bring it back.
+        let is_offline = || is_first_run && attempt.starts > 0 && !self.is_armed() && reach_store().is_err();
+        let confirm = Confirm {
+            within,
+            token: hex(&crate::random::bytes::<16>()?),
+        };
+        let confirm = (!self.engine.body.extras.may_reboot && !is_offline()).then_some(confirm);
+        // A later try, and its continuation after a reboot, must not reopen the uploaded record of the release.
+        let origin = match is_first_run && (attempt.has_turn || attempt.reboots == 0) {
+            true => attempt.origin.clone(),
+            false => RunOrigin {
+                commit: attempt.origin.commit.clone(),
+                ..RunOrigin::new(RunOrigin::REPAIR, PULL_USER.to_owned())
+            },
+        };
+        let outcome = self.apply(RunRequest {
+            origin: Some(origin),
+            confirm: confirm.clone(),
+            only: None,
+            has_turn: attempt.has_turn,
+            may_reboot: attempt.reboots < self.catalog.entries.iter().filter(|entry| entry.is_reboot()).count(),
+        })?;
+        if outcome.coordinator.wants_reboot {
+            return Ok((Progress::Running, None));
+        }
+        if let Some(confirm) = confirm.filter(|_| self.is_armed()) {
+            let reached = outcome.coordinator.lockout.clone().map_or_else(reach_store, Err);
+            if let Err(reason) = reached.and_then(|()| self.confirm(&confirm)) {
+                let reason = format!("cannot reach the store within {within} after the changes: {reason}");
+                return Ok((Progress::Reverted(cut_message(reason)), None));
+            }
+        }
+        let plan = self.plan().ok();
+        let failure = self.find_failure(outcome, plan.as_ref());
+        if failure.is_none() && is_first_run {
+            // After an error, the next check drops the records that the bundle agrees with.
+            self.pushes.replace(&[]).ok();
+        }
+        Ok((
+            failure.map(cut_message).map_or(Progress::Applied, Progress::Failed),
+            plan,
+        ))
+    }
+
+    fn confirm(&self, confirm: &Confirm) -> std::result::Result<(), String> {
+        // The guard takes the lock of the host for a moment when the run ends.
+        retry(Duration::from_secs(5), || {
+            // After a confirmed turn, the token would also pass if the rest of the run has been reverted.
+            if !self.is_armed() {
+                return Err(StateError::NotWaiting.to_string());
+            }
+            let request = RunRequest {
+                confirm: Some(confirm.clone()),
+                ..RunRequest::default()
+            };
+            self.engine
+                .run(&self.catalog, Mode::Confirm, request)
+                .map(drop)
+                .map_err(|error| error.to_string())
+        })
+    }
+
+    /// Returns the reason why a release is not applied. `plan` has the remaining differences.
+    fn find_failure(&self, outcome: RunOutcome, plan: Option<&Plan>) -> Option<String> {
+        if outcome.is_success || outcome.failure.is_some() {
+            let reason = "a reboot is still required after a reboot; use a condition that the reboot ends";
+            return outcome
+                .failure
+                .map(|failure| failure.replace(crate::kinds::Reboot::NO_CONTROLLER, reason));
+        }
+        let denied = outcome
+            .coordinator
+            .denied
+            .iter()
+            .map(|role| short_role_name(&self.engine.roles()[*role].role));
+        let roles = denied.collect::<Vec<_>>().join(", ");
+        let has_only_drift = |plan: &Plan| {
+            plan.resources
+                .iter()
+                .all(|resource| matches!(resource.cause, None | Some(ChangeCause::Drift)))
+                && plan
+                    .refreshes
+                    .iter()
+                    .all(|refresh| refresh.certainty != Certainty::Pending)
+        };
+        if roles.is_empty() {
+            Some("the run has skipped resources".to_owned())
+        } else if outcome.coordinator.has_denied_own_turn() {
+            Some(format!("the update of {roles} needs a new turn; run `publish` again"))
+        } else if plan.is_some_and(has_only_drift) {
+            None
+        } else {
+            Some(format!(
+                "the update of {roles} needs a controller; run `apply --limit {}`",
+                self.catalog.host
+            ))
+        }
+    }
+}
+
+fn runs_in_every_apply(entry: &Entry) -> bool {
+    matches!(entry.resource.behavior().step(), Some(Step::EveryApply { .. }))
+}

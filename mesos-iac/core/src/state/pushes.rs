@@ -1,0 +1,156 @@
+//! The changes that `apply` makes on a host that pulls, and the lock that keeps pushes and pulls apart.
+
+use super::disk::{self, io_error};
+use super::history::RunOrigin;
+use super::{Holder, StateError};
+use crate::file_lock::FileLock;
+use crate::model::Ledger;
+use crate::words::ResourceId;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+/// Directory in the state of a host that exists while the host pulls.
+pub(crate) const PULL_DIRECTORY: &str = "pull";
+
+/// User of all runs that a host starts by itself. The names of people contain `@`.
+pub(crate) const PULL_USER: &str = "mesos-iac-pull.service";
+
+const LOG_FILE: &str = "pushes.jsonl";
+const DECLARATIONS_FILE: &str = "declarations.json";
+
+/// Time for which a push waits for a pull. In a large cluster, some host is always checking for drift.
+const PUSH_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Some of the changes of one push.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PushRecord {
+    pub(crate) origin: RunOrigin,
+    pub(crate) resources: BTreeSet<ResourceId>,
+}
+
+impl PushRecord {
+    pub(crate) fn new(origin: &RunOrigin, resources: BTreeSet<ResourceId>) -> Self {
+        Self {
+            origin: origin.clone(),
+            resources,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct PushLog {
+    state: PathBuf,
+    directory: PathBuf,
+}
+
+impl PushLog {
+    pub(crate) fn of(state: &Path) -> Self {
+        Self {
+            state: state.to_owned(),
+            directory: state.join(PULL_DIRECTORY),
+        }
+    }
+
+    /// Keeps pulls out. Returns `None` if the host does not pull.
+    pub(crate) fn lock_for_push(&self) -> Result<Option<FileLock>, StateError> {
+        let Ok(mut directory) = File::open(&self.directory) else {
+            return Ok(None);
+        };
+        let started = Instant::now();
+        while started.elapsed() < PUSH_PATIENCE {
+            match FileLock::try_share(directory).map_err(|error| io_error("lock", &self.directory, &error))? {
+                Ok(lock) => return Ok(Some(lock)),
+                Err(locked) => directory = locked,
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Err(StateError::Locked(Holder::at_work(&self.state)))
+    }
+
+    /// Keeps pushes and other pulls out. Returns `None` if one is in progress.
+    pub(crate) fn lock_for_pull(&self) -> io::Result<Option<FileLock>> {
+        Ok(FileLock::try_take(File::open(&self.directory)?)?.ok())
+    }
+
+    /// Returns a value that changes when a run or a revert changes the host.
+    pub(crate) fn stamp(&self) -> [Option<SystemTime>; 2] {
+        let files = [
+            self.directory.join(LOG_FILE),
+            self.state.join(super::store::LEDGER_FILE),
+        ];
+        files.map(|file| fs::metadata(file).ok()?.modified().ok())
+    }
+
+    pub(crate) fn append(&self, record: PushRecord) -> Result<(), StateError> {
+        let path = self.directory.join(LOG_FILE);
+        if record.resources.is_empty() {
+            Ok(())
+        } else if path.exists() {
+            // The first line break ends a line that a power failure has cut off.
+            disk::append(&path, format!("\n{}\n", serde_json::json!(record)).as_bytes())
+        } else {
+            self.replace(&[record])
+        }
+    }
+
+    /// Returns the readable records, oldest first.
+    pub(crate) fn read(&self) -> Result<Vec<PushRecord>, StateError> {
+        let content = disk::read(&self.directory.join(LOG_FILE))?.unwrap_or_default();
+        Ok(content
+            .split(|byte| *byte == b'\n')
+            .filter_map(|line| serde_json::from_slice(line).ok())
+            .collect())
+    }
+
+    pub(crate) fn replace(&self, records: &[PushRecord]) -> Result<(), StateError> {
+        let path = self.directory.join(LOG_FILE);
+        if records.iter().all(|record| record.resources.is_empty()) {
+            return if path.exists() { disk::remove(&path) } else { Ok(()) };
+        }
+        let lines = disk::json_lines(records).map_err(|error| io_error("write", &path, &error.into()))?;
+        disk::replace_atomically(&path, &lines)
+    }
+
+    /// Notes the digests of the applied declarations. A later difference reveals a push by an agent of an earlier
+    /// release, which writes no records.
+    pub(crate) fn remember_declarations(&self, ledger: &Ledger) {
+        let path = self.directory.join(DECLARATIONS_FILE);
+        if !path.exists() {
+            let digests: Vec<_> = ledger.owned.iter().map(|(id, owned)| (id, &owned.desired)).collect();
+            // After an error, the next check for drift tries again.
+            disk::replace_atomically(&path, serde_json::json!(digests).to_string().as_bytes()).ok();
+        }
+    }
+
+    /// Drops the noted digests before a run whose changes are known.
+    pub(crate) fn forget_declarations(&self) {
+        disk::remove(&self.directory.join(DECLARATIONS_FILE)).ok();
+    }
+
+    /// Records the differences from the noted digests as a push.
+    pub(crate) fn detect_unrecorded_push(&self, ledger: &Ledger) -> Result<(), StateError> {
+        let json = disk::read(&self.directory.join(DECLARATIONS_FILE))?.unwrap_or_default();
+        let noted = serde_json::from_slice::<Vec<(ResourceId, Option<String>)>>(&json).ok();
+        if let Some(noted) = noted.filter(|_| ledger.damage.is_none() && !ledger.owned.is_empty()) {
+            let noted: BTreeMap<_, _> = noted.into_iter().collect();
+            let differs = |id: &&ResourceId| noted.get(*id) != ledger.owned.get(*id).map(|owned| &owned.desired);
+            let resources: BTreeSet<_> = noted
+                .keys()
+                .chain(ledger.owned.keys())
+                .filter(differs)
+                .cloned()
+                .collect();
+            if resources.is_empty() {
+                return Ok(());
+            }
+            let origin = RunOrigin::new("apply", "a user of an earlier release".to_owned());
+            self.append(PushRecord { origin, resources })?;
+        }
+        self.forget_declarations();
+        Ok(())
+    }
+}
