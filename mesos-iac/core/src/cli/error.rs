@@ -51,6 +51,14 @@ impl CliError {
         Self::new(ErrorCategory::Failed, message)
     }
 
+    pub(super) fn unreachable(message: impl Into<String>) -> Self {
+        Self::new(ErrorCategory::Unreachable, message)
+    }
+
+    pub(super) fn locked(message: impl Into<String>) -> Self {
+        Self::new(ErrorCategory::Locked, message)
+    }
+
     pub(super) fn stopped(message: impl Into<String>) -> Self {
         Self::new(ErrorCategory::Stopped, message)
     }

@@ -1,9 +1,34 @@
 //! Object stores: a directory, a web server that serves such a directory to hosts, and S3.
 
-use super::format::{Digest, FormatError, ObjectKind, names};
+mod address;
+mod curl;
+mod directory;
+#[cfg(feature = "controller")]
+mod directory_backend;
+#[cfg(feature = "controller")]
+mod operator;
+#[cfg(feature = "controller")]
+mod parallel;
+#[cfg(feature = "controller")]
+mod s3;
+mod signature;
+#[cfg(all(test, feature = "controller"))]
+mod tests;
+
+#[cfg(feature = "controller")]
+pub(crate) use {directory_backend::create_directory_store, operator::*, parallel::in_parallel};
+
+use super::format::{Bytes, Digest, FormatError, ObjectKind, names};
 use serde::{Deserialize, Serialize};
-use std::io::Write;
-use std::path::PathBuf;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Beginning of the names of unfinished files and of probes.
+const TEMPORARY_PREFIX: &str = "tmp-";
+
+/// Number of bytes of an error page in which S3's error code is expected.
+const ERROR_PAGE_BYTES: u64 = 4096;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -57,5 +82,75 @@ pub(crate) trait Store: Sync {
             true => Ok(content),
             false => Err(kind.error(format!("the content does not match the digest {digest}")).into()),
         }
+    }
+}
+
+/// Returns a host's access to a store. Each request uses a new connection, and none is repeated.
+///
+/// `scratch` is a private directory. `timeout` limits connecting and each stall. A request for an object of up to
+/// 1 MiB ends after twice that time. A failed download may have written to its target.
+pub(crate) fn connect_host(address: &Address, login: Option<&Login>, scratch: &Path, timeout: Duration) -> Box<dyn Store> {
+    let (url, region, ca) = match address {
+        Address::Directory(root) => return Box::new(directory::Directory(root.clone())),
+        Address::Web { url, ca } => (url.clone(), None, ca),
+        Address::S3 { endpoint, region, bucket, prefix, ca } => (format!("{endpoint}/{bucket}/{prefix}"), Some(region.clone()), ca),
+    };
+    Box::new(curl::Curl {
+        url: url.trim_end_matches('/').to_owned(),
+        region,
+        ca: ca.clone(),
+        login: login.cloned(),
+        scratch: std::path::absolute(scratch).unwrap_or_else(|_| scratch.to_owned()),
+        timeout,
+    })
+}
+
+/// Returns whether a name means the same in a path and in a URL. A stolen host can store `reports/../head` in S3.
+pub(crate) fn is_plain_name(name: &str) -> bool {
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte))
+        && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
+}
+
+fn check_name(name: &str) -> Result<(), StoreError> {
+    match is_plain_name(name) {
+        true => Ok(()),
+        false => Err(StoreError::Other(format!("invalid name of an object {name:?}"))),
+    }
+}
+
+pub(super) fn temporary_name() -> io::Result<String> {
+    Ok(format!("{TEMPORARY_PREFIX}{}", Bytes::<16>(crate::random::bytes()?)))
+}
+
+/// Returns whether the last part of `name` comes from [`temporary_name`].
+pub(super) fn is_temporary(name: &str) -> bool {
+    let digits = name.rsplit('/').next().and_then(|last| last.strip_prefix(TEMPORARY_PREFIX));
+    digits.is_some_and(|digits| digits.parse::<Bytes<16>>().is_ok())
+}
+
+/// Copies up to the size limit of `kind`. The inner error means that `source` has more.
+fn copy_limited(mut source: impl Read, kind: ObjectKind, target: &mut dyn Write) -> io::Result<Result<(), StoreError>> {
+    io::copy(&mut source.by_ref().take(kind.max_bytes as u64), target)?;
+    Ok(match source.read(&mut [0])? {
+        0 => Ok(()),
+        _ => Err(kind.error(format!("it exceeds the limit of {} bytes", kind.max_bytes)).into()),
+    })
+}
+
+/// Converts an HTTP error. Only the code of the page is shown, because the rest can repeat the signed request.
+fn status_error(action: &str, name: &str, status: u16, page: &[u8]) -> StoreError {
+    let page = String::from_utf8_lossy(page);
+    let code = page.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<'));
+    let code = code.filter(|(code, _)| code.len() < 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
+    let code = code.map_or("", |(code, _)| code);
+    let message = format!("cannot {action} {name} in the store: HTTP status {status} {code}").trim_end().to_owned();
+    match (status, code) {
+        (_, "NoSuchBucket" | "RequestTimeTooSkewed") | (501, _) => StoreError::Other(message),
+        (_, "RequestTimeout" | "ConditionalRequestConflict" | "OperationAborted") | (408 | 429 | 500.., _) => StoreError::Unavailable(message),
+        (401 | 403 | 405, _) => StoreError::Denied(message),
+        (404, _) => StoreError::Missing(name.to_owned()),
+        (412, _) => StoreError::Conflict(name.to_owned()),
+        (300..=399, _) => StoreError::Other(format!("{message}; redirects are not followed")),
+        _ => StoreError::Other(message),
     }
 }

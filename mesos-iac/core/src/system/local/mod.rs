@@ -20,6 +20,7 @@ mod cache;
 mod changeable;
 mod convert;
 mod core_dumps;
+mod curl_stream;
 
 mod dpkg;
 mod dpkg_status;
@@ -50,6 +51,7 @@ mod systemd;
 mod temp_name;
 pub(crate) mod trace;
 mod trees;
+pub(crate) mod unattended;
 mod unflushed;
 mod unit_details;
 mod unit_files;
@@ -62,6 +64,7 @@ mod write;
 mod xattr;
 
 pub(crate) use core_dumps::disable_core_dumps;
+pub(crate) use curl_stream::stream_curl;
 pub use dpkg_status::{PackageRecord, PackageState};
 pub use files::{Durability, Files, Note, Ownership};
 pub(crate) use freshness::outdate_answers;

@@ -1,0 +1,131 @@
+//! An operator's verified view of a store: key lists, head and index. It also writes the next head.
+
+pub(crate) mod reports;
+
+use super::format::{Digest, HEAD_LIFETIME, Head, Index, KeyList, ObjectKind, PrivateKey, PublicKey, Row, Shard, Version, names};
+use super::site::{KeyChain, Settings, SignedList, Site, SiteError};
+use super::store::{OperatorStore, Store as _, StoreError, Tag, if_intact, in_parallel};
+use serde::de::DeserializeOwned;
+
+/// The kind of the objects in [`Index::contents`], which are JSON arrays of digests.
+pub(crate) const CONTENTS: ObjectKind = ObjectKind::new("list of objects", 64 << 20);
+
+const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
+                           run `store rotate publish` and then `publish`";
+
+/// A verified head, and the condition for replacing it.
+#[derive(Debug, Clone)]
+pub(crate) struct CurrentHead {
+    pub(crate) head: Head,
+    pub(super) tag: Tag,
+}
+
+pub(crate) struct Reader {
+    pub(crate) site: Site,
+    pub(crate) settings: Settings,
+    pub(crate) store: OperatorStore,
+    /// Key lists of the site, and their successors in the store.
+    pub(super) chain: KeyChain,
+}
+
+impl Reader {
+    /// Follows the key lists from the newest one that the site trusts.
+    pub(crate) fn open(site: Site, settings: Settings, store: OperatorStore) -> Result<Self, SiteError> {
+        let mut reader = Self { chain: settings.key_lists.clone(), site, settings, store };
+        while let Some(next) = reader.next_key_list()? {
+            reader.chain.push(next);
+        }
+        Ok(reader)
+    }
+
+    /// Reads the successor of the current list. A forged one counts as missing, so that it cannot block a rotation.
+    pub(super) fn next_key_list(&self) -> Result<Option<SignedList>, StoreError> {
+        let name = names::key_list(self.keys().number.saturating_add(1));
+        let object = if_intact(self.store.get(&name, ObjectKind::KEY_LIST))?;
+        Ok(object.and_then(|object| Some(SignedList::new(self.keys().verify_next(&object).ok()?, &object))))
+    }
+
+    pub(crate) const fn keys(&self) -> &KeyList {
+        &self.chain.current.keys
+    }
+
+    /// Returns the replaced read keys, newest first.
+    pub(crate) fn earlier_read_keys(&self) -> Vec<PublicKey> {
+        let mut keys: Vec<_> = self.chain.newest_first().map(|list| list.keys.read).collect();
+        keys.dedup();
+        keys.split_off(1)
+    }
+
+    /// Reads the head. It may have expired, but it is not older than any head that this machine has seen.
+    pub(crate) fn head(&self) -> Result<CurrentHead, SiteError> {
+        self.head_signed_by(|keys| keys == self.keys())
+    }
+
+    pub(super) fn head_signed_by(&self, is_trusted: impl Fn(&KeyList) -> bool) -> Result<CurrentHead, SiteError> {
+        // Another process may record a newer head during the request.
+        let seen = self.site.seen(&self.chain);
+        let refused = |reason: &str| SiteError::failed(format!("invalid head in the store: {reason}"), REPAIR_HINT);
+        let found = if_intact(self.store.get_tagged(names::HEAD, ObjectKind::HEAD))?;
+        let (signed, tag) = found.ok_or_else(|| refused("it is missing or too large"))?;
+        let head = match self.verify_with_any_list(&signed) {
+            Some((keys, head)) if is_trusted(keys) => head,
+            Some((keys, _)) => return Err(refused(&format!("it belongs to the replaced key list {}", keys.number))),
+            None if self.next_key_list()?.is_some() => return Err(StoreError::Conflict("the keys".into()).into()),
+            None => self.keys().verify_head(&signed).map_err(|error| SiteError::failed(error.to_string(), REPAIR_HINT))?,
+        };
+        if head.version < seen {
+            let [found, seen] = [head.version, seen].map(|Version { keys, release, step }| format!("key list {keys}, release {release}, step {step}"));
+            return Err(refused(&format!("it has {found}, but this machine has seen {seen}")));
+        }
+        self.site.record_seen(&self.chain, head.version);
+        Ok(CurrentHead { head, tag })
+    }
+
+    pub(super) fn verify_with_any_list(&self, signed: &[u8]) -> Option<(&KeyList, Head)> {
+        self.chain.newest_first().find_map(|list| Some((&list.keys, list.keys.verify_head(signed).ok()?)))
+    }
+
+    /// Replaces `current` if the store still has it. `change` gets a head with the next step, a new expiry, and
+    /// without the pauses that have ended.
+    pub(crate) fn write_head(&self, current: &CurrentHead, key: &PrivateKey, change: impl FnOnce(&mut Head)) -> Result<CurrentHead, SiteError> {
+        let mut head = self.advance(current.head.clone());
+        change(&mut head);
+        if head.version <= current.head.version {
+            return Err(SiteError::failed("invalid head: its version cannot grow", REPAIR_HINT));
+        }
+        let tag = self.store_head(&head, key, |signed| self.store.put_if(names::HEAD, signed, Some(&current.tag)))?;
+        Ok(CurrentHead { head, tag })
+    }
+
+    pub(super) fn advance(&self, mut head: Head) -> Head {
+        let now = super::now();
+        head.version.keys = self.keys().number;
+        head.version.step = head.version.step.saturating_add(1);
+        (head.written, head.expires) = (now, now + HEAD_LIFETIME);
+        head.pauses.retain(|_, pause| pause.until > now);
+        head
+    }
+
+    /// Signs a head, writes it with `put`, and records it here and in the log.
+    pub(super) fn store_head<T>(&self, head: &Head, key: &PrivateKey, put: impl FnOnce(&[u8]) -> Result<T, StoreError>) -> Result<T, SiteError> {
+        let signed = key.sign(ObjectKind::HEAD, &ObjectKind::HEAD.encode(head)?)?;
+        self.keys().verify_head(&signed)?;
+        let result = put(&signed)?;
+        self.site.record_seen(&self.chain, head.version);
+        let Version { keys, release, step } = head.version;
+        if let Err(error) = self.store.put(&format!("{}{keys:04}-{release:08}-{step:010}", names::LOG), &signed) {
+            self.store.warn(&format!("the new head is in force, but the log lacks its copy: {error}"));
+        }
+        Ok(result)
+    }
+
+    /// Reads an object in plain JSON, such as the index.
+    pub(crate) fn decode<T: DeserializeOwned>(&self, digest: Digest, kind: ObjectKind) -> Result<T, StoreError> {
+        Ok(kind.decode(&self.store.get_object(digest, kind)?)?)
+    }
+
+    pub(crate) fn rows(&self, index: &Index) -> Result<Vec<Row>, StoreError> {
+        let shards = in_parallel(&index.shards, |digest| self.decode::<Shard>(*digest, ObjectKind::SHARD))?;
+        Ok(shards.into_iter().flat_map(|shard| shard.rows).collect())
+    }
+}

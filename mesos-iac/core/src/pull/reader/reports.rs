@@ -1,0 +1,130 @@
+//! Reads the reports of named hosts, and finds the members of pools.
+
+use super::Reader;
+use crate::pull::format::{FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names};
+use crate::pull::store::{Store as _, StoreError, in_parallel};
+use crate::words::HostName;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+/// The read key, and the replaced ones that are at hand.
+#[derive(Debug, Clone)]
+pub(crate) struct ReadKeys {
+    pub(crate) current: PrivateKey,
+    pub(crate) earlier: Vec<PrivateKey>,
+}
+
+impl ReadKeys {
+    pub(crate) fn open(&self, kind: ObjectKind, sealed: &[u8]) -> Result<Vec<u8>, FormatError> {
+        let opened = self.current.open(kind, sealed);
+        opened.or_else(|error| self.earlier.iter().find_map(|key| key.open(kind, sealed).ok()).ok_or(error))
+    }
+}
+
+/// An object of a host. A bad one concerns only that host, so it is not an error.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Received<T> {
+    Missing,
+    Invalid(FormatError),
+    /// The own key of the sender, and the content.
+    Valid(PublicKey, T),
+}
+
+/// A named host, or a member of `pool`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reporter<'p> {
+    pub(crate) key: PublicKey,
+    pub(crate) pool: Option<&'p HostName>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Members<T> {
+    /// Members that have not left, the known ones first.
+    pub(crate) present: Vec<(PublicKey, T)>,
+    /// Report IDs of the recent reports that are invalid, for example after a rotation of the pool key.
+    pub(crate) invalid: Vec<Id>,
+    /// True if the pool has more members or reports than its limit allows.
+    pub(crate) is_overfull: bool,
+}
+
+impl Reader {
+    /// Reads a report or a run, which one of `senders` must have signed.
+    pub(crate) fn receive<T: DeserializeOwned>(&self, keys: &ReadKeys, name: &str, kind: ObjectKind, senders: &[Sender]) -> Result<Received<T>, StoreError> {
+        let read = || -> Result<_, StoreError> {
+            let opened = keys.open(kind, &self.store.get(name, kind)?)?;
+            let mut verified = Err(kind.error("its sender is unknown"));
+            for sender in senders {
+                verified = verified.or_else(|_| sender.verify(kind, &opened, &self.site.cluster));
+            }
+            Ok(verified?)
+        };
+        match read() {
+            Ok((key, content)) => Ok(Received::Valid(key, content)),
+            Err(StoreError::Missing(_)) => Ok(Received::Missing),
+            Err(StoreError::Invalid(error)) => Ok(Received::Invalid(error)),
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(crate) fn report(&self, keys: &ReadKeys, host: Reporter<'_>) -> Result<Received<Report>, StoreError> {
+        let id = host.key.report_id();
+        match host.pool {
+            Some(pool) => self.member_report(keys, pool, id),
+            None => self.receive(keys, &names::report(None, id), ObjectKind::REPORT, &[Sender::Host(host.key)]),
+        }
+    }
+
+    /// Reads many reports, in the order of `hosts`. `condense` can drop the plans, which would fill the memory.
+    pub(crate) fn reports<T: Send>(&self, keys: &ReadKeys, hosts: &[Reporter<'_>], condense: impl Fn(Received<Report>) -> T + Sync) -> Result<Vec<T>, StoreError> {
+        in_parallel(hosts, |host| self.report(keys, *host).map(&condense))
+    }
+
+    fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
+        let sender = self.settings.pools.get(pool).map(|pool| Sender::Member { pool: pool.key, report_id });
+        self.receive(keys, &names::report(Some(pool), report_id), ObjectKind::REPORT, sender.as_slice())
+    }
+
+    /// Returns up to `at_most` members. A flood of reports costs bounded work, and displaces none of `known`.
+    pub(crate) fn members<T: Send>(&self, keys: &ReadKeys, pool: &HostName, at_most: usize, known: &[PublicKey], condense: impl Fn(Report) -> T + Sync) -> Result<Members<T>, StoreError> {
+        // Members that have left keep their reports until `store clean`.
+        let max_listed = at_most.saturating_mul(20).saturating_add(100_000);
+        let max_unknown = at_most.saturating_mul(2).saturating_add(1000);
+        let (prefix, oldest) = (names::reports(Some(pool)), crate::pull::now().saturating_sub(SILENCE));
+        let (mut times, mut listed) = (BTreeMap::<Id, u64>::new(), 0);
+        self.store.list(&prefix, |entry| {
+            let id = entry.name.strip_prefix(&prefix).and_then(|id| id.parse::<Id>().ok());
+            times.extend(id.map(|id| (id, entry.time)));
+            listed += 1;
+            if listed > max_listed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+
+        let mut known: BTreeSet<Id> = known.iter().map(PublicKey::report_id).collect();
+        known.retain(|id| times.remove(id).is_none_or(|time| time > oldest));
+        times.retain(|_, time| *time > oldest);
+        let is_overfull = listed > max_listed || times.len() > max_unknown;
+        let ids: Vec<Id> = known.into_iter().chain(times.into_keys().take(max_unknown)).collect();
+        let reports = in_parallel(&ids, |id| {
+            self.member_report(keys, pool, *id).map(|received| match received {
+                Received::Valid(key, report) if !has_left(&report) => Some(Ok((key, condense(report)))),
+                Received::Invalid(_) => Some(Err(*id)),
+                _ => None,
+            })
+        })?;
+        let mut members = Members { present: Vec::new(), invalid: Vec::new(), is_overfull };
+        for report in reports.into_iter().flatten() {
+            match report {
+                Ok(member) if members.present.len() < at_most => members.present.push(member),
+                Ok(_) => members.is_overfull = true,
+                Err(id) => members.invalid.push(id),
+            }
+        }
+        Ok(members)
+    }
+}
+
+/// Returns whether a member has left. A farewell in a turn does not count, because the release may have caused it.
+pub(crate) fn has_left(report: &Report) -> bool {
+    let is_in_turn = report.progress == Progress::Running || report.roles.values().any(|role| role.is_open);
+    report.is_farewell && !is_in_turn || crate::pull::now().saturating_sub(report.time) >= SILENCE
+}

@@ -1,0 +1,75 @@
+//! Parses, checks and prints addresses and logins.
+
+use super::{Address, Login};
+use crate::words::url::Url;
+use std::fmt;
+use std::net::IpAddr;
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Directory(path) => write!(f, "{}", path.display()),
+            Self::Web { url, .. } => f.write_str(url),
+            Self::S3 { bucket, prefix, .. } => f.write_str(format!("s3://{bucket}/{prefix}").trim_end_matches('/')),
+        }
+    }
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Login(…)")
+    }
+}
+
+/// Returns whether a URL names this machine, which a proxy could not reach.
+pub(super) fn is_loopback(url: &str) -> bool {
+    let server = Url::parse(url).map_or("", |url| url.server);
+    let host = server.rsplit_once(':').filter(|_| !server.ends_with(']')).map_or(server, |(host, _)| host);
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(feature = "controller")]
+impl Login {
+    /// Parses `USER:PASSWORD`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (user, password) = text.split_once(':')?;
+        let is_valid = !user.is_empty() && !password.is_empty() && !text.contains(char::is_control);
+        is_valid.then(|| Self { user: user.to_owned(), password: password.to_owned() })
+    }
+}
+
+#[cfg(feature = "controller")]
+impl Address {
+    /// Rejects everything that would need escaping in a request. Errors omit URLs, which may contain a password.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        use super::is_plain_name;
+        let (url, ca, allows_path) = match self {
+            Self::Directory(_) => return Ok(()),
+            Self::Web { url, ca } => (url, ca, true),
+            Self::S3 { endpoint, region, bucket, prefix, ca } => {
+                let is_word = |text: &str| is_plain_name(text) && !text.contains('/');
+                let parts = [("bucket", is_word(bucket)), ("region", is_word(region)), ("prefix", prefix.is_empty() || is_plain_name(prefix))];
+                if let Some((part, _)) = parts.iter().find(|(_, is_valid)| !is_valid) {
+                    return Err(format!("invalid {part} of the store: expected letters, digits, `-`, `_` and `.`"));
+                }
+                (endpoint, ca, false)
+            }
+        };
+        let is_valid = Url::parse_http(url).is_some_and(|url| {
+            url.login.is_none()
+                && !url.server.is_empty()
+                && url.server.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte))
+                && url.path.strip_prefix('/').is_none_or(|path| allows_path && is_plain_name(path))
+        });
+        if !is_valid {
+            let path = if allows_path { "[/PATH]" } else { "" };
+            return Err(format!("invalid URL of the store: expected `http[s]://HOST[:PORT]{path}` without a login"));
+        }
+        match ca {
+            Some(pem) if pem.contains("PRIVATE KEY") || super::s3::certificates(pem.as_bytes()).is_empty() => {
+                Err("invalid certificate authority: expected certificates in PEM format, and no private key".into())
+            }
+            _ => Ok(()),
+        }
+    }
+}

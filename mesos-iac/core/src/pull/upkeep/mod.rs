@@ -1,0 +1,13 @@
+//! Sets up a store, replaces its keys, and deletes old objects.
+
+mod clean;
+mod init;
+mod probe;
+mod rotate;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use clean::clean;
+pub(crate) use init::{InitRequest, init};
+pub(crate) use probe::{host_policy, probe_host_login};
+pub(crate) use rotate::{Rotation, rotate_key, rotate_pool};

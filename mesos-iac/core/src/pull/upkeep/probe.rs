@@ -1,0 +1,155 @@
+//! Tests the features of a store, and the rights of the hosts' login.
+
+use crate::pull::format::{ObjectKind, names};
+use crate::pull::reader::Reader;
+use crate::pull::site::SiteError;
+use crate::pull::store::{Address, Login, OperatorStore, Store, StoreError, StoreOptions, connect_host, temporary_name};
+use serde_json::{Value, json};
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+const PROBE: ObjectKind = ObjectKind::new("probe", 64 << 20);
+const WEB_TIMEOUT: Duration = Duration::from_secs(10);
+const REPORT_PREFIXES: [&str; 3] = ["reports/now/", "reports/pools/", names::RUNS];
+/// Prefixes that only operators may write.
+const PROTECTED_PREFIXES: [&str; 3] = [names::OBJECTS, "keys/", names::LOG];
+
+/// Returns the S3 policy with exactly the rights that hosts need.
+pub(crate) fn host_policy(bucket: &str, prefix: &str) -> Value {
+    let top = format!("arn:aws:s3:::{bucket}/{prefix}");
+    let resource = |name| format!("{}/{name}", top.trim_end_matches('/'));
+    let readable = [names::HEAD, "keys/*", "objects/*"].map(resource);
+    json!({
+        "Version": "2012-10-17",
+        "Statement": [
+            { "Effect": "Allow", "Action": ["s3:GetObject"], "Resource": readable },
+            { "Effect": "Allow", "Action": ["s3:PutObject"], "Resource": [resource("reports/*")] },
+        ],
+    })
+}
+
+fn probe_name() -> Result<String, StoreError> {
+    temporary_name().map_err(|error| StoreError::Other(format!("cannot name a probe: {error}")))
+}
+
+pub(super) fn probe_conditional_writes(store: &OperatorStore) -> Result<(), SiteError> {
+    let name = format!("{}{}", names::OBJECTS, probe_name()?);
+    let is_refused = |result| match result {
+        Ok(_) => Ok(false),
+        Err(StoreError::Conflict(_)) => Ok(true),
+        Err(error) => Err(error),
+    };
+    let probe = || -> Result<bool, StoreError> {
+        let first = store.put_if(&name, b"1", None)?;
+        let second = store.put_if(&name, b"2", Some(&first))?;
+        Ok(is_refused(store.put_if(&name, b"3", Some(&first)))?
+            && is_refused(store.put_if(&name, b"4", None))?
+            && store.get_tagged(&name, PROBE)? == (b"2".to_vec(), second))
+    };
+    let reason = match probe() {
+        Ok(true) => return Ok(store.delete(&name)?),
+        Ok(false) => "it ignores their conditions".to_owned(),
+        Err(StoreError::Conflict(_)) => "it refuses a condition that holds".to_owned(),
+        Err(StoreError::Other(reason)) => reason,
+        Err(error) => return Err(error.into()),
+    };
+    store.delete(&name).ok();
+    Err(SiteError::usage(
+        format!("conditional writes do not work in the store: {reason}"),
+        "use a server that supports `If-Match` and `If-None-Match` on PUT, or a directory",
+    ))
+}
+
+/// Refuses a login that has more or fewer rights than hosts need. A directory has no login.
+pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result<(), SiteError> {
+    let (store, addresses) = (&reader.store, &reader.settings.addresses);
+    if matches!(addresses.hosts, Address::Directory(_)) {
+        return Ok(());
+    }
+    let mut probe = Probe { store, name: probe_name()?, faults: Vec::new() };
+    let result = if matches!(addresses.hosts, Address::Web { .. }) {
+        let host = connect_host(&addresses.hosts, login, &reader.site.private_directory(), WEB_TIMEOUT);
+        if let Err(StoreError::Unavailable(reason)) = host.get(names::HEAD, PROBE) {
+            store.warn(&format!("the rights of hosts at {} are untested: {reason}", addresses.hosts));
+            return Ok(());
+        }
+        probe.try_web_server(host.as_ref())
+    } else {
+        // This machine may be unable to reach the endpoint of the hosts.
+        let options = StoreOptions { login: login.cloned(), session_token: None, ..store.options.clone() };
+        probe.try_s3(&OperatorStore::connect(&addresses.operators, options)?)
+    };
+    if !matches!(result, Err(StoreError::Unavailable(_))) {
+        for prefix in REPORT_PREFIXES.iter().chain(&PROTECTED_PREFIXES) {
+            store.delete(&format!("{prefix}{}", probe.name))?;
+        }
+    }
+    result?;
+    match probe.faults.is_empty() {
+        true => Ok(()),
+        false => Err(SiteError::usage(
+            format!("invalid rights of the hosts' login: it {}", probe.faults.join(", ")),
+            "let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3",
+        )),
+    }
+}
+
+struct Probe<'s> {
+    store: &'s OperatorStore,
+    /// Last part of the names of all test objects.
+    name: String,
+    faults: Vec<String>,
+}
+
+impl Probe<'_> {
+    fn expect<T>(&mut self, is_needed: bool, right: &str, result: Result<T, StoreError>) -> Result<(), StoreError> {
+        let is_granted = match result {
+            Ok(_) | Err(StoreError::Conflict(_)) => true,
+            Err(StoreError::Denied(_) | StoreError::Missing(_)) => false,
+            Err(error) => return Err(error),
+        };
+        if is_granted != is_needed {
+            self.faults.push(format!("{} {right}", if is_granted { "can" } else { "cannot" }));
+        }
+        Ok(())
+    }
+
+    fn try_reads_and_writes(&mut self, host: &dyn Store) -> Result<(), StoreError> {
+        let object = format!("{}{}", names::OBJECTS, self.name);
+        self.store.put(&object, b"operator")?;
+        self.expect(true, "read head", host.get(names::HEAD, PROBE))?;
+        self.expect(true, "read keys/", host.get(&names::key_list(1), PROBE))?;
+        self.expect(true, "read objects/", host.get(&object, PROBE))?;
+        for prefix in PROTECTED_PREFIXES {
+            self.expect(false, &format!("write {prefix}"), host.put(&format!("{prefix}{}", self.name), b"host"))?;
+        }
+        for prefix in REPORT_PREFIXES {
+            let name = format!("{prefix}{}", self.name);
+            self.store.put(&name, b"operator")?;
+            self.expect(false, &format!("read {prefix}"), host.get(&name, PROBE))?;
+            self.expect(true, &format!("write {prefix}"), host.put(&name, b"host"))?;
+            // A web server may write files that operators cannot read.
+            self.store.get(&name, PROBE)?;
+        }
+        Ok(())
+    }
+
+    fn try_web_server(&mut self, host: &dyn Store) -> Result<(), StoreError> {
+        self.try_reads_and_writes(host)?;
+        for prefix in REPORT_PREFIXES {
+            self.expect(false, &format!("list {prefix}"), host.get(prefix, PROBE))?;
+        }
+        self.expect(false, "write head", host.put(names::HEAD, &self.store.get(names::HEAD, PROBE)?))
+    }
+
+    fn try_s3(&mut self, host: &OperatorStore) -> Result<(), StoreError> {
+        self.try_reads_and_writes(host)?;
+        for prefix in ["", "reports/"].iter().chain(&REPORT_PREFIXES) {
+            self.expect(false, &format!("list {prefix}*"), host.list(prefix, |_| ControlFlow::Break(())))?;
+        }
+        self.expect(false, "delete objects/", host.delete(&format!("{}{}", names::OBJECTS, self.name)))?;
+        // The same content under a condition changes nothing, even during a rollout.
+        let (head, tag) = self.store.get_tagged(names::HEAD, PROBE)?;
+        self.expect(false, "write head", host.put_if(names::HEAD, &head, Some(&tag)))
+    }
+}
