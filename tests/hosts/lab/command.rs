@@ -22,6 +22,7 @@ lab-0-3 = { address = "198.18.0.1", connect = "public.example.test" }
 /// A user's project with its own lab. The lab is removed on drop.
 struct Project {
     directory: TempDir,
+    cluster: &'static str,
     lab: Lab,
     image: PathBuf,
     repository: PathBuf,
@@ -29,11 +30,16 @@ struct Project {
 
 impl Project {
     fn new() -> Self {
+        Self::of_cluster("lab", INPUTS)
+    }
+
+    fn of_cluster(cluster: &'static str, inputs: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("inputs.toml"), INPUTS).unwrap();
+        fs::write(directory.path().join("inputs.toml"), inputs).unwrap();
         let mut system = Testbed::open().unwrap().system(DEFAULT_SYSTEM).unwrap();
         Self {
-            lab: Lab::of_cluster(&directory.path().join("labs"), "lab").unwrap(),
+            lab: Lab::of_cluster(&directory.path().join("labs"), cluster).unwrap(),
+            cluster,
             image: system.layers.remove(0),
             repository: system.repository,
             directory,
@@ -51,7 +57,7 @@ impl Project {
         // host has a different key, so the tests pass only if `--lab` ignores the pin.
         command
             .env("LAB_HOST_KEY", "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
-            .env("CLUSTER", "lab")
+            .env("CLUSTER", self.cluster)
             .env("FIVE", "lab-0-[0-4]")
             .env("no_proxy", "127.0.0.1")
             .env("MESOS_IAC_LAB_DIR", self.directory.path().join("labs"))
@@ -219,6 +225,54 @@ pub(super) fn single_hosts_are_reset_and_removed() {
     project.expect(1, "the lab has no host lab-0-4", "lab shell lab-0-4");
     project.expect(0, "hello", "lab exec lab-0-3 cat /etc/lab/greeting");
     project.assert_down_leaves_nothing();
+}
+
+pub(super) fn hosts_and_members_pull_from_the_lab_store() {
+    let project = Project::of_cluster("enrollment", "");
+    let output = |script: &str| String::from_utf8(project.command(script).output().unwrap().stdout).unwrap();
+    let real_files = || output("find .machines -type f -exec sha256sum {} + | sort");
+    let wait_for_state = |host: &str, state: Option<&str>| {
+        let (mut lines, start) = (String::new(), std::time::Instant::now());
+        while start.elapsed().as_secs() < 120 {
+            lines = output("\"$PROGRAM\" status --lab --from store --format json | grep pull_status");
+            let mut rows = lines.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+            let row = rows.find(|row| row["host"] == host || row["pool"] == host);
+            if !lines.is_empty() && row.as_ref().and_then(|row| row["state"].as_str()) == state {
+                return;
+            }
+            thread::sleep(std::time::Duration::from_millis(500));
+        }
+        panic!("{host}: expected {state:?}:\n{lines}");
+    };
+    project.expect(0, "is ready", "store init");
+    let before = real_files();
+    assert!(before.contains("store/head"), "{before}");
+
+    project.expect(0, "up", "lab up web-1 --image $IMAGE");
+    project.expect(1, "has no store", "publish --lab");
+    project.expect(1, "its own store", "store init --lab .machines/enrollment.pull/store");
+    project.expect(0, "ignores `--publish-key`", "store init --lab --publish-key file:missing");
+    project.expect(5, "1 enrolled, 1 failed", "enroll --lab web-[1-2] --every 1s");
+    project.expect(1, "enroll --lab --pool workers", "lab join workers --image $IMAGE");
+    project.expect(0, "lab join workers", "enroll --lab --pool workers --every 1s");
+    project.expect(0, "", "publish --lab");
+    project.expect(0, "release 1", "lab exec web-1 cat /etc/release");
+
+    project.expect(0, "workers-1 has joined", "lab join workers --image $IMAGE");
+    wait_for_state("workers", Some("current"));
+    project.expect(0, "", "publish --lab --set enrollment.release=2");
+    project.expect(0, "release 2", "lab exec workers-1 cat /etc/release");
+    project.expect(0, "", "pause --lab web-1 --for 1h --reason test");
+    wait_for_state("web-1", Some("paused"));
+    project.expect(0, "", "resume --lab web-1");
+    project.expect(0, "web-1", "history --lab --from store web-1");
+
+    project.expect(0, "", "lab down workers-1");
+    wait_for_state("workers", None);
+    project.expect(0, "1 removed", "enroll --lab web-1 --remove");
+    project.expect(0, "", "lab exec web-1 -- test ! -e /var/lib/mesos-iac/pull -a -e /etc/release");
+    project.assert_down_leaves_nothing();
+    assert_eq!(real_files(), before);
 }
 
 pub(super) fn down_leaves_nothing() {

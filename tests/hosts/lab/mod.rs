@@ -37,6 +37,7 @@ pub(crate) fn groups() -> Vec<Group> {
             five_hosts_converge,
             proxy_reaches_only_allowed_servers,
             single_hosts_are_reset_and_removed,
+            hosts_and_members_pull_from_the_lab_store,
             down_leaves_nothing,
             killed_up_leaves_nothing,
             killed_up_can_be_repeated,

@@ -1,14 +1,16 @@
 //! Implements `--lab`, which runs a command against the cluster's lab instead of its real hosts.
 
 use super::args::{Command, ConnectionArguments, Selection, TargetArguments};
+use super::commands::StoreCommand;
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
-use crate::compile::CompiledHost;
+use crate::compile::{Compiled, CompiledHost};
 use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
-use crate::model::Cluster;
+use crate::model::{Cluster, Host};
 use crate::model::hooks::Simulation;
-use crate::words::fold_names;
+use crate::pull::site::Site;
+use crate::words::{HostName, fold_names};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -48,10 +50,29 @@ pub(super) fn lab_members(cluster: &Cluster) -> Vec<Member> {
     cluster.hosts().iter().map(Member::from).collect()
 }
 
+/// Returns whether this command runs with `--lab`.
+pub(super) fn is_in_lab() -> bool {
+    ORIGINAL_NAMESPACE.get().is_some()
+}
+
+/// Returns the file that `enroll --lab --pool` writes and `lab join` runs.
+pub(super) fn join_script_in_lab(site: &Site, pool: &HostName) -> PathBuf {
+    site.directory.join(format!("join-{pool}.sh"))
+}
+
+/// Returns the pool of a host that `lab join` has named `POOL-NUMBER`.
+pub(super) fn pool_of_member<'c>(cluster: &'c Cluster, host: &HostName) -> Option<&'c HostName> {
+    let (pool, number) = host.as_str().rsplit_once('-')?;
+    let is_member = number.parse::<u16>().is_ok() && cluster.host_index(host.as_str()).is_none();
+    cluster.pools().iter().map(Host::name).find(|name| is_member && name.as_str() == pool)
+}
+
 /// Guard for a command that runs in a lab. When dropped, it warns about the downloads that the lab's proxy refused
 /// during the command.
 pub(super) struct LabRunGuard {
     lab: Lab,
+    /// Directory that replaces `--machines`, so that the command cannot find the real store.
+    pub(super) machines: PathBuf,
     earlier_refusals: usize,
 }
 
@@ -74,9 +95,34 @@ impl Drop for LabRunGuard {
 /// starts can reach a real host.
 pub(super) fn redirect_command_to_lab(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
     let arguments = connection_arguments(command)?;
-    cluster.facts.is_verified = false;
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     let namespace = lab.namespace()?;
+    assign_lab_addresses(&lab, cluster)?;
+    if let Some((connection, selection)) = arguments {
+        connection.ssh_config = Some("none".into());
+        connection.known_hosts = vec![lab.known_hosts_file()];
+        connection.identity.insert(0, lab.key_file());
+        warn_about_stopped_hosts(&lab, cluster, selection)?;
+        // Ignore errors in the definition here, because the command reports them when it compiles the cluster.
+        if let Ok(compiled) = cluster.compile() {
+            allow_resources(&lab, cluster, &compiled)?;
+        }
+    }
+    if let Command::Store(StoreCommand::Init(arguments)) = command {
+        arguments.use_lab_store(&lab.store_directory(), Lab::STORE_MOUNT)?;
+    }
+    let outside = Namespace::current()?;
+    ORIGINAL_NAMESPACE.get_or_init(|| outside);
+    namespace.enter()?;
+    Ok(LabRunGuard {
+        earlier_refusals: lab.refused_downloads().len(),
+        machines: lab.machines_directory(),
+        lab,
+    })
+}
+
+pub(super) fn assign_lab_addresses(lab: &Lab, cluster: &mut Cluster) -> Result<(), CliError> {
+    cluster.facts.is_verified = false;
     let addresses = lab.reserve(&lab_members(cluster))?;
     for host in cluster.hosts_mut() {
         let address = addresses
@@ -84,23 +130,18 @@ pub(super) fn redirect_command_to_lab(cluster: &mut Cluster, command: &mut Comma
             .ok_or_else(|| LabError::UnknownHost(host.name().clone()))?;
         host.redirect_connections(*address);
     }
-    if let Some((connection, selection)) = arguments {
-        connection.ssh_config = Some("none".into());
-        connection.known_hosts = vec![lab.known_hosts_file()];
-        connection.identity.insert(0, lab.key_file());
-        warn_about_stopped_hosts(&lab, cluster, selection)?;
-        // Ignore errors in the definition here, because the command reports them when it compiles the cluster.
-        let hosts = cluster.compile().map(|compiled| compiled.hosts).unwrap_or_default();
-        lab.allow_downloads(download_servers(&hosts), None)?;
-        allow_sysctls(&lab, &hosts)?;
-    }
-    let outside = Namespace::current()?;
-    ORIGINAL_NAMESPACE.get_or_init(|| outside);
-    namespace.enter()?;
-    Ok(LabRunGuard {
-        earlier_refusals: lab.refused_downloads().len(),
-        lab,
-    })
+    Ok(())
+}
+
+/// Allows the downloads and the kernel parameters of all hosts and members of pools.
+pub(super) fn allow_resources(lab: &Lab, cluster: &Cluster, compiled: &Compiled) -> Result<(), CliError> {
+    let mut servers = download_servers(&compiled.hosts);
+    servers.extend(download_servers(&compiled.pools));
+    lab.allow_downloads(servers, None)?;
+    let existing = lab.hosts()?;
+    let members = existing.iter().filter_map(|host| Some((&host.name, compiled.pool(pool_of_member(cluster, &host.name)?.as_str())?)));
+    let hosts: Vec<_> = compiled.hosts.iter().map(|host| (host.name(), host)).chain(members).collect();
+    allow_sysctls(lab, &hosts)
 }
 
 /// Calls `work` outside the lab's network namespace, for example to fetch secrets over the real network.
@@ -125,6 +166,10 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Check(_) | Command::List(_) | Command::Explain(_) | Command::Render(_) | Command::Graph(_) => {
             return Ok(None);
         }
+        Command::Store(_) | Command::Pause(_) | Command::Resume(_) => return Ok(None),
+        Command::Enroll(command) if command.pool.is_some() => return Ok(None),
+        Command::Enroll(command) => (&None, &mut command.connection, &command.selection),
+        Command::Publish(command) => (&None, &mut command.connection, &Selection { limit: None }),
         Command::Facts(command) => (&None, &mut command.connection, &command.selection),
         Command::Fetch(command) => (&None, &mut command.connection, &command.selection),
         Command::Run(command) => (&None, &mut command.connection, &command.selection),
@@ -150,7 +195,8 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
 }
 
 fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection) -> Result<(), CliError> {
-    let mut stopped = selection::selected_names(cluster, selection.limit.as_deref())?;
+    // The command checks its selection, which may also name pools or removed hosts.
+    let mut stopped = selection::selected_names(cluster, selection.limit.as_deref()).unwrap_or_default();
     for host in lab.hosts()?.iter().filter(|host| host.state != HostState::Off) {
         stopped.remove(&host.name);
     }
@@ -165,16 +211,16 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
 
 /// Allows each lab host to set the kernel parameters that its `sysctl` resources declare. A parameter that the lab host
 /// shares with this machine is only simulated, with a warning.
-fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
+fn allow_sysctls(lab: &Lab, hosts: &[(&HostName, &CompiledHost)]) -> Result<(), CliError> {
     let mut simulated = BTreeSet::new();
-    for CompiledHost { catalog, .. } in hosts {
+    for (host, CompiledHost { catalog, .. }) in hosts {
         let simulations = catalog
             .entries
             .iter()
             .filter_map(|entry| entry.resource.behavior().simulation());
         let names: Vec<&str> = simulations.filter_map(Simulation::kernel_parameter).collect();
         if !names.is_empty() {
-            simulated.extend(lab.make_sysctls_writable(&catalog.host, &names)?);
+            simulated.extend(lab.make_sysctls_writable(host, &names)?);
         }
     }
     if !simulated.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::environment::Environment;
 use super::error::CliError;
-use super::in_lab::run_outside_lab;
+use super::in_lab::{is_in_lab, run_outside_lab};
 use super::secret_access::read_secrets;
 use crate::pull::format::{FormatError, PrivateKey, PublicKey};
 use crate::pull::reader::{Reader, reports::ReadKeys};
@@ -67,6 +67,11 @@ impl StoreArguments {
     pub(super) fn sources(&self, rare: &RareKeyArguments) -> Result<Sources, CliError> {
         let checked = |option: &str, text: &Option<String>| match text.as_deref() {
             None | Some("") => Ok(None),
+            // Real hosts would accept a head that the lab has signed with the real key.
+            Some(_) if is_in_lab() => {
+                Environment::print_to_stderr(&format!("warning: the lab has its own store and keys, and ignores {option} and its variable\n"));
+                Ok(None)
+            }
             Some(text) => parse_source(option, text).map(|_| Some(text.to_owned())),
         };
         Ok(Sources {

@@ -10,6 +10,9 @@ const AGENT_DIRECTORIES: &str =
 /// Marker that a host prints if the agent is not installed. The host's architecture follows on the same line.
 pub(super) const AGENT_MISSING_MARKER: &[u8] = b"\n\0mesos-iac missing\0 ";
 
+/// Marker that precedes the output of a command of the agent.
+pub(super) const COMMAND_STARTED_MARKER: &[u8] = b"\0mesos-iac started\n";
+
 /// Marker that a host prints every two seconds during an upload. The marker is followed by the number of bytes unpacked
 /// so far.
 pub(super) const UPLOAD_PROGRESS_MARKER: &[u8] = b"mesos-iac received ";
@@ -34,9 +37,20 @@ pub(super) fn agent_start_script(digest: &str) -> String {
         true => format!("export {}=1; ", crate::agent::TRACE_VARIABLE),
         false => String::new(),
     };
+    trace + &script_with_agent(digest, "exec \"$a\" agent")
+}
+
+/// Returns a script that prints [`COMMAND_STARTED_MARKER`] and runs the agent with constant `arguments`. An agent that
+/// does not start counts as missing, because another upload may repair it.
+pub(super) fn agent_command_script(digest: &str, arguments: &[&str]) -> String {
+    let start = "\"$a\" kinds </dev/null >/dev/null && printf '\\000mesos-iac started\\n' && exec \"$a\"";
+    script_with_agent(digest, &format!("{start} {}", arguments.join(" ")))
+}
+
+fn script_with_agent(digest: &str, action: &str) -> String {
     format!(
-        "{trace}for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
-                 \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
+        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
+                 \"$a\" ] && [ -O \"$a\" ] && {action}; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }
@@ -126,6 +140,7 @@ mod tests {
 
     #[test]
     fn scripts_have_valid_shell_syntax() {
+        assert!(has_valid_shell_syntax(&agent_command_script(&"0".repeat(64), &["kinds"])));
         assert!(has_valid_shell_syntax(&agent_start_script(&"0".repeat(64))));
         assert!(has_valid_shell_syntax(&agent_upload_script(&"0".repeat(64), "1-2")));
     }

@@ -206,7 +206,7 @@ pub(super) fn find_subslice(haystack: &[u8], needle: &[u8]) -> Option<usize> {
 }
 
 /// Parses the output of `uname -m`. Accepts only a single word, because a host's output is untrusted.
-fn parse_arch(machine: &str) -> Result<Arch, HostError> {
+pub(super) fn parse_arch(machine: &str) -> Result<Arch, HostError> {
     let is_word =
         !machine.is_empty() && machine.len() <= 16 && machine.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     if is_word {

@@ -557,21 +557,13 @@ impl<'a> HostRun<'a> {
 
     async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<Duration, HostError> {
         let started = Instant::now();
-        let uncompressed = Arc::clone(program);
-        let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
-            .await
-            .map_err(|error| HostError::Panicked(error.to_string()))?
-            .map_err(HostError::Upload)?;
-        let unique = format!("{}-{:x}", std::process::id(), unique_number());
-        let script = bootstrap::agent_upload_script(program.digest(), &unique);
-        let channel = login.run_as_root(&script).await?;
-        upload(channel, &compressed, self.options.silence).await?;
-        self.sent.program.fetch_add(compressed.len() as u64, Ordering::Relaxed);
+        let bytes = install_agent(login, program, self.options.silence).await?;
+        self.sent.program.fetch_add(bytes, Ordering::Relaxed);
         emit(
             self.events,
             FleetEvent::AgentUploaded {
                 host: self.task.host.clone(),
-                bytes: compressed.len() as u64,
+                bytes,
             },
         );
         Ok(started.elapsed())
@@ -650,7 +642,23 @@ async fn diagnose_start_failure(
     if let Some(transport) = transport {
         return Err(HostError::Transport(transport));
     }
-    let hint = if let Some(hint) = sudo_hint(&output) {
+    let hint = start_failure_hint(&output, code, program);
+    // A program that a signal ended has no exit code, or 128 plus the signal if a shell reports it.
+    let has_crashed = matches!(code, Some(132 | 135 | 139)) || code.is_none() && matches!(error, HostError::Garbage(_));
+    let is_damaged = hint.is_none() && (has_crashed || output.contains("mesos-iac/agents/"));
+    let error = match output.is_empty() {
+        true => error,
+        false => HostError::Start { why: output, hint },
+    };
+    if is_damaged {
+        Ok(AgentOutcome::Damaged(error))
+    } else {
+        Err(error)
+    }
+}
+
+pub(super) fn start_failure_hint(output: &str, code: Option<u32>, program: &AgentProgram) -> Option<String> {
+    if let Some(hint) = sudo_hint(output) {
         Some(hint.to_owned())
     } else if output.contains("mesos-iac/agents/") && output.contains("Operation not permitted") {
         Some(
@@ -669,19 +677,21 @@ async fn diagnose_start_failure(
         ))
     } else {
         None
-    };
-    // A program that a signal ended has no exit code, or 128 plus the signal if a shell reports it.
-    let has_crashed = matches!(code, Some(132 | 135 | 139)) || code.is_none() && matches!(error, HostError::Garbage(_));
-    let is_damaged = hint.is_none() && (has_crashed || output.contains("mesos-iac/agents/"));
-    let error = match output.is_empty() {
-        true => error,
-        false => HostError::Start { why: output, hint },
-    };
-    if is_damaged {
-        Ok(AgentOutcome::Damaged(error))
-    } else {
-        Err(error)
     }
+}
+
+/// Uploads an agent, and returns the number of bytes sent.
+pub(super) async fn install_agent(login: &Login<'_>, program: &Arc<AgentProgram>, silence: Duration) -> Result<u64, HostError> {
+        let uncompressed = Arc::clone(program);
+        let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
+            .await
+            .map_err(|error| HostError::Panicked(error.to_string()))?
+            .map_err(HostError::Upload)?;
+        let unique = format!("{}-{:x}", std::process::id(), unique_number());
+        let script = bootstrap::agent_upload_script(program.digest(), &unique);
+        let channel = login.run_as_root(&script).await?;
+        upload(channel, &compressed, silence).await?;
+    Ok(compressed.len() as u64)
 }
 
 /// Returns a number that is unique among all uploads of this process.

@@ -6,6 +6,7 @@
 
 mod access;
 mod adhoc;
+mod agent_command;
 mod bootstrap;
 mod compressed_agents;
 mod confirmation;
@@ -28,6 +29,7 @@ mod upload;
 pub(crate) use access::Access;
 pub use adhoc::{CommandResult, run_command};
 pub(crate) use adhoc::{run_command_with_access, run_command_with_output_limit};
+pub(crate) use agent_command::run_agent_command;
 pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};

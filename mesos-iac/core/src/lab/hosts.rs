@@ -24,6 +24,9 @@ use std::{fmt, fs};
 /// Default directory for the images and for the labs of all clusters.
 pub const DEFAULT_HOME: &str = "/var/lib/mesos-iac-lab";
 
+/// Directory with the store, the site and the keys for hosts that pull.
+const PULL_DIRECTORY: &str = "pull";
+
 /// Maximum number of hosts that one operation changes at the same time.
 const MAX_PARALLEL_HOSTS: usize = 16;
 
@@ -81,6 +84,9 @@ pub struct Lab {
 }
 
 impl Lab {
+    /// Path at which hosts see [`Self::store_directory`].
+    pub(crate) const STORE_MOUNT: &str = "/run/mesos-iac-lab-store";
+
     /// Opens the lab that stores its state in `directory`. Creates nothing.
     ///
     /// # Errors
@@ -157,6 +163,21 @@ impl Lab {
     /// reads.
     pub fn inputs_file(&self) -> PathBuf {
         self.directory.join("inputs.toml")
+    }
+
+    /// Returns the directory that replaces `--machines`, and thus has the site and the keys of the lab.
+    pub(crate) fn machines_directory(&self) -> PathBuf {
+        self.directory.join(PULL_DIRECTORY)
+    }
+
+    /// Returns the store for hosts that pull.
+    pub(crate) fn store_directory(&self) -> PathBuf {
+        self.machines_directory().join("store")
+    }
+
+    /// Creates the empty directory of the store. Hosts mount it from their next start on.
+    pub(crate) fn create_store_directory(&self) -> Result<()> {
+        machine::create_private_directory(&self.store_directory())
     }
 
     /// Returns the path of the lab's network namespace, for use with `nsenter --net=FILE`.
@@ -323,7 +344,7 @@ impl Lab {
     /// # Errors
     /// A part of the lab cannot be removed.
     pub fn destroy(&self) -> Result<()> {
-        self.remove_hosts_and_network(&["controller", "controller.new"])
+        self.remove_hosts_and_network(&["controller", "controller.new", PULL_DIRECTORY])
     }
 
     fn remove_hosts_and_network(&self, more_directories: &[&str]) -> Result<()> {

@@ -1,5 +1,7 @@
 //! The command `lab`, which runs the hosts of the cluster as containers on this machine.
 
+mod members;
+
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::in_lab::{lab_members, labs_directory, non_empty_variable};
@@ -23,6 +25,13 @@ const MAX_HOSTS_BY_DEFAULT: usize = 100;
 pub(in crate::cli) enum LabCommand {
     /// Create and boot hosts; existing hosts keep their files
     Up(UpArguments),
+    /// Boot a new member of a pool, and run its join script; `lab down` removes it
+    Join {
+        /// Name of the pool
+        pool: HostName,
+        #[command(flatten)]
+        boot: BootArguments,
+    },
     /// Remove hosts; without arguments, remove the whole lab
     Down(HostPatterns),
     /// Restore hosts to their images; addresses and host keys stay
@@ -55,6 +64,12 @@ pub(in crate::cli) struct HostPatterns {
 pub(in crate::cli) struct UpArguments {
     #[command(flatten)]
     patterns: HostPatterns,
+    #[command(flatten)]
+    boot: BootArguments,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct BootArguments {
     /// Root directory to boot, instead of an image of the declared operating system
     #[arg(long, value_name = "DIR")]
     image: Option<PathBuf>,
@@ -78,8 +93,9 @@ pub(in crate::cli) fn run_lab_command(
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     match command {
         LabCommand::Up(arguments) => {
-            let lab = lab.boot_timeout(arguments.boot_timeout.0);
-            start_hosts(&lab, cluster, &arguments)?;
+            let lab = lab.boot_timeout(arguments.boot.boot_timeout.0);
+            let hosts = select_hosts_to_start(cluster, &arguments.patterns.hosts)?;
+            start_hosts(&lab, cluster, &hosts, &arguments.boot)?;
             print_hosts(terminal, &lab)?;
             Environment::print_to_stderr("the lab is running; `apply --lab` applies the definition to it\n");
         }
@@ -87,8 +103,24 @@ pub(in crate::cli) fn run_lab_command(
             lab.destroy()?;
             Recipe::remove_unfinished(&labs_directory())?;
         }
-        LabCommand::Down(patterns) => lab.down(&select_lab_hosts(&lab, cluster, &patterns)?)?,
-        LabCommand::Reset(patterns) => lab.reset(&select_lab_hosts(&lab, cluster, &patterns)?)?,
+        LabCommand::Down(patterns) => {
+            let hosts = select_lab_hosts(&lab, cluster, &patterns)?;
+            members::leave(&lab, cluster, &hosts);
+            lab.down(&hosts)?;
+        }
+        LabCommand::Reset(patterns) => {
+            let hosts = select_lab_hosts(&lab, cluster, &patterns)?;
+            members::leave(&lab, cluster, &hosts);
+            lab.reset(&hosts)?;
+            members::join(&lab, cluster, &hosts)?;
+        }
+        LabCommand::Join { pool, boot } => {
+            let lab = lab.boot_timeout(boot.boot_timeout.0);
+            let member = members::describe_new_member(&lab, cluster, &pool)?;
+            start_hosts(&lab, cluster, &[&member], &boot)?;
+            members::join(&lab, cluster, std::slice::from_ref(member.name()))?;
+            print_hosts(terminal, &lab)?;
+        }
         LabCommand::List => print_hosts(terminal, &lab)?,
         LabCommand::Exec { host, command } => return exec(&lab, cluster, &host, &command),
         LabCommand::Shell { host } => return exec(&lab, cluster, &host, &["bash".into(), "--login".into()]),
@@ -125,9 +157,14 @@ enum ImageSource {
     Recipe(Recipe),
 }
 
-/// Checks all arguments and hosts, and then builds the images and boots the hosts.
-fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
-    let patterns = &arguments.patterns.hosts;
+fn select_hosts_to_start<'c>(cluster: &'c Cluster, patterns: &[String]) -> Result<Vec<&'c Host>, CliError> {
+    if let Some(pool) = cluster.pools().iter().map(Host::name).find(|pool| patterns.contains(&pool.to_string())) {
+        return Err(CliError::usage(format!("cannot select the pool `{pool}`: this command needs named hosts")).with_hint(format!("start a member with `lab join {pool}`")));
+    }
+    // A cluster that has only pools still needs the network and the store.
+    if patterns.is_empty() && cluster.hosts().is_empty() {
+        return Ok(Vec::new());
+    }
     let hosts = selection::matching_hosts(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
     if patterns.is_empty() && hosts.len() > MAX_HOSTS_BY_DEFAULT {
         let error = CliError::usage(format!(
@@ -136,6 +173,11 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
         ));
         return Err(error.with_hint("name the hosts to start; `lab up '*'` starts all of them"));
     }
+    Ok(hosts)
+}
+
+/// Checks all arguments and hosts, and then builds the images and boots the hosts.
+fn start_hosts(lab: &Lab, cluster: &Cluster, hosts: &[&Host], arguments: &BootArguments) -> Result<(), CliError> {
     let mut servers = BTreeSet::new();
     for server in &arguments.allow {
         servers.extend(Destination::parse_all(server)?);
@@ -147,7 +189,7 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
         .collect::<Result<Vec<_>, _>>()?;
     let members = lab_members(cluster);
     lab.check(&members)?;
-    let sources = choose_images(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
+    let sources = choose_images(lab, hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
 
     let proxy_variable = |name: &str| non_empty_variable(name).or_else(|| non_empty_variable(&name.to_uppercase()));
     let upstream = Upstream::new(
@@ -175,10 +217,10 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
     }
     lab.reserve(&members)?;
     lab.allow_downloads(servers, Some(upstream))?;
-    Environment::print_to_stderr(&format!(
-        "starting {}\n",
-        fold_names(hosts.iter().map(|host| host.name()))
-    ));
+    lab.create_store_directory()?;
+    if !hosts.is_empty() {
+        Environment::print_to_stderr(&format!("starting {}\n", fold_names(hosts.iter().map(|host| host.name()))));
+    }
     Ok(lab.up(&specs)?)
 }
 

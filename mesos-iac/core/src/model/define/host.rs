@@ -70,7 +70,7 @@ pub(crate) struct UnappliedImport {
 #[derive(Clone)]
 #[must_use = "a host has no effect until it is passed to `Cluster::new(…).hosts(…)`"]
 pub struct Host {
-    name: HostName,
+    pub(crate) name: HostName,
     at: Location,
     /// Maximum number of members, if this value represents a pool.
     pub(crate) pool_limit: Option<u32>,

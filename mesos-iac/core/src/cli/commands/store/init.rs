@@ -2,6 +2,7 @@
 
 use super::Outcome;
 use crate::cli::error::CliError;
+use crate::cli::in_lab::is_in_lab;
 use crate::cli::store_access::{RareKeyArguments, SHORT_PATIENCE, StoreArguments, read_host_login, read_private_keys};
 use crate::pull::site::{Addresses, DEFAULT_STORE, KeyRole, Site};
 use crate::pull::store::Address;
@@ -58,10 +59,12 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
     let (address, hosts) = (site.store_address(&request.addresses), &request.addresses.hosts);
     let (directory, private) = (site.directory.display().to_string(), site.private_directory().display().to_string());
     let mut lines = vec![format!("the store {address} is ready")];
-    if matches!(hosts, Address::Directory(_)) {
+    if matches!(hosts, Address::Directory(_)) && !is_in_lab() {
         lines.push(format!("hosts must mount it at {hosts}; `--host-address` names another path or a URL"));
     }
-    if !was_ready {
+    if is_in_lab() {
+        lines.push("next: run `enroll --lab`".to_owned());
+    } else if !was_ready {
         lines.push(format!("back up the keys in {private}, which Git ignores, and keep the root key offline"));
         lines.push(format!("next: run `enroll`, and commit {directory}"));
     } else if old_addresses.is_some_and(|old| old.hosts != *hosts) {
@@ -79,6 +82,14 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
 }
 
 impl InitArguments {
+    pub(in crate::cli) fn use_lab_store(&mut self, directory: &Path, mount: &str) -> Result<(), CliError> {
+        if self.address.is_some() || self.host_address.is_some() {
+            return Err(CliError::usage("`--lab` cannot be used with the address of a store").with_hint("run `store init --lab`; the lab has its own store"));
+        }
+        (self.address, self.host_address) = (Some(directory.display().to_string()), Some(mount.to_owned()));
+        Ok(())
+    }
+
     fn addresses(&self, site: &Site, old: Option<&Addresses>) -> Result<Addresses, CliError> {
         let new_ca = self.ca.as_deref().map(read_certificates).transpose()?;
         let old_ca = old.and_then(|old| match &old.hosts {
