@@ -18,7 +18,7 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
         // The names `a` and `a1` have the same `stem` and `rest`, but must not share a group. The key therefore also
         // records whether the name has a number.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
-        if !groups.contains(&key) {
+        if !numbers.contains_key(&key) {
             groups.push(key.clone());
         }
         let Ok(number) = digits.parse() else {
