@@ -1,4 +1,4 @@
-//! Reads the histories of hosts or sandboxes. This needs neither secrets nor a definition that compiles.
+//! Reads the histories of hosts, sandboxes or a store. This needs neither secrets nor a definition that compiles.
 
 use super::agents::select_agents;
 use super::args::TargetArguments;
@@ -8,6 +8,7 @@ use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
 use super::selection::matching_hosts;
 use super::session::{OutputSettings, Session};
+use super::store_source::StoreSource;
 use crate::agent::history_request::{HistoryAnswer, HistoryRequest, encode_hello};
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
 use crate::compile::Compiled;
@@ -15,10 +16,12 @@ use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
 use crate::lint::Findings;
 use crate::model::{CATALOG_FORMAT, Catalog, Cluster, DeclaredFacts, Host};
-use crate::state::history::{HistoryDirectory, HistoryItem, HistoryQuery};
+use crate::pull::reader::runs::read_runs;
+use crate::report::history::Timeline;
+use crate::state::history::{HistoryDirectory, HistoryItem, HistoryQuery, RunFilter};
 use crate::system::Sandbox;
 use crate::transport::SshThreadError;
-use crate::words::{HostName, visible};
+use crate::words::{HostName, fold_names, visible};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -60,6 +63,23 @@ pub(super) fn read_histories(
         None => reader.read_hosts(&hosts, target)?,
     }
     Ok(reader.problems)
+}
+
+/// Adds the runs in a store to `timeline`. Returns the problems, sorted by host.
+pub(super) fn read_stored_runs(source: &StoreSource, filter: &RunFilter, timeline: &mut Timeline) -> Result<BTreeSet<ReadProblem>, CliError> {
+    let StoreSource { reader, keys, scope } = source;
+    // A wrong or emptied store must not pass for an empty history.
+    reader.head()?;
+    if !scope.unenrolled.is_empty() {
+        Environment::print_to_stderr(&format!("warning: not enrolled, so not listed: {}\n", fold_names(&scope.unenrolled)));
+    }
+    let problems = read_runs(reader, keys, scope, filter, &mut |host, record| {
+        timeline.add(host, record);
+        timeline.has_older_runs
+    })?;
+    let hint = "the readable records are listed; without `--from`, `history` reads the copies on named hosts";
+    let problem = |(host, error)| ReadProblem { host, error, hint: Some(hint.to_owned()), is_unreachable: false };
+    Ok(problems.into_iter().map(problem).collect())
 }
 
 /// Prints the problems to standard error, and returns the exit code.

@@ -1,7 +1,7 @@
 //! Writes the file of `status --metrics`.
 
 use super::error::CliError;
-use crate::report::{FleetResults, write_metrics};
+use crate::report::{FleetResults, PullStatus, write_metrics};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
@@ -18,7 +18,7 @@ pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
 }
 
 /// Replaces the file atomically, and keeps its mode.
-pub(super) fn save(path: &Path, cluster: &str, results: &FleetResults) -> Result<(), CliError> {
+pub(super) fn save(path: &Path, cluster: &str, results: &FleetResults, pulled: Option<&PullStatus>) -> Result<(), CliError> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let replace = |draft: &Path, file: &File| {
         if let Ok(old) = fs::metadata(path) {
@@ -26,6 +26,7 @@ pub(super) fn save(path: &Path, cluster: &str, results: &FleetResults) -> Result
         }
         let mut out = BufWriter::new(file);
         write_metrics(&mut out, cluster, results, now.as_secs())?;
+        pulled.map_or(Ok(()), |status| status.write_metrics(&mut out))?;
         out.flush()?;
         file.sync_all()?;
         fs::rename(draft, path)

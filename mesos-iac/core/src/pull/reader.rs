@@ -1,6 +1,8 @@
 //! An operator's verified view of a store: key lists, head and index. It also writes the next head.
 
 pub(crate) mod reports;
+pub(crate) mod runs;
+pub(crate) mod scope;
 
 use super::format::{Digest, HEAD_LIFETIME, Head, Index, KeyList, ObjectKind, PrivateKey, PublicKey, Row, Shard, Version, names};
 use super::site::{KeyChain, Settings, SignedList, Site, SiteError};

@@ -209,7 +209,7 @@ impl RunOutcome {
     }
 }
 
-fn describe_origin(origin: &RunOrigin) -> String {
+pub(super) fn describe_origin(origin: &RunOrigin) -> String {
     let commit = origin
         .commit
         .as_ref()

@@ -35,7 +35,7 @@ impl<W: Write> JsonReporter<W> {
     }
 
     /// Writes the header line with the format version, unless it was already written.
-    fn write_header_once(&mut self) -> io::Result<()> {
+    pub(super) fn write_header_once(&mut self) -> io::Result<()> {
         if self.has_started {
             return Ok(());
         }
@@ -44,7 +44,7 @@ impl<W: Write> JsonReporter<W> {
         self.write_line(&value)
     }
 
-    fn write_line(&mut self, value: &Value) -> io::Result<()> {
+    pub(super) fn write_line(&mut self, value: &Value) -> io::Result<()> {
         serde_json::to_writer(&mut self.out, value)?;
         self.out.write_all(b"\n")
     }

@@ -20,12 +20,12 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
         plans,
         ..Review::default()
     };
-    write_review(out, &review)
+    write_review(out, &review, &review.summary())
 }
 
-pub(super) fn write_review(out: &mut dyn Write, review: &Review<'_>) -> io::Result<()> {
+pub(super) fn write_review(out: &mut dyn Write, review: &Review<'_>, summary: &str) -> io::Result<()> {
     let (title, cluster) = (escape(review.title), format_as_code(review.cluster));
-    writeln!(out, "## {title} for {cluster}: {}", review.summary())?;
+    writeln!(out, "## {title} for {cluster}: {summary}")?;
     for note in review.notes {
         writeln!(out, "\n**Note:** {}", escape(note))?;
     }

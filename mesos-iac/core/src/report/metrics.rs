@@ -1,4 +1,4 @@
-//! Writes the status of hosts in the text format of Prometheus. Labels contain no text that comes from a host.
+//! Writes the status of hosts in the text format of Prometheus. Labels contain only validated names.
 
 use super::results::{FleetResults, HostState, ResourceState, host_states};
 use super::state::pending_refreshes;
@@ -45,7 +45,8 @@ pub(crate) fn write_metrics(out: &mut dyn Write, cluster: &str, results: &FleetR
     let samples = plans.iter().flat_map(|(host, plan)| {
         ResourceState::ALL.map(|state| {
             let resources = plan.resources.iter().filter(|one| ResourceState::of(one) == state);
-            (host, Some(state.name().to_owned()), resources.count() as u64)
+            let unlisted = results.unlisted_unchanged.get(host).filter(|_| state == ResourceState::Unchanged);
+            (host, Some(state.name().to_owned()), (resources.count() + unlisted.unwrap_or(&0)) as u64)
         })
     });
     gauge("resources", "Number of declared resources.", samples.collect())?;

@@ -16,6 +16,8 @@ pub(crate) struct FleetResults {
     pub(crate) plans: Vec<(HostName, Plan)>,
     pub(crate) batches: Vec<PlannedBatch>,
     pub(crate) messages: Vec<(HostName, HostMessage)>,
+    /// Numbers of the unchanged resources that plans from a store omit.
+    pub(super) unlisted_unchanged: BTreeMap<HostName, usize>,
 }
 
 impl FleetResults {

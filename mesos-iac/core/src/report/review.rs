@@ -52,7 +52,7 @@ impl<'r> Review<'r> {
         let out = &mut io::BufWriter::new(out);
         match language {
             Language::Text => self.write_text(out, paint, verbose)?,
-            Language::Markdown => write_review(out, self)?,
+            Language::Markdown => write_review(out, self, &self.summary())?,
             Language::Html => self.page().write_html(out)?,
         }
         out.flush()
@@ -108,7 +108,7 @@ impl<'r> Review<'r> {
         parts.join(", ")
     }
 
-    fn page(&self) -> Page<'r> {
+    pub(super) fn page(&self) -> Page<'r> {
         let partial =
             (!self.only.is_empty()).then(|| format!("Partial plan: {}", self.overview().describe_selection(visible)));
         let states = host_states(self.plans, self.messages).into_iter();
@@ -130,7 +130,7 @@ impl<'r> Review<'r> {
         }
     }
 
-    fn group_messages(&self) -> Vec<(&'r HostMessage, Vec<&'r HostName>)> {
+    pub(super) fn group_messages(&self) -> Vec<(&'r HostMessage, Vec<&'r HostName>)> {
         group_hosts(self.messages.iter().map(|(host, message)| (host, message)))
     }
 

@@ -580,7 +580,7 @@ fn format_duration_suffix(milliseconds: u64) -> String {
 }
 
 /// Summarizes a run or a plan in one line. Zero counts are left out, except those of changed and unchanged resources.
-fn format_summary(tally: &Tally, is_plan: bool) -> String {
+pub(super) fn format_summary(tally: &Tally, is_plan: bool) -> String {
     let noun = if tally.hosts == 1 { "host" } else { "hosts" };
     let (changed, refreshed) = match is_plan {
         true => ("to change", "to refresh"),

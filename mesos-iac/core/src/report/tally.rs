@@ -1,6 +1,6 @@
 use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome};
 use crate::fleet::{FleetEvent, HostResult, Traffic};
-use crate::plan::{Certainty, Planned};
+use crate::plan::{Certainty, Plan, Planned};
 
 /// Totals of a run across all hosts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -104,6 +104,29 @@ impl Tally {
         }
     }
 
+    pub(super) fn count_plan(&mut self, plan: &Plan) {
+        for resource in &plan.resources {
+            match &resource.planned {
+                Planned::NoChange => self.unchanged += 1,
+                Planned::WouldChange(_) => self.changed += 1,
+                Planned::Unknown { .. } => self.unknown += 1,
+                Planned::Failed(_) => self.failed += 1,
+                Planned::Skipped { .. } => self.skipped += 1,
+            }
+        }
+        for refresh in &plan.refreshes {
+            match refresh.certainty {
+                Certainty::Pending => self.pending += 1,
+                _ if refresh.held.is_some() => self.pending += 1,
+                Certainty::Certain | Certainty::IfChanged | Certainty::IfNeeded => self.refreshes += 1,
+            }
+        }
+        self.orphans += plan.orphans.len();
+        self.hosts_changed += usize::from(plan.changes_anything());
+        self.hosts_unknown += usize::from(plan.is_uncertain() && !plan.changes_anything());
+        self.hosts_failed += usize::from(plan.fails());
+    }
+
     fn count_result(&mut self, result: &HostResult) {
         match result {
             HostResult::Converged(summary) => {
@@ -113,28 +136,7 @@ impl Tally {
                 self.hosts_stopped += usize::from(is_stopped);
                 self.hosts_failed += usize::from(!summary.is_success() && !is_stopped);
             }
-            HostResult::Planned(plan) => {
-                for resource in &plan.resources {
-                    match &resource.planned {
-                        Planned::NoChange => self.unchanged += 1,
-                        Planned::WouldChange(_) => self.changed += 1,
-                        Planned::Unknown { .. } => self.unknown += 1,
-                        Planned::Failed(_) => self.failed += 1,
-                        Planned::Skipped { .. } => self.skipped += 1,
-                    }
-                }
-                for refresh in &plan.refreshes {
-                    match refresh.certainty {
-                        Certainty::Pending => self.pending += 1,
-                        _ if refresh.held.is_some() => self.pending += 1,
-                        Certainty::Certain | Certainty::IfChanged | Certainty::IfNeeded => self.refreshes += 1,
-                    }
-                }
-                self.orphans += plan.orphans.len();
-                self.hosts_changed += usize::from(plan.changes_anything());
-                self.hosts_unknown += usize::from(plan.is_uncertain() && !plan.changes_anything());
-                self.hosts_failed += usize::from(plan.fails());
-            }
+            HostResult::Planned(plan) => self.count_plan(plan),
             HostResult::Failed(error) if error.is_stopped() => self.hosts_stopped += 1,
             HostResult::Failed(error) if error.is_locked() => self.hosts_locked += 1,
             HostResult::Failed(error) if error.is_unreachable() => self.hosts_unreachable += 1,

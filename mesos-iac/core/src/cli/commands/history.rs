@@ -1,7 +1,9 @@
 use crate::cli::args::{Format, HostArgument, TargetArguments, parse_positive_count};
 use crate::cli::error::CliError;
-use crate::cli::history_source::{read_histories, report_problems};
+use crate::cli::history_source::{read_histories, read_stored_runs, report_problems};
 use crate::cli::session::OutputSettings;
+use crate::cli::store_access::StoreArguments;
+use crate::cli::store_source::StoreSource;
 use crate::model::Cluster;
 use crate::report::history::{Timeline, format_time};
 use crate::state::history::{HistoryItem, HistoryQuery, RunFilter, now};
@@ -10,6 +12,7 @@ use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use std::io::{BufWriter, Write as _};
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::process::ExitCode;
 
 const DEFAULT_RUNS: usize = 20;
@@ -50,6 +53,11 @@ pub(in crate::cli) struct HistoryArguments {
     language: HistoryLanguage,
     #[command(flatten)]
     pub(in crate::cli) target: TargetArguments,
+    /// Read the runs of hosts that pull instead of connecting: `store`, or its address
+    #[arg(long, value_name = "STORE", conflicts_with = "sandbox", help_heading = "Store")]
+    from: Option<String>,
+    #[command(flatten)]
+    store: StoreArguments,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -94,21 +102,25 @@ impl HistoryArguments {
 pub(in crate::cli) fn show_history(
     terminal: OutputSettings<'_>,
     cluster: Cluster,
+    machines: &Path,
     arguments: &HistoryArguments,
 ) -> Result<ExitCode, CliError> {
     let is_page = arguments.language == HistoryLanguage::Html;
     terminal.format.reject_json_if(is_page)?;
     let filter = arguments.to_filter()?;
-    let hides_idle = !filter.includes_idle && filter.resources.is_empty();
-    let (query, mut timeline) = (
-        HistoryQuery::Runs(filter),
-        Timeline::new(cluster.name(), arguments.max_runs()),
-    );
-    let problems = read_histories(terminal, cluster, &arguments.target, &query, &mut |host, item| {
-        if let HistoryItem::Run(record) = item {
-            timeline.add(host, *record);
+    let hides_idle = !filter.includes_idle && filter.resources.is_empty() && arguments.from.is_none();
+    let mut timeline = Timeline::new(cluster.name(), arguments.max_runs());
+    let problems = match &arguments.from {
+        Some(from) => {
+            let source = StoreSource::open(&arguments.store, from, machines, &cluster, &arguments.target.selection)?;
+            read_stored_runs(&source, &filter, &mut timeline)?
         }
-    })?;
+        None => read_histories(terminal, cluster, &arguments.target, &HistoryQuery::Runs(filter), &mut |host, item| {
+            if let HistoryItem::Run(record) = item {
+                timeline.add(host, *record);
+            }
+        })?,
+    };
     let mut out = BufWriter::new(std::io::stdout().lock());
     match terminal.format {
         Format::Json => {

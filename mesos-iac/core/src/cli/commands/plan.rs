@@ -37,7 +37,7 @@ pub(in crate::cli) struct PlanArguments {
 pub(super) struct ReviewArguments {
     /// Format of the report
     #[arg(long = "as", value_enum, default_value_t)]
-    language: Language,
+    pub(super) language: Language,
     /// Read no secrets, and report the resources that need them as unknown
     #[arg(long)]
     without_secrets: bool,

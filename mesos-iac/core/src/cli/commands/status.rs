@@ -1,11 +1,18 @@
 use super::plan::{ReviewArguments, read_only_request, run_review};
-use crate::cli::args::InspectArguments;
+use crate::cli::args::{Format, InspectArguments};
+use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
+use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::metrics_file;
-use crate::cli::session::Session;
-use crate::report::{FleetResults, View};
-use std::path::PathBuf;
+use crate::cli::session::{OutputSettings, Session};
+use crate::cli::store_access::StoreArguments;
+use crate::cli::store_source::StoreSource;
+use crate::model::Cluster;
+use crate::report::{FleetResults, Language, PullStatus, View};
+use std::io::{BufWriter, Write as _};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Instant;
 
 /// Arguments of `status`.
 #[derive(Debug, clap::Args)]
@@ -20,6 +27,12 @@ pub(in crate::cli) struct StatusArguments {
     drift_exitcode: bool,
     #[command(flatten)]
     pub(in crate::cli) inspect: InspectArguments,
+    /// Read the reports of hosts that pull instead of connecting: `store`, or its address
+    #[arg(long, value_name = "STORE", help_heading = "Store")]
+    #[arg(conflicts_with_all = ["sandbox", "without_secrets", "reimaged", "renamed_from", "adopt"])]
+    pub(in crate::cli) from: Option<String>,
+    #[command(flatten)]
+    store: StoreArguments,
 }
 
 /// Runs `status`.
@@ -29,6 +42,7 @@ pub(in crate::cli) fn status(session: &Session<'_>, arguments: &StatusArguments)
         metrics,
         drift_exitcode,
         inspect,
+        ..
     } = arguments;
     if let Some(file) = metrics {
         metrics_file::check_writable(file)?;
@@ -42,7 +56,44 @@ pub(in crate::cli) fn status(session: &Session<'_>, arguments: &StatusArguments)
         &mut results,
     )?;
     if let Some(file) = metrics {
-        metrics_file::save(file, session.cluster.name(), &results)?;
+        metrics_file::save(file, session.cluster.name(), &results, None)?;
     }
     Ok(verdict.exit(inspect.exit_code.detailed_exitcode || *drift_exitcode && results.has_drift()))
+}
+
+/// Runs `status --from`, which compares the hosts with the published release.
+pub(in crate::cli) fn status_from_store(terminal: OutputSettings<'_>, cluster: &Cluster, machines: &Path, arguments: &StatusArguments) -> Result<ExitCode, CliError> {
+    let StatusArguments { review, metrics, drift_exitcode, inspect, from, store } = arguments;
+    let started = Instant::now();
+    terminal.format.reject_json_if(review.language != Language::Text)?;
+    if let Some(file) = metrics {
+        metrics_file::check_writable(file)?;
+    }
+    let source = StoreSource::open(store, from.as_deref().unwrap_or_default(), machines, cluster, &inspect.target.selection)?;
+    let status = PullStatus::read(&source.reader, &source.keys, &source.scope)?;
+    if status.tally.hosts == 0 && let Some(pattern) = &source.scope.members {
+        return Err(CliError::usage(format!("`{pattern}` matches no member")).with_hint("select the pool to list its members"));
+    }
+    let mut out = BufWriter::new(std::io::stdout().lock());
+    let written = match terminal.format {
+        Format::Json => status.write_json(&mut out),
+        Format::Human => status.write(&mut out, review.language, terminal.stdout_style(), terminal.verbose, started.elapsed()),
+    };
+    // A closed pipe must not replace the exit code.
+    let error = written.and_then(|()| out.flush()).err().map(CliError::from).filter(|error| !error.is_broken_pipe());
+    if let Some(error) = &error {
+        Environment::print_to_stderr(&error.render(terminal.environment.stderr_style()));
+    }
+    if let Some(file) = metrics {
+        metrics_file::save(file, cluster.name(), &status.results, Some(&status))?;
+    }
+    let mut verdict = Verdict::new();
+    if status.tally.hosts_unreachable > 0 {
+        verdict.add(Grade::Unreachable);
+    } else if status.has_failure() || error.is_some() {
+        verdict.add(Grade::Failed);
+    } else if status.tally.hosts_changed + status.tally.hosts_unknown > 0 {
+        verdict.add(Grade::Changed);
+    }
+    Ok(verdict.exit(inspect.exit_code.detailed_exitcode || *drift_exitcode && status.results.has_drift()))
 }

@@ -3,15 +3,14 @@
 //! A running publisher names only objects that the current head reaches, or that were written in the last days. The
 //! time of an object is therefore read again just before it is deleted.
 
-use crate::pull::format::{DAY, Digest, Index, ObjectKind, Release, names};
-use crate::pull::reader::{CONTENTS, Reader};
+use crate::pull::format::{Digest, Index, ObjectKind, Release, names};
+use crate::pull::reader::{CONTENTS, Reader, runs::HISTORY_RETENTION};
 use crate::pull::site::SiteError;
 use crate::pull::store::{Entry, OperatorStore, RETENTION, Store as _, StoreError, if_intact, in_parallel, is_plain_name, is_temporary};
 use serde::Serialize;
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-const HISTORY_RETENTION: u64 = 90 * DAY;
 /// Number of names that are collected before they are deleted.
 const BATCH: usize = 10_000;
 

@@ -1,0 +1,300 @@
+//! Derives the state of one host from its report and its row.
+
+use super::{format_age, format_time};
+use crate::model::run::turns::Health;
+use crate::model::{Diff, short_role_name};
+use crate::plan::{Plan, Planned};
+use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, SILENCE};
+use crate::pull::reader::reports::Received;
+use crate::report::page::{Label, Tone};
+use crate::report::results::{HostMessage, HostState, ResourceState};
+use crate::words::{HostName, join_list};
+use serde::Serialize;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// Total size of the reports, as JSON, that keep all details. Reports up to `SMALL_REPORT_BYTES` always do.
+const MAX_DETAIL_BYTES: usize = 128 << 20;
+const SMALL_REPORT_BYTES: usize = 1500;
+const SHORT_TEXT_CHARACTERS: usize = 200;
+/// Seconds by which clocks may differ, or a report may be late, without a remark.
+const TOLERANCE: u64 = 10 * 60;
+
+const ASK_HOST: &str = "run `mesos-iac-agent status` on the host; if many hosts are affected, check the store";
+
+/// The state of a host that pulls. If several apply, the last one wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum PullState {
+    Current,
+    Drifted,
+    Behind,
+    Pushed,
+    Failed,
+    Paused,
+    Silent,
+}
+
+impl PullState {
+    pub(super) const ALL: [Self; 7] = [Self::Current, Self::Drifted, Self::Behind, Self::Pushed, Self::Failed, Self::Paused, Self::Silent];
+
+    /// Returns the name, and the state over SSH that decides the color and the exit code.
+    pub(super) const fn describe(self) -> (&'static str, HostState) {
+        match self {
+            Self::Current => ("current", HostState::UpToDate),
+            Self::Drifted => ("drifted", HostState::Drifted),
+            Self::Behind => ("behind", HostState::Outdated),
+            Self::Pushed => ("pushed", HostState::Outdated),
+            Self::Failed => ("failed", HostState::Failed),
+            Self::Paused => ("paused", HostState::Unknown),
+            Self::Silent => ("silent", HostState::Unreachable),
+        }
+    }
+
+    pub(super) fn label(self) -> Label {
+        let (name, state) = self.describe();
+        let tone = if self == Self::Pushed { Tone::Refresh } else { state.label().tone };
+        tone.label(name)
+    }
+}
+
+/// The fields of the line `pull_status`.
+#[derive(Serialize)]
+pub(super) struct PulledHost {
+    pub(super) host: HostName,
+    pool: Option<HostName>,
+    pub(super) state: PullState,
+    pub(super) reason: Option<String>,
+    pub(super) age: Option<u64>,
+    pub(super) reported: Option<u64>,
+    seen_release: Option<u64>,
+    pause: Option<Pause>,
+    push: Option<Push>,
+    pub(super) problem: Option<String>,
+    pub(super) unhealthy_roles: Vec<String>,
+    pub(super) has_invalid_report: bool,
+    pub(super) unchanged: usize,
+    pub(super) omitted: usize,
+}
+
+pub(super) struct Assessment {
+    pub(super) host: PulledHost,
+    pub(super) plan: Option<Plan>,
+    /// The message about the state comes last, because the text shows the last one next to the host.
+    pub(super) messages: Vec<HostMessage>,
+}
+
+impl Assessment {
+    fn remark(&mut self, subject: &'static str, text: String, hint: Option<&str>) {
+        self.messages.insert(0, HostMessage { subject, state: Some(HostState::Unknown), text, hint: hint.map(str::to_owned) });
+    }
+
+    fn enter(&mut self, state: PullState, text: String, hint: Option<&str>) {
+        let (subject, severity) = state.describe();
+        if state >= self.host.state {
+            (self.host.state, self.host.reason) = (state, Some(text.clone()));
+        }
+        self.messages.push(HostMessage { subject, state: Some(severity), text, hint: hint.map(str::to_owned) });
+    }
+
+    fn add_findings(&mut self, report: &Report) {
+        let unhealthy = report.roles.iter().filter(|(_, role)| matches!(role.health, Health::Unhealthy | Health::Stopped));
+        self.host.unhealthy_roles = unhealthy.map(|(name, _)| short_role_name(name).to_owned()).collect();
+        if !self.host.unhealthy_roles.is_empty() {
+            self.remark("unhealthy", format!("a health check of {} fails", join_list(&self.host.unhealthy_roles)), None);
+        }
+        if let Some(problem) = &report.problem {
+            self.host.problem = Some(problem.clone());
+            self.remark("problem", problem.clone(), None);
+        }
+        (self.host.unchanged, self.host.omitted) = (report.unchanged, report.omitted);
+        if report.omitted > 0 {
+            self.remark("shortened", format!("differences that are not listed: {}", report.omitted), Some("select fewer hosts, or omit `--from`"));
+        }
+        if report.plan.is_none() && report.progress == Progress::Applied {
+            self.remark("unchecked", "the report has no result of a drift check".to_owned(), None);
+        }
+        let states = report.plan.iter().flat_map(|plan| &plan.resources).map(|resource| match ResourceState::of(resource) {
+            ResourceState::Unchanged | ResourceState::Unknown => PullState::Current,
+            ResourceState::Outdated | ResourceState::Drifted => PullState::Drifted,
+            ResourceState::Skipped | ResourceState::Failed => PullState::Failed,
+        });
+        self.host.state = states.max().unwrap_or(PullState::Current);
+    }
+
+    fn add_progress(&mut self, progress: Progress) {
+        match progress {
+            Progress::Failed(reason) => self.enter(PullState::Failed, reason, None),
+            Progress::Reverted(reason) => self.enter(PullState::Failed, format!("reverted: {reason}"), None),
+            Progress::Pushed(push) => {
+                let text = format!("{} changed {} at {}", push.author, join_list(&push.resources), format_time(push.time));
+                self.enter(PullState::Pushed, text, Some("publish a definition that agrees, or use `publish --replace-pushed`"));
+                self.host.push = Some(push);
+            }
+            Progress::Waiting | Progress::Running | Progress::Applied => {}
+        }
+    }
+}
+
+pub(super) struct Assessor<'h> {
+    head: &'h Head,
+    rows: HashMap<Id, &'h Row>,
+    detail_bytes: AtomicUsize,
+}
+
+impl<'h> Assessor<'h> {
+    pub(super) fn new(head: &'h Head, rows: &'h [Row]) -> Self {
+        Self { head, rows: rows.iter().map(|row| (row.id, row)).collect(), detail_bytes: AtomicUsize::new(0) }
+    }
+
+    pub(super) fn row(&self, key: PublicKey) -> Option<&'h Row> {
+        self.rows.get(&key.row_id()).copied()
+    }
+
+    /// Bounds the memory of all reports, and the numbers that are added up.
+    pub(super) fn condense(&self, mut report: Report) -> Report {
+        [report.unchanged, report.omitted] = [report.unchanged, report.omitted].map(|count| count.min(1 << 30));
+        let bytes = serde_json::to_vec(&report).map_or(0, |json| json.len());
+        if bytes > SMALL_REPORT_BYTES && self.detail_bytes.fetch_add(bytes, Relaxed) > MAX_DETAIL_BYTES {
+            shorten(&mut report);
+        }
+        report
+    }
+
+    pub(super) fn assess(&self, name: HostName, key: PublicKey, pool: Option<(&HostName, PublicKey)>, received: Received<Report>) -> Assessment {
+        let host = PulledHost {
+            host: name,
+            pool: pool.map(|(name, _)| name.clone()),
+            state: PullState::Current,
+            reason: None,
+            age: None,
+            reported: None,
+            seen_release: None,
+            pause: None,
+            push: None,
+            problem: None,
+            unhealthy_roles: Vec::new(),
+            has_invalid_report: matches!(received, Received::Invalid(_)),
+            unchanged: 0,
+            omitted: 0,
+        };
+        let mut result = Assessment { host, plan: None, messages: Vec::new() };
+        let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
+        match received {
+            Received::Missing => result.enter(PullState::Silent, "the store has no report".to_owned(), Some(ASK_HOST)),
+            Received::Invalid(error) => result.enter(PullState::Silent, error.to_string(), Some(ASK_HOST)),
+            Received::Valid(_, report) => self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now),
+        }
+        // The store can withhold a pause, so only the report proves it.
+        let mut pauses = keys.iter().filter_map(|key| self.head.pauses.get(&key.row_id()));
+        if result.host.pause.is_none() && let Some(pause) = pauses.find(|pause| pause.until > now) {
+            result.remark("pause not confirmed", describe_pause(pause), None);
+        }
+        result
+    }
+
+    fn add_report(&self, result: &mut Assessment, report: Report, row: Option<&Row>, now: u64) {
+        let (age, lead) = (now.saturating_sub(report.time), report.time.saturating_sub(now));
+        (result.host.age, result.host.reported, result.host.seen_release) = (Some(age), Some(report.time), Some(report.seen.release));
+        let age_text = match lead {
+            0 => format!("the latest report is {} old", format_age(age)),
+            _ => format!("the latest report is dated {} ahead of this machine's clock", format_age(lead)),
+        };
+        if report.is_farewell || age.max(lead) >= SILENCE {
+            let text = if report.is_farewell { "the host has stopped pulling".to_owned() } else { age_text };
+            result.enter(PullState::Silent, text, Some(ASK_HOST));
+            return;
+        }
+        if lead > TOLERANCE {
+            result.remark("wrong clock", age_text, None);
+        } else if age > report.every.saturating_add(REPORT_INTERVAL + TOLERANCE) {
+            result.remark("overdue", age_text, Some(ASK_HOST));
+        }
+        result.add_findings(&report);
+        if let Some(reason) = self.explain_delay(&report, row) {
+            result.enter(PullState::Behind, reason.to_owned(), None);
+        }
+        result.add_progress(report.progress);
+        if let Some(pause) = report.pause.filter(|pause| pause.until > now) {
+            result.enter(PullState::Paused, describe_pause(&pause), None);
+            result.host.pause = Some(pause);
+        }
+        result.plan = report.plan;
+    }
+
+    /// Returns why the host has no result for the bundle of its row.
+    fn explain_delay(&self, report: &Report, row: Option<&Row>) -> Option<&'static str> {
+        let Some((release, row)) = self.head.release.as_ref().zip(row) else {
+            return Some("no release includes the host; run `publish`");
+        };
+        if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting {
+            return (report.progress == Progress::Running).then_some("the host is applying the release");
+        }
+        Some(if release.halted.is_some() {
+            "the rollout is halted"
+        } else if !row.is_due(release) {
+            "the host waits for its wave"
+        } else if row.place == 0 {
+            "the host has no place in the rollout; if that lasts, run `publish`"
+        } else {
+            "the release is due, but the host has not reported it"
+        })
+    }
+}
+
+fn describe_pause(pause: &Pause) -> String {
+    format!("by {} until {}: {}", pause.author, format_time(pause.until), pause.reason)
+}
+
+/// Keeps one difference of each type, without its values, so that the state of the host stays the same.
+fn shorten(report: &mut Report) {
+    fn keep_first<T>(list: &mut Vec<T>) -> usize {
+        let omitted = list.len().saturating_sub(1);
+        list.truncate(1);
+        list.shrink_to_fit();
+        omitted
+    }
+    let cut = |text: &mut String| *text = text.chars().take(SHORT_TEXT_CHARACTERS).collect();
+    report.problem.iter_mut().for_each(cut);
+    match &mut report.progress {
+        Progress::Failed(reason) | Progress::Reverted(reason) => cut(reason),
+        Progress::Pushed(push) => {
+            keep_first(&mut push.resources);
+        }
+        _ => {}
+    }
+    let Some(plan) = &mut report.plan else { return };
+    let all = std::mem::take(&mut plan.resources);
+    let first = |state| all.iter().find(|resource| ResourceState::of(resource) == state).cloned();
+    plan.resources = ResourceState::ALL.into_iter().filter_map(first).collect();
+    plan.transactions = Vec::new();
+    plan.refreshes.sort_by_key(|refresh| refresh.certainty);
+    report.omitted += all.len() - plan.resources.len() + keep_first(&mut plan.refreshes) + keep_first(&mut plan.orphans);
+    let removals = plan.orphans.iter_mut().map(|orphan| &mut orphan.removal);
+    for planned in plan.resources.iter_mut().map(|resource| &mut resource.planned).chain(removals) {
+        match planned {
+            Planned::WouldChange(diff) => *diff = Diff::default(),
+            Planned::Unknown { as_it_stands, .. } => *as_it_stands = None,
+            Planned::Failed(reason) => cut(reason),
+            Planned::NoChange | Planned::Skipped { .. } => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::PlannedResource;
+
+    #[test]
+    fn shortened_report_keeps_each_type_of_difference() {
+        let resource = |planned| PlannedResource { id: "file[/a]".parse().unwrap(), planned, cause: None, seal: None };
+        let mut resources = vec![resource(Planned::WouldChange(Diff::default())); 100];
+        resources.push(resource(Planned::Failed("é".repeat(5000))));
+        let mut report = Report { plan: Some(Plan { resources, ..Plan::default() }), ..Report::default() };
+        shorten(&mut report);
+        assert_eq!(report.omitted, 99);
+        assert!(serde_json::to_vec(&report).unwrap().len() < SMALL_REPORT_BYTES);
+        assert!(report.plan.is_some_and(|plan| plan.fails() && plan.changes_anything()));
+    }
+}

@@ -1,0 +1,136 @@
+//! The status of hosts that pull, from their reports in a store.
+
+mod host;
+mod metrics;
+mod output;
+
+use super::results::{FleetResults, HostState};
+use super::tally::Tally;
+use crate::pull::format::{Head, ObjectKind, PublicKey};
+use crate::pull::reader::Reader;
+use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
+use crate::pull::reader::scope::{Scope, member_name};
+use crate::pull::site::SiteError;
+use crate::pull::store::{StoreError, Traffic, in_parallel};
+use crate::words::HostName;
+use host::{Assessment, Assessor, PulledHost};
+use serde::Serialize;
+
+pub(crate) struct PullStatus {
+    head: Head,
+    /// Numbers of the hosts that have a place in the rollout, and of those whose wave has opened.
+    places: usize,
+    opened: usize,
+    hosts: Vec<PulledHost>,
+    pools: Vec<PoolStatus>,
+    unenrolled: Vec<HostName>,
+    now: u64,
+    traffic: Traffic,
+    pub(crate) results: FleetResults,
+    pub(crate) tally: Tally,
+}
+
+#[derive(Serialize)]
+struct PoolStatus {
+    pool: HostName,
+    members: usize,
+    at_most: usize,
+    /// Number of members of the release that have left or are silent. A frozen store looks the same.
+    absent: usize,
+    invalid_reports: usize,
+    is_overfull: bool,
+}
+
+impl PullStatus {
+    pub(crate) fn read(reader: &Reader, keys: &ReadKeys, scope: &Scope) -> Result<Self, SiteError> {
+        let head = reader.head()?.head;
+        let (rows, open) = match &head.release {
+            Some(release) => (reader.rows(&reader.decode(release.index, ObjectKind::INDEX)?)?, release.open),
+            None => (Vec::new(), 0),
+        };
+        let assessor = Assessor::new(&head, &rows);
+        let mut status = Self {
+            head: head.clone(),
+            places: rows.iter().filter(|row| row.place > 0).count(),
+            opened: rows.iter().filter(|row| (1..=open).contains(&row.place)).count(),
+            hosts: Vec::new(),
+            pools: Vec::new(),
+            unenrolled: scope.unenrolled.clone(),
+            now: crate::pull::now(),
+            traffic: Traffic::default(),
+            results: FleetResults::default(),
+            tally: Tally::default(),
+        };
+        let named = in_parallel(&scope.hosts, |(name, key)| {
+            let received = reader.report(keys, Reporter { key: *key, pool: None })?;
+            let received = match received {
+                Received::Valid(key, report) => Received::Valid(key, assessor.condense(report)),
+                other => other,
+            };
+            Ok::<_, StoreError>(assessor.assess(name.clone(), *key, None, received))
+        })?;
+        named.into_iter().for_each(|host| status.add(host));
+
+        for (pool, at_most) in &scope.pools {
+            let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else { continue };
+            // Reading beyond the limit lets the members of the release take precedence over invented ones.
+            let mut found = reader.members(keys, pool, 2 * at_most + 1000, &[], |report| assessor.condense(report))?;
+            let has_row = |key: &PublicKey| assessor.row(*key).is_some();
+            let bundle = assessor.row(pool_key).map(|row| row.bundle);
+            let published = rows.iter().filter(|row| Some(row.bundle) == bundle).count().saturating_sub(1);
+            status.pools.push(PoolStatus {
+                pool: pool.clone(),
+                members: found.present.len().min(*at_most),
+                at_most: *at_most,
+                absent: published.saturating_sub(found.present.iter().filter(|(key, _)| has_row(key)).count()),
+                invalid_reports: found.invalid.len(),
+                is_overfull: found.is_overfull || found.present.len() > *at_most,
+            });
+            found.present.sort_by_cached_key(|(key, report)| (!has_row(key), report.machine_name.clone()));
+            for (key, report) in found.present.into_iter().take(*at_most) {
+                let name = member_name(pool, report.machine_name.as_ref(), key);
+                if scope.includes_member(&name) {
+                    status.add(assessor.assess(name, key, Some((pool, pool_key)), Received::Valid(key, report)));
+                }
+            }
+        }
+        status.traffic = reader.store.traffic();
+        Ok(status)
+    }
+
+    fn add(&mut self, Assessment { host, plan, messages }: Assessment) {
+        let has = |state| messages.iter().any(|message| message.state == Some(state));
+        let (before, tally) = (self.tally, &mut self.tally);
+        if let Some(plan) = plan {
+            tally.count_plan(&plan);
+            tally.unchanged += host.unchanged;
+            self.results.unlisted_unchanged.insert(host.host.clone(), host.unchanged);
+            self.results.plans.push((host.host.clone(), plan));
+        }
+        // A host counts once, even if both its plan and a message have the finding.
+        tally.hosts += 1;
+        tally.hosts_unreachable += usize::from(has(HostState::Unreachable));
+        tally.hosts_failed = tally.hosts_failed.max(before.hosts_failed + usize::from(has(HostState::Failed)));
+        tally.hosts_changed = tally.hosts_changed.max(before.hosts_changed + usize::from(has(HostState::Outdated)));
+        let is_unknown = has(HostState::Unknown) || tally.hosts_unknown > before.hosts_unknown;
+        tally.hosts_unknown = before.hosts_unknown + usize::from(is_unknown && tally.hosts_changed == before.hosts_changed);
+        self.results.messages.extend(messages.into_iter().map(|message| (host.host.clone(), message)));
+        self.hosts.push(host);
+    }
+
+    /// Returns whether a host has failed, the head has expired, or a pool exceeds its limit.
+    pub(crate) fn has_failure(&self) -> bool {
+        self.tally.hosts_failed > 0 || self.head.expires <= self.now || self.pools.iter().any(|pool| pool.is_overfull)
+    }
+}
+
+/// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
+fn format_age(seconds: u64) -> String {
+    let units = [(86_400, 'd'), (3600, 'h'), (60, 'm')];
+    let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
+}
+
+fn format_time(seconds: u64) -> String {
+    super::history::format_time(seconds.saturating_mul(1000))
+}

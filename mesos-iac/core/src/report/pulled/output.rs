@@ -1,0 +1,172 @@
+//! Prints the status of hosts that pull as text, JSON, Markdown or HTML.
+
+use super::host::PullState;
+use super::{PullStatus, format_age, format_time};
+use crate::pull::format::DAY;
+use crate::report::history::describe_origin;
+use crate::report::markdown::write_review;
+use crate::report::run::format_summary;
+use crate::report::status::write_status;
+use crate::report::{JsonReporter, Language, Paint, Reporter as _, Review};
+use crate::words::{fold_names, visible};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use std::io::{self, Write};
+use std::time::Duration;
+
+/// Remaining lifetime of the head from which the status asks for a renewal.
+const EXPIRY_WARNING: u64 = 7 * DAY;
+
+pub(super) const ROLLOUT_STATES: [&str; 4] = ["none", "unfinished", "halted", "complete"];
+
+impl PullStatus {
+    /// Writes the status. Only text uses the arguments after `language`.
+    pub(crate) fn write(&self, out: &mut dyn Write, language: Language, paint: Paint, verbose: bool, elapsed: Duration) -> io::Result<()> {
+        let notes = self.notes();
+        let review = Review {
+            title: "Status",
+            cluster: &self.head.cluster,
+            notes: &notes,
+            plans: &self.results.plans,
+            messages: &self.results.messages,
+            ..Review::default()
+        };
+        match language {
+            Language::Text => {
+                write_hosts(out, &review, paint, verbose)?;
+                notes.iter().try_for_each(|note| writeln!(out, "{}", visible(note)))?;
+                let totals = format!("status: {}; {:.2} s", format_summary(&self.tally, true), elapsed.as_secs_f64());
+                writeln!(out, "hosts: {}\n{}", self.count_states(), paint.bold(&totals))
+            }
+            Language::Markdown => write_review(out, &review, &self.count_states()),
+            Language::Html => {
+                let mut page = review.page();
+                page.summary = self.count_states();
+                page.hosts = self.hosts.iter().map(|host| (&host.host, host.state.label())).collect();
+                page.write_html(out)
+            }
+        }
+    }
+
+    pub(crate) fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
+        let named = |name: &str, mut line: Value| {
+            line["type"] = name.into();
+            line["event"] = name.into();
+            line
+        };
+        let mut reporter = JsonReporter::new(out, "status");
+        reporter.write_header_once()?;
+        let plans: HashMap<_, _> = self.results.plans.iter().map(|(host, plan)| (host, plan)).collect();
+        let mut messages = self.results.messages.iter().peekable();
+        for host in &self.hosts {
+            let own: Vec<_> = std::iter::from_fn(|| messages.next_if(|(name, _)| *name == host.host)).map(|(_, message)| message).collect();
+            let mut line = match plans.get(&host.host) {
+                Some(plan) => json!({ "result": "planned", "plan": plan }),
+                None => json!({
+                    "result": match host.state {
+                        PullState::Silent => "unreachable",
+                        PullState::Failed => "refused",
+                        _ => "stopped",
+                    },
+                    "error": own.last().map(|message| &message.text),
+                    "details": [],
+                    "hint": own.last().map(|message| &message.hint),
+                }),
+            };
+            line["type"] = "host_finished".into();
+            line["host"] = json!(host.host);
+            line["sent"] = json!({ "agent_bytes": 0, "message_bytes": 0 });
+            reporter.write_line(&line)?;
+            let mut line = named("pull_status", json!(host));
+            line["messages"] = own.iter().map(|message| json!({ "subject": message.subject, "text": message.text })).collect();
+            reporter.write_line(&line)?;
+        }
+        let release = self.head.release.as_ref();
+        let line = json!({
+            "release": release.map(|_| self.head.version.release),
+            "origin": release.map(|release| &release.origin),
+            "rollout": self.rollout_state(),
+            "halted": release.map(|release| &release.halted),
+            "waves": release.map_or(0, |release| release.waves),
+            "places": self.places,
+            "opened": self.opened,
+            "written": self.head.written,
+            "expires": self.head.expires,
+            "pools": self.pools,
+            "not_enrolled": self.unenrolled,
+            "traffic": self.traffic,
+        });
+        reporter.write_line(&named("pull_release", line))?;
+        reporter.finish(&self.tally)
+    }
+
+    pub(super) fn rollout_state(&self) -> &'static str {
+        let [none, unfinished, halted, complete] = ROLLOUT_STATES;
+        match &self.head.release {
+            None => none,
+            Some(release) if release.halted.is_some() => halted,
+            Some(release) if release.is_complete => complete,
+            Some(_) => unfinished,
+        }
+    }
+
+    fn count_states(&self) -> String {
+        let counts = PullState::ALL.into_iter().filter_map(|state| {
+            let count = self.hosts.iter().filter(|host| host.state == state).count();
+            (count > 0 || state == PullState::Current).then(|| format!("{count} {}", state.describe().0))
+        });
+        counts.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns the lines about the release, the pools and the reports as a whole.
+    fn notes(&self) -> Vec<String> {
+        let (head, mut notes) = (&self.head, Vec::new());
+        if let Some(release) = &head.release {
+            notes.push(format!("release {}: {}", head.version.release, describe_origin(&release.origin)));
+            notes.extend(release.origin.note.iter().map(|note| format!("release note: {note}")));
+            let progress = format!("wave {}, open to {} of {} hosts", release.waves, self.opened, self.places);
+            notes.push(match &release.halted {
+                Some(reason) => format!("rollout: halted in {progress}: {reason}"),
+                None if release.is_complete => "rollout: complete".to_owned(),
+                None => format!("rollout: unfinished in {progress}; `publish` continues it"),
+            });
+        } else {
+            notes.push("release: none; run `publish`".to_owned());
+        }
+        match head.expires.saturating_sub(self.now) {
+            0 => notes.push(format!("head: expired at {}, so hosts refuse it; run `publish --renew`", format_time(head.expires))),
+            rest @ 1..=EXPIRY_WARNING => notes.push(format!("head: expires in {}; run `publish --renew`", format_age(rest))),
+            _ => {}
+        }
+        for pool in &self.pools {
+            let mut parts = vec![format!("pool {}: {} of at most {} members", pool.pool, pool.members, pool.at_most)];
+            parts.extend((pool.absent > 0).then(|| format!("left or silent since the release: {}", pool.absent)));
+            parts.extend((pool.invalid_reports > 0).then(|| format!("invalid reports: {}", pool.invalid_reports)));
+            parts.extend(pool.is_overfull.then(|| format!("further members are ignored: raise `at_most`, or run `store rotate {}`", pool.pool)));
+            notes.push(parts.join("; "));
+        }
+        if !self.unenrolled.is_empty() {
+            notes.push(format!("not enrolled, so not checked: {}", fold_names(&self.unenrolled)));
+        }
+        let ages = || self.hosts.iter().filter_map(|host| host.age);
+        if let Some((newest, oldest)) = ages().min().zip(ages().max()) {
+            notes.push(format!("age of reports: {} to {}; a host without news reports hourly", format_age(newest), format_age(oldest)));
+        }
+        notes
+    }
+}
+
+fn write_hosts(out: &mut dyn Write, review: &Review<'_>, paint: Paint, verbose: bool) -> io::Result<()> {
+    let groups = review.group_messages();
+    for (message, hosts) in &groups {
+        let (names, lines) = (fold_names(hosts.iter().copied()), message.text.lines().map(visible).collect::<Vec<_>>());
+        writeln!(out, "{names}  {}: {}", paint.cyan(message.subject), lines.join("\n    "))?;
+        if let Some(hint) = &message.hint {
+            writeln!(out, "    {} {hint}", paint.cyan("hint:"))?;
+        }
+    }
+    if !groups.is_empty() {
+        writeln!(out)?;
+    }
+    write_status(out, paint, review.plans, review.messages, verbose)
+}
