@@ -30,7 +30,7 @@ use std::time::Duration;
 
 pub(super) const ROOT: u8 = 1;
 pub(super) const PUBLISH: u8 = 2;
-const READ: u8 = 3;
+pub(super) const READ: u8 = 3;
 pub(super) const OWN: u8 = 4;
 pub(super) const OTHER: u8 = 5;
 pub(super) const DRIFT_SECONDS: u64 = 1800;
@@ -365,9 +365,9 @@ impl Machinery for FakeHost {
         self.system(BTreeMap::new())?.facts()
     }
 
-    fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> std::result::Result<Box<dyn System>, SystemError> {
+    fn system(&self, secrets: BTreeMap<SecretSource, SecretText>) -> std::result::Result<Box<dyn System>, SystemError> {
         Ok(Box::new(
-            Sandbox::open(self.root.path(), &body("any", false).catalog, true).unwrap(),
+            Sandbox::open(self.root.path(), &body("any", false).catalog, true).unwrap().with_secrets(secrets),
         ))
     }
 

@@ -1,0 +1,223 @@
+//! Simulated hosts that pull, for the tests and benchmarks of mesos-iac. Programs must not use them.
+//!
+//! Their keys derive from their names. They open real bundles, and really sign and seal reports, but apply nothing.
+
+use crate::model::run::turns::{Health, RoleStatus};
+use crate::plan::{Plan, Planned};
+use crate::pull::format::{Bundle, Digest, Enrolled, Head, HostKeys, Id, ObjectKind, PrivateKey, Progress, PublicKey, Push, Report, Row, StoredRun, names};
+use crate::pull::now;
+use crate::pull::reader::Reader;
+use crate::pull::site::{KeyRole, Site};
+use crate::pull::store::{Login, OperatorStore, Store as _, StoreOptions, in_parallel};
+use crate::state::history::{Action, RecordedChange, RunOrigin, RunRecord, RunResult};
+use crate::words::HostName;
+use std::collections::HashMap;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// A change of a report.
+#[non_exhaustive]
+pub enum SimulatedNews<'t> {
+    Plan(Plan),
+    Failure(&'t str),
+    Revert(&'t str),
+    PushBy(&'t str),
+    Problem(&'t str),
+    UnhealthyRole(&'t str),
+    /// The report is this many seconds old.
+    Age(i64),
+    Farewell,
+}
+
+pub struct SimulatedHost {
+    /// Name of the host or of its pool.
+    owner: HostName,
+    keys: HostKeys,
+    report: Mutex<Report>,
+}
+
+impl SimulatedHost {
+    fn new(owner: &str, member: Option<(&str, PrivateKey)>) -> Result<Self> {
+        let (machine, pool) = member.unzip();
+        let own = PrivateKey::from_seed(Digest::of(format!("simulated {owner} {machine:?}").as_bytes()));
+        let report = Report {
+            every: 1,
+            machine_name: machine.map(HostName::new).transpose()?,
+            arch: std::env::consts::ARCH.to_owned(),
+            system: "simulated".to_owned(),
+            ..Report::default()
+        };
+        Ok(Self { owner: HostName::new(owner)?, keys: HostKeys { own, pool }, report: Mutex::new(report) })
+    }
+
+    /// Returns the name of the report in the store.
+    pub fn report_name(&self) -> String {
+        names::report(self.keys.pool.as_ref().map(|_| &self.owner), self.keys.own.public().report_id())
+    }
+
+    /// Returns the plain form of an object, if it is a bundle that a key of the host opens.
+    pub fn open_bundle(&self, object: &[u8]) -> Option<Vec<u8>> {
+        self.keys.pool.iter().chain([&self.keys.own]).find_map(|key| key.open(ObjectKind::BUNDLE, object).ok())
+    }
+
+    fn report(&self) -> MutexGuard<'_, Report> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub struct SimulatedFleet {
+    reader: Reader,
+    pub hosts: Vec<SimulatedHost>,
+}
+
+impl SimulatedFleet {
+    /// Enrolls hosts into the site that `store init` has made. `login` is that of an operator.
+    pub fn enroll(machines: &Path, cluster: &str, login: Option<&str>, hosts: &[String]) -> Result<Self> {
+        let site = Site::new(machines, cluster);
+        let settings = site.settings()?;
+        let options = StoreOptions { login: login.and_then(Login::parse), patience: Duration::from_secs(30), ..StoreOptions::default() };
+        let store = OperatorStore::connect(&site.store_address(&settings.addresses), options)?;
+        let hosts = in_parallel(hosts, |name| SimulatedHost::new(name, None))?;
+        let line = |host: &SimulatedHost| (host.owner.clone(), Enrolled { key: host.keys.own.public(), arch: host.report().arch.clone() });
+        site.update_hosts(|enrolled| enrolled.extend(hosts.iter().map(line)))?;
+        let fleet = Self { reader: Reader::open(site, settings, store)?, hosts };
+        fleet.tick().map(|()| fleet)
+    }
+
+    /// Makes the key of a pool if it has none, and adds members.
+    pub fn join(&mut self, pool: &str, machines: &[&str]) -> Result<()> {
+        let key = self.key(KeyRole::Pool, self.reader.site.ensure_pool(&HostName::new(pool)?)?.key)?;
+        for machine in machines.iter().copied() {
+            self.hosts.push(SimulatedHost::new(pool, Some((machine, key.clone())))?);
+        }
+        self.tick()
+    }
+
+    /// Lets each host take its due bundle, report news, and answer a roll call.
+    pub fn tick(&self) -> Result<()> {
+        let (head, mut rows) = (self.reader.head()?.head, HashMap::new());
+        if let Some(release) = &head.release {
+            let index = self.reader.decode(release.index, ObjectKind::INDEX)?;
+            rows.extend(self.reader.rows(&index)?.into_iter().map(|row| (row.id, row)));
+        }
+        in_parallel(&self.hosts, |host| self.tick_host(host, &head, &rows)).map(drop)
+    }
+
+    /// Ticks at each new head until `work` has ended.
+    pub fn follow<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
+        std::thread::scope(|scope| {
+            let (work, mut seen) = (scope.spawn(work), None);
+            while !work.is_finished() {
+                let version = self.reader.head()?.head.version;
+                if seen.replace(version) != Some(version) {
+                    self.tick()?;
+                }
+                std::thread::sleep(Duration::from_millis(20));
+            }
+            Ok(work.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
+
+    fn tick_host(&self, host: &SimulatedHost, head: &Head, rows: &HashMap<Id, Row>) -> Result<()> {
+        let (mut report, bundle_key) = (host.report(), host.keys.pool.as_ref().unwrap_or(&host.keys.own));
+        let (before, ids) = (report.clone(), [&host.keys.own, bundle_key].map(|key| key.public().row_id()));
+        report.pause = ids.iter().find_map(|id| head.pauses.get(id)).cloned();
+        let mut is_called = report.number == 0;
+        if let Some(release) = &head.release {
+            let [own, pool] = ids.map(|id| rows.get(&id));
+            is_called |= own.is_some_and(|row| row.is_watched) && (report.seen.release != head.version.release || report.seen.step < release.roll_call);
+            let due = match own {
+                Some(row) => row.is_due(release).then_some(row.bundle),
+                None => report.bundle.or_else(|| pool?.bundle_for_new_member(release)),
+            };
+            if let Some(digest) = due.filter(|_| due != report.bundle && report.pause.is_none()) {
+                let body = Bundle::open(&self.reader.store.get_object(digest, ObjectKind::BUNDLE)?, bundle_key)?.body()?;
+                let updates = body.extras.turns.iter().flat_map(|updates| &updates.roles);
+                report.roles = updates.map(|update| (update.role.clone(), role_with(Health::Healthy))).collect();
+                report.unchanged = body.catalog["entries"].as_array().map_or(0, Vec::len);
+                report.plan = Some(Plan { generation: 1, ..Plan::default() });
+                (report.bundle, report.progress) = (due, Progress::Applied);
+            }
+        }
+        if is_called || *report != before {
+            report.seen = head.version;
+            self.send(host, &mut report, now())?;
+        }
+        Ok(())
+    }
+
+    /// Changes and stores the report of the host with this index.
+    pub fn report(&self, host: usize, news: SimulatedNews<'_>) -> Result<()> {
+        let host = &self.hosts[host];
+        let (mut report, mut time) = (host.report(), now());
+        match news {
+            SimulatedNews::Plan(mut plan) => {
+                report.unchanged = plan.resources.extract_if(.., |resource| resource.planned == Planned::NoChange).count();
+                report.plan = Some(plan);
+            }
+            SimulatedNews::Failure(reason) => report.progress = Progress::Failed(reason.to_owned()),
+            SimulatedNews::Revert(reason) => (report.progress, report.plan) = (Progress::Reverted(reason.to_owned()), None),
+            SimulatedNews::PushBy(author) => {
+                let resources = vec!["file[/simulated]".parse()?];
+                report.progress = Progress::Pushed(Push { id: "simulated".to_owned(), author: author.to_owned(), time, resources });
+            }
+            SimulatedNews::Problem(text) => report.problem = Some(text.to_owned()),
+            SimulatedNews::UnhealthyRole(role) => report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))]),
+            SimulatedNews::Age(seconds) => time = time.saturating_add_signed(-seconds),
+            SimulatedNews::Farewell => report.is_farewell = true,
+        }
+        self.send(host, &mut report, time)
+    }
+
+    fn send(&self, host: &SimulatedHost, report: &mut Report, time: u64) -> Result<()> {
+        (report.number, report.time) = (report.number + 1, time);
+        let sealed = host.keys.seal(ObjectKind::REPORT, &*report, self.reader.keys())?;
+        Ok(self.reader.store.put(&host.report_name(), &sealed)?)
+    }
+
+    /// Stores a run that changed `resource` on the hosts `age` seconds ago. Returns the names of its objects.
+    pub fn store_run(&self, hosts: &[usize], age: u64, person: &str, resource: &str) -> Result<Vec<String>> {
+        let mut origin = RunOrigin::new("simulated", person.to_owned());
+        origin.time -= age * 1000;
+        in_parallel(hosts, |index| {
+            let host = &self.hosts[*index];
+            let record = RunRecord {
+                result: RunResult::Succeeded,
+                changes: vec![RecordedChange::new(Action::Changed, resource)],
+                ..RunRecord::new(origin.clone(), self.reader.site.cluster.clone(), host.owner.clone())
+            };
+            let mut report = host.report();
+            report.runs += 1;
+            let run = StoredRun { number: report.runs, machine_name: report.machine_name.clone(), record };
+            let name = names::run(origin.time / 1000, host.keys.own.public().report_id(), run.number);
+            self.reader.store.put(&name, &host.keys.seal(ObjectKind::RUN, &run, self.reader.keys())?)?;
+            self.send(host, &mut report, now()).map(|()| name)
+        })
+    }
+
+    /// Writes a head that expires in `seconds`.
+    pub fn expire_head(&self, seconds: u64) -> Result<()> {
+        let key = self.key(KeyRole::Publish, self.reader.keys().publish)?;
+        self.reader.write_head(&self.reader.head()?, &key, |head| head.expires = now() + seconds)?;
+        Ok(())
+    }
+
+    /// Replaces the head with a newer one that the read key has signed.
+    pub fn sign_head_with_read_key(&self) -> Result<()> {
+        let (kind, mut head) = (ObjectKind::HEAD, self.reader.head()?.head);
+        head.version.step += 1;
+        let signed = self.key(KeyRole::Read, self.reader.keys().read)?.sign(kind, &kind.encode(&head)?)?;
+        Ok(self.reader.store.put(names::HEAD, &signed)?)
+    }
+
+    fn key(&self, role: KeyRole, public: PublicKey) -> Result<PrivateKey> {
+        self.reader.site.find_key(role, public)?.ok_or_else(|| format!("missing {role} key").into())
+    }
+}
+
+fn role_with(health: Health) -> RoleStatus {
+    RoleStatus { health, ..RoleStatus::default() }
+}

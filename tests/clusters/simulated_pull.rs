@@ -1,0 +1,36 @@
+//! Hosts and pools for the tests with simulated hosts that pull. Nothing connects to them.
+
+use mesos_iac::pools::pool;
+use mesos_iac::prelude::*;
+
+#[derive(Attributes)]
+#[attributes(prefix = "simulated")]
+struct Settings {
+    #[attr(default = "1")]
+    release: String,
+}
+
+#[derive(Role, Clone)]
+#[role(name = "simulated")]
+struct Simulated;
+
+impl Declares for Simulated {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let release = cx.get(Settings::RELEASE)?;
+        if release == "invalid" {
+            return Err(Error::message("the definition is invalid"));
+        }
+        cx.add(file("/etc/release").content(format!("plain-canary {release}\n")));
+        cx.add(file("/etc/large").content("large-canary\n".repeat(5000)));
+        cx.add(file("/etc/token").content(Secret::from_env("TOKEN")));
+        Ok(())
+    }
+}
+
+pub(crate) fn cluster() -> Result<Cluster> {
+    Cluster::new("simulated")
+        .hosts(hosts("web-[0-7]").connect("127.0.0.1").port(1).role(Simulated))
+        .pool(pool("workers").at_most(2).role(Simulated))
+        .pool(pool("builders").at_most(2).role(Simulated))
+        .build()
+}

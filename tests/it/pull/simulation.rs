@@ -1,0 +1,113 @@
+//! A store in a directory, with simulated hosts: `web-0` to `web-6` are enrolled, and `web-7` is not.
+
+use crate::support::{Lab, ProgramOutput};
+use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+
+pub(super) const SECRET: &str = "secret-canary";
+pub(super) const DAY: u64 = 24 * 60 * 60;
+/// Simulated hosts run no agent, so a small program saves the time of compressing one.
+pub(super) const PUBLISH: &str = "publish --agent /bin/true --ssh-config none";
+
+pub(super) struct Simulation {
+    pub(super) lab: Lab,
+    pub(super) fleet: SimulatedFleet,
+}
+
+impl Simulation {
+    pub(super) fn enrolled() -> Self {
+        let lab = Lab::of_cluster("simulated_pull");
+        lab.run(&["store", "init", "shared"]).expect(0);
+        let names: Vec<_> = (0..7).map(|index| format!("web-{index}")).collect();
+        let mut fleet = SimulatedFleet::enroll(&lab.path(".machines"), "simulated", None, &names).unwrap();
+        for pool in ["workers", "builders"] {
+            fleet.join(pool, &[]).unwrap();
+        }
+        Self { lab, fleet }
+    }
+
+    pub(super) fn published() -> Self {
+        let simulation = Self::enrolled();
+        simulation.publish("--waves 100%").expect(0);
+        simulation
+    }
+
+    /// Runs a command without the secret of the definition.
+    pub(super) fn run(&self, line: &str) -> ProgramOutput {
+        self.lab.run(&line.split_whitespace().collect::<Vec<_>>())
+    }
+
+    pub(super) fn run_with_secret(&self, line: &str) -> ProgramOutput {
+        self.lab.run_with(&line.split_whitespace().collect::<Vec<_>>(), |command| {
+            command.env("TOKEN", SECRET);
+        })
+    }
+
+    /// Publishes while the hosts tick.
+    pub(super) fn publish(&self, options: &str) -> ProgramOutput {
+        let line = format!("{PUBLISH} --format json --roll-call 30s --wave-timeout 60s {options}");
+        self.fleet.follow(|| self.run_with_secret(&line)).unwrap()
+    }
+
+    pub(super) fn report(&self, host: usize, news: SimulatedNews<'_>) {
+        self.fleet.report(host, news).unwrap();
+    }
+
+    pub(super) fn status(&self, options: &str) -> ProgramOutput {
+        self.run(&format!("status --from store {options}"))
+    }
+
+    /// Returns one field of each selected host.
+    pub(super) fn column(&self, hosts: &str, field: &str) -> Vec<Value> {
+        events(&self.status(&format!("--format json {hosts}")), "pull_status").iter().map(|line| line[field].clone()).collect()
+    }
+
+    pub(super) fn release(&self) -> Value {
+        events(&self.status("--format json"), "pull_release").remove(0)
+    }
+
+    pub(super) fn object(&self, name: &str) -> PathBuf {
+        self.lab.path("shared").join(name)
+    }
+
+    pub(super) fn report_file(&self, host: usize) -> PathBuf {
+        self.object(&self.fleet.hosts[host].report_name())
+    }
+
+    pub(super) fn objects(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        let (mut paths, mut files) = (vec![self.object("")], BTreeMap::new());
+        while let Some(path) = paths.pop() {
+            match fs::read_dir(&path) {
+                Ok(entries) => paths.extend(entries.map(|entry| entry.unwrap().path())),
+                Err(_) => files.extend([(path.clone(), fs::read(path).unwrap())]),
+            }
+        }
+        files
+    }
+
+    /// Deletes all private keys except the read key, and returns its file.
+    pub(super) fn keep_only_read_key(&self) -> PathBuf {
+        let files = fs::read_dir(self.lab.path(".machines/simulated.pull/private")).unwrap().map(|entry| entry.unwrap().path());
+        let (mut kept, others): (Vec<_>, Vec<_>) = files.partition(|path| path.to_string_lossy().contains("/private/read-"));
+        others.iter().for_each(|path| fs::remove_file(path).unwrap());
+        kept.remove(0)
+    }
+}
+
+/// Returns the JSON lines with this `event` or `type`.
+#[track_caller]
+pub(super) fn events(output: &ProgramOutput, name: &str) -> Vec<Value> {
+    assert!(!output.stdout.is_empty(), "{output}");
+    let lines = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    lines.filter(|line| line["event"] == name || line["type"] == name).collect()
+}
+
+#[track_caller]
+pub(super) fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "missing {part:?} in:\n{text}");
+    }
+}
