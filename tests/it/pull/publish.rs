@@ -47,12 +47,9 @@ fn no_wait_leaves_a_rollout_that_publish_continues() {
 
 #[test]
 fn failure_in_the_first_wave_halts_the_rollout() {
-    let (site, options) = (Simulation::published(), "--set simulated.release=2 --waves 1%");
-    site.publish(&format!("{options} --no-wait")).expect(3);
-    site.fleet.tick().unwrap();
-    let canary = site.column("", "state").iter().position(|state| state == "current").unwrap();
-    site.report(canary, News::Failure("no space"));
-    assert!(summary(site.publish(options), 4)["halted"].is_string());
+    let mut site = Simulation::published();
+    site.fleet.failure = Some("no space".to_owned());
+    assert!(summary(site.publish("--set simulated.release=2 --waves 1%"), 4)["halted"].is_string());
     assert_has(&site.status("").expect(4).stdout, &["rollout: halted", "6 behind, 1 failed"]);
 }
 

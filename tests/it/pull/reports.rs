@@ -125,7 +125,7 @@ fn store_cannot_hide_a_freeze() {
         assert!(site.column("web-0", "age")[0].as_i64().unwrap() >= age);
     }
     site.report(0, News::Age(0));
-    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --roll-call 1s --no-wait"));
+    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --no-wait")).expect(3);
     assert_eq!(site.column("", "state"), ["behind"; 7]);
     fs::write(site.object("head"), old_head).unwrap();
     assert_has(&site.status("").expect(4).stderr, &["this machine has seen"]);

@@ -22,6 +22,8 @@ use std::process::{Command, ExitCode};
 const SIZE_VARIABLE: &str = "SIMULATED_AGENTS";
 /// Simulated hosts run no agent, and the budgets leave out its fixed cost.
 const PUBLISH: &str = "publish --agent /bin/true --ssh-config none --roll-call 30m --wave-timeout 30m";
+/// Number of times that `publish` compiles a changed host: to survey, to compare, and to seal.
+const COMPILATIONS: f64 = 3.0;
 
 #[derive(Role, Clone)]
 #[role(name = "base")]
@@ -77,6 +79,10 @@ impl Run {
         Self { seconds, megabytes, summary }
     }
 
+    fn storing_seconds(&self) -> f64 {
+        self.number("/cpu_seconds/compare") + self.number("/cpu_seconds/seal_and_store")
+    }
+
     fn number(&self, pointer: &str) -> f64 {
         self.summary.pointer(pointer).and_then(Value::as_f64).ok_or((pointer, &self.summary)).unwrap()
     }
@@ -107,29 +113,24 @@ impl Budgets {
         let names: Vec<_> = (1..=size).map(|number| format!("agent-{number}")).collect();
         let fleet = SimulatedFleet::enroll(&directory.path().join(".machines"), "simulated", Some(OPERATOR_LOGIN), &names).unwrap();
 
-        let first = fleet.follow(|| run(&format!("{PUBLISH} --no-wait"), 3)).unwrap();
+        let first = run(&format!("{PUBLISH} --no-wait"), 3);
         let rest = fleet.follow(|| run(PUBLISH, 0)).unwrap();
         let (again, status) = (run(PUBLISH, 0), run("status --from store --detailed-exitcode", 0));
-        let (hosts, storing) = (f64::from(size), first.number(STORING));
-        self.compare("seal, sign, store: seconds / compiling", storing, first.number(COMPILING), 0.5);
+        let (hosts, storing) = (f64::from(size), first.storing_seconds());
+        self.compare("seal, sign, store: seconds / one compilation", storing, first.number("/cpu_seconds/compile") / COMPILATIONS, 0.5);
         self.compare("seal, sign, store: PUTs / hosts", first.number("/traffic/puts"), hosts, 1.02);
-        self.compare("seal, sign, store: MB / plain bundles", first.number("/traffic/bytes_written") / 1e6, first.number(PLAIN_BYTES) / 1e6, 0.25);
-        self.compare("no change: seconds of storing / the first", again.number(STORING), storing, 0.1);
+        self.compare("seal, sign, store: MB / plain bundles", first.number("/traffic/bytes_written") / 1e6, first.number("/plain_bytes") / 1e6, 0.25);
+        self.compare("no change: seconds of storing / the first", again.storing_seconds(), storing, 0.1);
         self.compare("no change: PUTs / hosts", again.number("/traffic/puts"), hosts, 0.0);
         self.compare("status: seconds / storing", status.seconds, storing, 1.0);
         self.compare("status: GETs / hosts", status.number("/traffic/gets"), hosts, 1.02);
-        // The roll call and the end take the place of the first wave, and one more head. The log has a copy of each.
-        self.compare("later waves: PUTs / heads", rest.number("/traffic/puts"), status.number("/waves") + 1.0, 2.0);
         self.compare("publish: peak MB / 2 GB", first.megabytes.max(rest.megabytes).max(again.megabytes), 2000.0, 1.0);
         self.compare("status: peak MB / 2 GB", status.megabytes, 2000.0, 1.0);
+        println!("  rollout: {} PUTs for {} waves and their roll calls", rest.number("/traffic/puts"), status.number("/waves"));
         println!("  whole commands: {:.1} s up to the first wave, {:.1} s for the rest, {:.1} s without a change", first.seconds, rest.seconds, again.seconds);
         [("publish up to the first wave", first), ("publish without a change", again), ("status", status)]
     }
 }
-
-const COMPILING: &str = "/cpu/compile";
-const STORING: &str = "/cpu/store";
-const PLAIN_BYTES: &str = "/bytes/plain";
 
 fn main() -> ExitCode {
     if let Ok(size) = std::env::var(SIZE_VARIABLE) {

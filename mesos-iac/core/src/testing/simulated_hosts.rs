@@ -71,6 +71,8 @@ impl SimulatedHost {
 pub struct SimulatedFleet {
     reader: Reader,
     pub hosts: Vec<SimulatedHost>,
+    /// Reason with which each new bundle fails.
+    pub failure: Option<String>,
 }
 
 impl SimulatedFleet {
@@ -83,7 +85,7 @@ impl SimulatedFleet {
         let hosts = in_parallel(hosts, |name| SimulatedHost::new(name, None))?;
         let line = |host: &SimulatedHost| (host.owner.clone(), Enrolled { key: host.keys.own.public(), arch: host.report().arch.clone() });
         site.update_hosts(|enrolled| enrolled.extend(hosts.iter().map(line)))?;
-        let fleet = Self { reader: Reader::open(site, settings, store)?, hosts };
+        let fleet = Self { reader: Reader::open(site, settings, store)?, hosts, failure: None };
         fleet.tick().map(|()| fleet)
     }
 
@@ -139,7 +141,7 @@ impl SimulatedFleet {
                 report.roles = updates.map(|update| (update.role.clone(), role_with(Health::Healthy))).collect();
                 report.unchanged = body.catalog["entries"].as_array().map_or(0, Vec::len);
                 report.plan = Some(Plan { generation: 1, ..Plan::default() });
-                (report.bundle, report.progress) = (due, Progress::Applied);
+                (report.bundle, report.progress) = (due, self.failure.clone().map_or(Progress::Applied, Progress::Failed));
             }
         }
         if is_called || *report != before {
