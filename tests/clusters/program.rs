@@ -7,6 +7,7 @@ mod composition;
 mod computed;
 mod coordinated;
 mod edited;
+mod enrollment;
 mod families;
 mod haproxy;
 mod history;
@@ -24,9 +25,11 @@ mod mistakes;
 mod ordinary;
 mod os;
 mod plans;
+mod pulling;
 mod reports;
 mod secret_stores;
 mod server_roles;
+mod simulated_pull;
 mod storage_profiles_before;
 mod verdicts;
 mod yum;
@@ -45,6 +48,7 @@ fn selected_cluster() -> Result<Cluster> {
         "computed" => computed::cluster(),
         "coordinated" => coordinated::cluster(),
         "edited" => edited::cluster(),
+        "enrollment" => enrollment::cluster(),
         "families" => families::cluster(),
         "haproxy" => haproxy::cluster(),
         "history" => history::cluster(),
@@ -61,9 +65,11 @@ fn selected_cluster() -> Result<Cluster> {
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
         "plans" => plans::cluster(),
+        "pulling" => pulling::cluster(),
         "reports" => reports::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
+        "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
         "verdicts" => verdicts::cluster(),
         "yum" => yum::cluster(),

@@ -1,8 +1,8 @@
 //! The hosts of one group of tests.
 
-use crate::testbed::{Result, Testbed, describe, host_name};
+use crate::testbed::{Result, System, Testbed, describe, host_name};
 use mesos_iac::HostName;
-use mesos_iac::lab::{Lab, LabError, LabHost};
+use mesos_iac::lab::{Image, Lab, LabError, LabHost};
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -22,6 +22,9 @@ pub(crate) const CUT: Operation = |lab, hosts| lab.set_connected(hosts, false);
 /// Operation that reconnects hosts.
 pub(crate) const MEND: Operation = |lab, hosts| lab.set_connected(hosts, true);
 
+/// Function that makes the image of a host. It may use the temporary directory of the group.
+pub(crate) type ImageMaker = fn(&Bed, System) -> Result<Image>;
+
 /// A lab with running test hosts, and a temporary directory for the files that tests write. Both are removed on drop.
 pub(crate) struct Bed {
     pub(crate) lab: Lab,
@@ -33,7 +36,7 @@ pub(crate) struct Bed {
 
 impl Bed {
     /// Creates hosts, each given as `NAME` or `NAME:SYSTEM`.
-    pub(crate) fn create(hosts: &[String]) -> Result<Self> {
+    pub(crate) fn create(hosts: &[String], image_of: Option<ImageMaker>) -> Result<Self> {
         let testbed = Testbed::open()?;
         let lab = testbed.lab(&unique_lab_name())?;
         let mut bed = Self {
@@ -44,7 +47,11 @@ impl Bed {
             lab,
         };
         if !hosts.is_empty() {
-            testbed.up(&bed.lab, &hosts.iter().map(String::as_str).collect::<Vec<_>>())?;
+            let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
+            match image_of {
+                Some(image_of) => testbed.up_with(&bed.lab, &hosts, |system| image_of(&bed, system))?,
+                None => testbed.up(&bed.lab, &hosts)?,
+            }
         }
         for host in hosts.iter().map(|host| host_name(host)) {
             bed.addresses
@@ -183,7 +190,7 @@ impl Bed {
     }
 
     /// Runs a shell script on a host. If the host is not running, for example during a reboot, the script fails.
-    fn try_exec(&self, host: &str, script: &str, input: &[u8]) -> Output {
+    pub(crate) fn try_exec(&self, host: &str, script: &str, input: &[u8]) -> Output {
         let mut command = match self.lab.command(&HostName::new(host).unwrap()) {
             Ok(command) => command,
             Err(error) => {

@@ -1,6 +1,6 @@
 //! Groups of tests that share hosts.
 
-use crate::bed::Bed;
+use crate::bed::{Bed, ImageMaker};
 use crate::builds;
 
 /// Function of a test. It receives the hosts of its group, and fails by panicking.
@@ -20,6 +20,7 @@ pub(crate) struct Group {
     pub(crate) name: &'static str,
     /// Hosts, each given as `NAME` or `NAME:SYSTEM`, such as `web:rocky9`.
     pub(crate) hosts: Vec<String>,
+    pub(crate) image_of: Option<ImageMaker>,
     pub(crate) tests: Vec<GroupTest>,
     pub(crate) preparations: Vec<fn()>,
     pub(crate) is_timed: bool,
@@ -30,6 +31,7 @@ impl Group {
         Self {
             name,
             hosts: hosts.iter().map(|host| host.as_ref().to_owned()).collect(),
+            image_of: None,
             tests: Vec::new(),
             preparations: Vec::new(),
             is_timed: false,
@@ -69,6 +71,12 @@ impl Group {
     /// Adds a slow step, such as a build, that runs before the first group starts. It would disturb running tests.
     pub(crate) fn prepare(mut self, step: fn()) -> Self {
         self.preparations.push(step);
+        self
+    }
+
+    /// Adds layers or mounts to the systems of the hosts.
+    pub(crate) fn with_images(mut self, image_of: ImageMaker) -> Self {
+        self.image_of = Some(image_of);
         self
     }
 

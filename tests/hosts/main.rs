@@ -27,6 +27,7 @@ mod mesos;
 mod ordinary;
 mod packages;
 mod program;
+mod pull;
 mod rolling;
 mod runner;
 mod runs;
@@ -44,6 +45,7 @@ use std::process::ExitCode;
 const AREAS: &[runner::Area] = &[
     ("mesos", mesos::groups),
     ("kernel", kernel::groups),
+    ("pull", pull::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),
     ("life_cycles", life_cycles::groups),

@@ -113,15 +113,16 @@ impl<'b> Program<'b> {
         // The options belong to the second word of `secrets`.
         let (nested, arguments) = arguments.split_at(usize::from(*subcommand == "secrets"));
         command.arg(subcommand).args(nested).args(&self.options);
+        let uses_ssh = !matches!(*subcommand, "check" | "show" | "mirror" | "store" | "pause" | "resume") && !arguments.contains(&"--from=store");
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.
-        if !matches!(*subcommand, "check" | "show") && self.variables.iter().all(|(name, _)| *name != "HOME") {
+        if uses_ssh && self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
-        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets") = (&self.agent, *subcommand) {
+        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets" | "enroll" | "publish") = (&self.agent, *subcommand) && uses_ssh {
             command.arg("--agent").arg(agent);
         }
         command

@@ -8,7 +8,7 @@ pub(crate) use images::{DEFAULT_SYSTEM, System};
 
 use images::Images;
 use mesos_iac::HostName;
-use mesos_iac::lab::{HostSpec, Lab, LabError};
+use mesos_iac::lab::{HostSpec, Image, Lab, LabError};
 use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs};
@@ -64,6 +64,11 @@ impl Testbed {
     /// Creates and boots hosts, each given as `NAME` or `NAME:SYSTEM`. Without a system, an existing host keeps its
     /// image, and a new host gets [`DEFAULT_SYSTEM`].
     pub(crate) fn up(&self, lab: &Lab, hosts: &[&str]) -> Result<()> {
+        self.up_with(lab, hosts, |system| system.image())
+    }
+
+    /// Works like [`Self::up`], but `image_of` makes the images of new hosts.
+    pub(crate) fn up_with(&self, lab: &Lab, hosts: &[&str], image_of: impl Fn(System) -> Result<Image>) -> Result<()> {
         let names = parse_host_names(hosts.iter().copied().map(host_name))?;
         hosts
             .iter()
@@ -75,7 +80,7 @@ impl Testbed {
         for (name, host) in names.into_iter().zip(hosts) {
             let image = match (system_of(host), existing.iter().find(|host| host.name == name)) {
                 (None, Some(host)) => host.image.clone(),
-                (system, _) => self.system(system.unwrap_or(DEFAULT_SYSTEM))?.image()?,
+                (system, _) => image_of(self.system(system.unwrap_or(DEFAULT_SYSTEM))?)?,
             };
             specs.push(HostSpec::new(name, image).with_rsa_key());
         }

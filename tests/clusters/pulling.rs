@@ -1,0 +1,127 @@
+//! A cluster for the tests of hosts that pull. The hosts have the program `record` of `tests/hosts/pull/layer.sh`.
+//!
+//! `RELEASES` lists the hosts and the pool `workers` as `NAME=RELEASE`. The release `broken` never becomes healthy, and
+//! `cut` disconnects the store. `CASE` adds the subject of one test.
+
+use mesos_iac::mirror::Mirror;
+use mesos_iac::pools::pool;
+use mesos_iac::prelude::*;
+use std::time::Duration;
+
+const RELEASE: Key<String> = Key::new("release");
+
+/// Unit of a service that reads its release only when it starts.
+const UNIT: &str = "[Unit]
+StartLimitIntervalSec=0
+
+[Service]
+RuntimeDirectory=app
+ExecStartPre=/bin/sh -c 'cp /etc/app.release /run/app/loaded && exec record start'
+ExecStart=/bin/sleep infinity
+
+[Install]
+WantedBy=multi-user.target
+";
+
+fn variable(name: &str) -> String {
+    std::env::var(name).unwrap_or_default()
+}
+
+#[derive(Role, Clone)]
+#[role(name = "app")]
+struct App;
+
+impl Declares for App {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let limit = if variable("CASE") == "quorum" { MaxUnavailable::OneWithQuorum } else { MaxUnavailable::Percent(50) };
+        let update = RollingUpdate::new(limit)
+            .health_check(probe(["grep", "-qv", "broken", "/run/app/loaded"])?)
+            .before_turn(command(["record", "down"]).only_if(["true"]))
+            .after_turn(command(["record", "up"]).only_if(["true"]))
+            .timeout(Duration::from_secs(5));
+        Ok(Some(update))
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let unit = cx.add(file("/etc/systemd/system/app.service").content(UNIT));
+        let release = cx.add(file("/etc/app.release").content(cx.get(RELEASE)? + "\n"));
+        let written = cx.add(command(["record", "written"]).refresh_only().rerun_on(release));
+        if variable("CASE") == "reboot" {
+            cx.add(reboot().on_change_of(release));
+        }
+        cx.add(service("app").enabled().running().restart_on((unit, release)).after(written));
+        Ok(())
+    }
+}
+
+#[derive(Debug, Clone)]
+struct Token(Observed);
+
+impl Endpoint for Token {}
+
+/// The resources that need no turn.
+#[derive(Role, Clone)]
+#[role(name = "base")]
+struct Base;
+
+impl Declares for Base {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        if variable("CASE") == "value" && cx.name().as_str() == "node-01" {
+            let token = cx.observe(content_of("/etc/token").named("token").secret().early())?;
+            cx.expose(Token(token));
+        }
+        Ok(())
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let password = cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
+        if cx.get(RELEASE)? == "cut" {
+            cx.add(service("store-link").stopped());
+        }
+        let mut text = file("/etc/text").content(variable("TEXT"));
+        if let Some((_, Token(token))) = cx.endpoints::<Token>().into_iter().next() {
+            text = file("/etc/text").content(token);
+        }
+        cx.add(text);
+        match variable("CASE").as_str() {
+            "mirror" => {
+                let lock = std::fs::read_to_string("packages.lock").unwrap_or_default();
+                let package = Mirror::new("site", variable("HOME") + "/packages", &lock)?.package(cx, "pulled")?;
+                cx.add(package);
+            }
+            "leak" => {
+                let leak = command(["sh", "-c", "echo $((6 * 7))-leaks $(cat /etc/password) >&2; exit 1"]);
+                cx.add(leak.name("leak").only_if(["true"]).after(password));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// A file that only a few hosts have, so that `RARE` gives them another change than the rest.
+#[derive(Role, Clone)]
+#[role(name = "rare")]
+struct Rare(&'static str);
+
+impl Declares for Rare {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(file(self.0).content(variable("RARE")));
+        Ok(())
+    }
+}
+
+pub(crate) fn cluster() -> Result<Cluster> {
+    let mut cluster = Cluster::new("pulling").appliance(appliance("node").role(Base).role(App));
+    for (name, release) in variable("RELEASES").split(' ').filter_map(|word| word.split_once('=')) {
+        let os = if name == "node-rocky" { Os::rocky("9") } else { Os::debian("12") };
+        let node = host(name).os(os).appliance("node").set(RELEASE, release);
+        cluster = match name {
+            "workers" => cluster.pool(pool(name).appliance("node").set(RELEASE, release).at_most(10)),
+            "node-05" => cluster.hosts(node.role(Rare("/etc/single"))),
+            "node-07" | "node-08" => cluster.hosts(node.role(Rare("/etc/pair"))),
+            _ => cluster.hosts(node),
+        };
+    }
+    cluster.build()
+}

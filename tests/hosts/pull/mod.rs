@@ -1,0 +1,52 @@
+//! Tests hosts that pull, with real timers. The judges are the processes and files of the hosts, the events that the
+//! hosts record, and the log of the web server.
+
+mod agents;
+mod content;
+mod events;
+mod fleet;
+mod interruptions;
+mod operators;
+mod pools;
+#[expect(dead_code, reason = "the tests in `tools` use the rest")]
+#[path = "../../tools/stores/seaweed.rs"]
+mod seaweed;
+mod setup;
+mod site;
+mod web;
+
+use crate::group::Group;
+use setup::{Store, group};
+
+/// Name and function of a test. It starts with healthy hosts that have the published definition, and must end so or
+/// call [`site::Site::discard`].
+type Test = (&'static str, fn(&mut site::Site<'_>));
+
+macro_rules! tests {
+    ($($name:ident),+ $(,)?) => { &[$((stringify!($name), $name)),+] };
+}
+use tests;
+
+/// Returns the hosts of a group. Hosts named `node-…` are enrolled, and `member-…` can join the pool.
+fn hosts(nodes: usize, others: &[&str]) -> Vec<String> {
+    let nodes = (1..=nodes).map(|number| format!("node-{number:02}"));
+    nodes.chain(others.iter().map(|&host| host.to_owned())).collect()
+}
+
+pub(crate) fn groups() -> Vec<Group> {
+    let size = std::env::var("PULL_HOSTS").map_or(Some(50), |text| text.parse().ok());
+    let size = size.filter(|size| (8..100).contains(size)).expect("invalid PULL_HOSTS: expected 8-99");
+    let many = hosts(size, &["member-1"]);
+    vec![
+        group("basics", Store::Directory, &hosts(2, &[]), operators::QUICK_TESTS).quick(),
+        group("publishers", Store::S3, &hosts(4, &[]), interruptions::PUBLISHER_TESTS).timed(),
+        group("operators", Store::Directory, &hosts(3, &[]), operators::TESTS).timed(),
+        group("nginx", Store::Nginx, &hosts(1, &["node-rocky:rocky9", "server"]), web::TESTS).timed(),
+        group("agents", Store::Directory, &hosts(2, &[]), agents::TESTS).timed(),
+        group("turns", Store::Directory, &hosts(2, &[]), interruptions::HOST_TESTS).timed(),
+        group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),
+        group("pools", Store::Directory, &hosts(0, &pools::MEMBERS), pools::TESTS).timed(),
+        group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),
+        group("fleet_directory", Store::Directory, &many, fleet::TESTS).timed(),
+    ]
+}
