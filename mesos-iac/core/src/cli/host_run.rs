@@ -656,12 +656,15 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
 
 /// Reads the secrets that the catalogs use, skipping those already in `secrets`. Returns `secrets` with the new values
 /// added.
-fn load_additional_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
+pub(super) fn load_additional_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
         sources.extend(catalog.secrets()?);
     }
     sources.retain(|source| !secrets.contains_key(source));
+    if sources.is_empty() && !secrets.is_empty() {
+        return check_secret_values(catalogs, &secrets).map(|()| secrets);
+    }
     match super::in_lab::run_outside_lab(|| super::secret_access::read_secrets(&sources))? {
         Ok(values) => {
             secrets.extend(values);

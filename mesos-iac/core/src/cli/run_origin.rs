@@ -43,17 +43,22 @@ pub(super) fn describe_run(
     request: &RunRequest<'_>,
     secrets: &Secrets,
 ) -> Option<RunOrigin> {
-    if request.mode.only_looks() {
-        return None;
-    }
-    let person = name_from_variable("MESOS_IAC_PERSON").unwrap_or_else(|| environment.user_at_machine());
-    let note = request.settings.note.clone().filter(|note| !note.is_empty());
-    Some(RunOrigin {
+    let note = request.settings.note.as_deref();
+    (!request.mode.only_looks()).then(|| describe_command(environment, request.command, note, secrets))
+}
+
+pub(super) fn describe_command(environment: &Environment, command: &str, note: Option<&str>, secrets: &Secrets) -> RunOrigin {
+    let note = note.filter(|note| !note.is_empty());
+    RunOrigin {
         commit: COMMIT.clone(),
         // Hosts cannot redact the note, because each one knows only its own secrets.
-        note: note.map(|note| Redactor::new(secrets).text(note)),
-        ..RunOrigin::new(request.command, person)
-    })
+        note: note.map(|note| Redactor::new(secrets).text(note.to_owned())),
+        ..RunOrigin::new(command, person(environment))
+    }
+}
+
+pub(super) fn person(environment: &Environment) -> String {
+    name_from_variable("MESOS_IAC_PERSON").unwrap_or_else(|| environment.user_at_machine())
 }
 
 fn name_from_variable(variable: &str) -> Option<String> {

@@ -7,6 +7,10 @@ use crate::model::run::exchange::{CoordinatorMessage, HostMessage};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
+use std::sync::mpsc::Sender;
+
+/// The recipient of copies of the values and turn statuses that hosts send.
+pub(super) type Listener = Sender<(HostName, HostMessage)>;
 
 /// An error that prevented or ended the run on a host.
 pub(crate) trait HostFailure: Display {
@@ -76,6 +80,7 @@ pub(crate) struct Coordinator {
     values: ValueRelay,
     turns: TurnScheduler,
     outbox: Outbox,
+    pub(super) listener: Option<Listener>,
 }
 
 impl Coordinator {
@@ -99,6 +104,7 @@ impl Coordinator {
             values: ValueRelay::default(),
             turns: TurnScheduler::default(),
             outbox: Outbox::default(),
+            listener: None,
             members,
         }
     }
@@ -147,6 +153,9 @@ impl Coordinator {
     pub(crate) fn receive(&mut self, host: usize, message: HostMessage) {
         let member = &mut self.members[host];
         let is_working = member.status == Status::Working;
+        if let (Some(listener), HostMessage::Value { .. } | HostMessage::Turn(_)) = (&self.listener, &message) {
+            listener.send((member.name.clone(), message.clone())).ok();
+        }
         match message {
             HostMessage::Value { key, phase, reading } => {
                 self.values

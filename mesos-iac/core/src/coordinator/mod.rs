@@ -14,6 +14,8 @@ mod values;
 pub(crate) use dispatch::{Action, Coordinator, HostFailure, Outbox};
 pub(crate) use in_process::{HostContext, Progress, run_in_process};
 pub(crate) use only::{SelectedResourcesByHost, resolve_only_option, validate_only_option};
+#[cfg(feature = "controller")]
+pub(crate) use roster::Inquiry;
 pub(crate) use roster::{Participant, Roster, RunSettings};
 #[cfg(feature = "controller")]
 pub(crate) use turns::{RollingUpdateOptions, forecast_turns};

@@ -1,5 +1,6 @@
 //! Determines the hosts that take part in a run, and the data that each of them receives.
 
+use super::dispatch::Listener;
 use super::only::affects_rolling_updates;
 use super::turns::{RollingUpdateOptions, TurnScheduler};
 use super::values::ValueRelay;
@@ -32,6 +33,16 @@ pub(crate) struct RunSettings {
     pub(crate) note: Option<String>,
     /// True if the run reads no secrets (`--without-secrets`).
     pub(crate) lacks_secrets: bool,
+    #[cfg(feature = "controller")]
+    pub(crate) inquiry: Option<Inquiry>,
+}
+
+/// A request for observed values and for the health of all rolling roles, which a plan answers.
+#[cfg(feature = "controller")]
+#[derive(Debug, Clone)]
+pub(crate) struct Inquiry {
+    pub(crate) values: BTreeSet<ValueId>,
+    pub(crate) listener: Listener,
 }
 
 /// A host in a run. The host is either selected by the user, or added as a supporting host because the run needs its
@@ -40,6 +51,26 @@ pub(crate) struct RunSettings {
 pub(crate) struct Participant<'c> {
     pub(crate) catalog: Cow<'c, Catalog>,
     pub(crate) extras: RunExtras,
+}
+
+#[cfg(feature = "controller")]
+impl<'c> Participant<'c> {
+    /// Returns a host that pulls, with the data of `apply --confirm`. It exports no values.
+    pub(crate) fn pulling(catalog: &'c Catalog, updates: Option<&HostUpdates>) -> Self {
+        let mut turns = updates.cloned();
+        if let Some(updates) = &mut turns {
+            add_triggers_to_updates(updates, catalog);
+        }
+        Self {
+            catalog: Cow::Borrowed(catalog),
+            extras: RunExtras {
+                imports: catalog.imported_values(),
+                turns,
+                may_reboot: catalog.entries.iter().any(crate::model::Entry::is_reboot),
+                ..RunExtras::default()
+            },
+        }
+    }
 }
 
 impl Participant<'_> {
@@ -97,6 +128,7 @@ pub(crate) struct Roster<'c> {
     pub(crate) participants: Vec<Participant<'c>>,
     phases: &'static [Phase],
     turns: TurnScheduler,
+    listener: Option<Listener>,
 }
 
 impl<'c> Roster<'c> {
@@ -125,7 +157,21 @@ impl<'c> Roster<'c> {
             }
         }
         roster.derive_exports();
+        #[cfg(feature = "controller")]
+        if let Some(inquiry) = &settings.inquiry {
+            roster.add_inquiry(inquiry);
+        }
         roster
+    }
+
+    #[cfg(feature = "controller")]
+    fn add_inquiry(&mut self, inquiry: &Inquiry) {
+        for Participant { catalog, extras } in &mut self.participants {
+            let own = inquiry.values.iter().filter(|id| id.host == catalog.host);
+            extras.exports.extend(own.map(|id| id.key.clone()));
+            extras.checks_all_roles = extras.turns.is_some();
+        }
+        self.listener = Some(inquiry.listener.clone());
     }
 
     /// Creates a roster with one host per catalog. The hosts exchange values with each other, but the roster has no
@@ -163,6 +209,7 @@ impl<'c> Roster<'c> {
             participants: catalogs.map(participant).collect(),
             phases,
             turns: TurnScheduler::default(),
+            listener: None,
         }
     }
 
@@ -236,6 +283,7 @@ impl<'c> Roster<'c> {
         }
         let names = self.participants.iter().map(|participant| participant.name().clone());
         let mut coordinator = Coordinator::new(names, parallel).with_relay_and_scheduler(values, self.turns.clone());
+        coordinator.listener.clone_from(&self.listener);
         for (host, Participant { extras, .. }) in self.participants.iter().enumerate() {
             if extras.is_supporting_update() && extras.exports.is_empty() {
                 coordinator.put_on_standby(host);

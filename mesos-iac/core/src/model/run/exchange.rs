@@ -73,6 +73,9 @@ pub(crate) struct RunExtras {
     /// reveal them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_secrets: bool,
+    /// True if a plan also checks the health of the roles that it would not change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) checks_all_roles: bool,
 }
 
 impl RunExtras {

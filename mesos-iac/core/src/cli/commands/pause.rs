@@ -1,0 +1,121 @@
+//! The commands `pause` and `resume`, for hosts that pull.
+
+use crate::cli::args::Format;
+use crate::cli::environment::Environment;
+use crate::cli::error::CliError;
+use crate::cli::run_origin::person;
+use crate::cli::selection::matching_hosts_and_pools;
+use crate::cli::session::OutputSettings;
+use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments};
+use crate::model::Cluster;
+use crate::pull::format::{DAY, Head, Id, ObjectKind, Pause};
+use crate::pull::publisher::{abridge_names, amend_head};
+use crate::report::history::format_time;
+use crate::words::{HostName, HumanDuration};
+use serde_json::{Value, json};
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Size limit of all pauses, which leaves room in the head for a release and its halt.
+const MAX_PAUSE_BYTES: usize = ObjectKind::HEAD.max_bytes - (16 << 10);
+
+/// Arguments of `pause`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct PauseArguments {
+    /// Length of the pause, such as `4h`; at most `7d`
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_length)]
+    length: HumanDuration,
+    /// Reason for the pause, which `status` shows and the store can read
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    #[command(flatten)]
+    target: ResumeArguments,
+}
+
+// `pause` has these arguments too.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct ResumeArguments {
+    /// Hosts or whole pools, as in `--limit`
+    #[arg(value_name = "HOST,…")]
+    hosts: String,
+    #[command(flatten)]
+    store: StoreArguments,
+}
+
+fn parse_length(text: &str) -> Result<HumanDuration, String> {
+    match text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
+        Some(days) => Ok(HumanDuration(Duration::from_secs(u64::from(days) * DAY))),
+        None => text.parse().map_err(|_| "expected a whole number and a unit (s, m, h or d), such as `4h`".to_owned()),
+    }
+}
+
+impl ResumeArguments {
+    /// Opens the store, and returns the selected hosts and pools that are enrolled, with their row IDs.
+    fn open(&self, machines: &Path, cluster: &Cluster) -> Result<(StoreAccess, Vec<(HostName, Id)>), CliError> {
+        let selected = matching_hosts_and_pools(cluster, Some(&self.hosts))?;
+        let access = self.store.open(machines, cluster.name(), SHORT_PATIENCE)?;
+        let (enrolled, mut rows, mut others) = (access.reader.site.hosts()?, Vec::new(), Vec::new());
+        for host in selected {
+            let key = match host.is_pool() {
+                true => access.reader.settings.pools.get(host.name()).map(|pool| pool.key),
+                false => enrolled.get(host.name()).map(|host| host.key),
+            };
+            match key {
+                Some(key) => rows.push((host.name().clone(), key.row_id())),
+                None => others.push(host.name().clone()),
+            }
+        }
+        let message = format!("not enrolled: {}", abridge_names(&others));
+        if rows.is_empty() {
+            return Err(CliError::usage(message).with_hint("select hosts that pull; the others change only with `apply`"));
+        }
+        if !others.is_empty() {
+            Environment::print_to_stderr(&format!("warning: {message}\n"));
+        }
+        Ok((access, rows))
+    }
+}
+
+/// Runs `pause`.
+pub(in crate::cli) fn pause(terminal: OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: &PauseArguments) -> Result<ExitCode, CliError> {
+    let now = crate::pull::now();
+    let pause = Pause::new(person(terminal.environment), arguments.reason.clone(), arguments.length, now);
+    let pause = pause.map_err(|message| CliError::usage(message).with_hint("use for example `--for 4h --reason 'disk swap'`"))?;
+    let (access, rows) = arguments.target.open(machines, cluster)?;
+    let add = |head: &mut Head| head.pauses.extend(rows.iter().map(|(_, id)| (*id, pause.clone())));
+    let mut trial = access.reader.head()?.head;
+    trial.pauses.retain(|_, pause| pause.until > now);
+    add(&mut trial);
+    if serde_json::to_vec(&trial.pauses)?.len() > MAX_PAUSE_BYTES {
+        let message = format!("cannot pause {} hosts: their pauses exceed {} KiB", trial.pauses.len(), MAX_PAUSE_BYTES >> 10);
+        return Err(CliError::usage(message).with_hint("select fewer hosts, shorten the reason, or run `mesos-iac-agent pause` on the hosts"));
+    }
+    amend_head(&access.reader, &access.publish_key()?, add)?;
+    let hosts: Vec<HostName> = rows.into_iter().map(|(name, _)| name).collect();
+    let text = format!("paused {} from the next tick until {}", abridge_names(&hosts), format_time(pause.until * 1000));
+    print(terminal, &text, &json!({ "event": "paused", "hosts": hosts, "pause": pause }))
+}
+
+/// Runs `resume`.
+pub(in crate::cli) fn resume(terminal: OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: &ResumeArguments) -> Result<ExitCode, CliError> {
+    let (access, rows) = arguments.open(machines, cluster)?;
+    let pauses = access.reader.head()?.head.pauses;
+    let (hosts, ids): (Vec<HostName>, Vec<Id>) = rows.into_iter().filter(|(_, id)| pauses.contains_key(id)).unzip();
+    let text = if hosts.is_empty() {
+        "the store has no pause of these hosts; `mesos-iac-agent resume` ends a pause that was set on a host".to_owned()
+    } else {
+        amend_head(&access.reader, &access.publish_key()?, |head| head.pauses.retain(|id, _| !ids.contains(id)))?;
+        format!("resumed {} from the next tick", abridge_names(&hosts))
+    };
+    print(terminal, &text, &json!({ "event": "resumed", "hosts": hosts }))
+}
+
+fn print(terminal: OutputSettings<'_>, text: &str, json: &Value) -> Result<ExitCode, CliError> {
+    match terminal.format {
+        Format::Human => writeln!(std::io::stdout(), "{text}")?,
+        Format::Json => writeln!(std::io::stdout(), "{json}")?,
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,96 @@
+//! Prints the progress of `publish`.
+
+use crate::cli::args::Format;
+use crate::cli::environment::Environment;
+use crate::cli::error::CliError;
+use crate::cli::session::OutputSettings;
+use crate::pull::publisher::{Event, Summary, abridge_names};
+use crate::pull::store::Traffic;
+use crate::words::visible;
+use serde_json::{Value, json};
+use std::io::{self, Write as _};
+
+/// Number of distinct changes, and of resources in each, that are shown without `-v`.
+const MAX_LISTED: usize = 20;
+
+pub(super) struct Output<'e> {
+    terminal: OutputSettings<'e>,
+    changes: usize,
+    /// First write error, which must not stop a rollout.
+    error: Option<io::Error>,
+}
+
+impl<'e> Output<'e> {
+    pub(super) fn new(terminal: OutputSettings<'e>) -> Self {
+        let mut output = Self { terminal, changes: 0, error: None };
+        if terminal.format == Format::Json {
+            output.write_json(json!({ "event": "started", "format": 1, "command": "publish" }));
+        }
+        output
+    }
+
+    pub(super) fn print(&mut self, event: &Event) {
+        if self.terminal.format == Format::Json {
+            return self.write_json(json!(event));
+        }
+        let line = match event {
+            Event::Warning { message } => return Environment::print_to_stderr(&format!("warning: {}\n", visible(message))),
+            Event::Change { hosts, resources } => return self.print_change(&abridge_names(hosts), resources),
+            Event::Planning { hosts } => format!("planning over SSH: {}", abridge_names(hosts)),
+            Event::WavePlanned { wave, hosts } => format!("wave {wave} would change {}", abridge_names(hosts)),
+            Event::ReleaseStored { release } => format!("stored release {release}"),
+            Event::ReleaseContinued { release } => format!("the definition equals the unfinished release {release}"),
+            Event::RollCall { hosts, timeout } => format!("roll call: waiting up to {timeout} for {hosts} host{}", if *hosts == 1 { "" } else { "s" }),
+            Event::WaveOpened { wave, hosts } => format!("wave {wave}: {}", abridge_names(hosts)),
+            Event::Waiting { reason, hosts } if hosts.is_empty() => format!("  waiting for {reason}"),
+            Event::Waiting { reason, hosts } => format!("  waiting for {reason}: {}", abridge_names(hosts)),
+            Event::HostsFailed { hosts, reason } => format!("{} {}: {}", self.terminal.stdout_style().red("failed:"), abridge_names(hosts), visible(reason)),
+            Event::HostsBehind { hosts, reason } => format!("{} {}: {reason}", self.terminal.stdout_style().yellow("behind:"), abridge_names(hosts)),
+        };
+        self.write(&line);
+    }
+
+    fn print_change(&mut self, hosts: &str, resources: &[String]) {
+        let limit = if self.terminal.verbose { usize::MAX } else { MAX_LISTED };
+        if self.changes < limit {
+            self.write(&format!("change on {hosts}:"));
+            resources.iter().take(limit).for_each(|resource| self.write(&format!("  {}", visible(resource))));
+            match resources.len() {
+                0 => self.write("  ~ order of the resources"),
+                count if count > limit => self.write(&format!("  and {} more, which `-v` lists", count - limit)),
+                _ => {}
+            }
+        }
+        if self.changes == limit {
+            self.write("and more changes, which `-v` lists");
+        }
+        self.changes += 1;
+    }
+
+    pub(super) fn finish(mut self, summary: &Summary, traffic: Traffic, text: &str) -> Result<(), CliError> {
+        match self.terminal.format {
+            Format::Human => self.write(&format!("publish: {text}")),
+            Format::Json => {
+                let mut line = json!(summary);
+                line["event"] = json!("summary");
+                line["traffic"] = json!(traffic);
+                self.write_json(line);
+            }
+        }
+        let error = self.error.filter(|error| error.kind() != io::ErrorKind::BrokenPipe);
+        error.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    fn write_json(&mut self, mut line: Value) {
+        // Readers of `apply` select lines by this field.
+        let name = line["event"].clone();
+        line["type"] = name;
+        self.write(&line.to_string());
+    }
+
+    fn write(&mut self, line: &str) {
+        if self.error.is_none() {
+            self.error = writeln!(io::stdout(), "{line}").err();
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! Runs a rollout against the store: reads the reports that it asks for, and writes its decisions to the head.
+
+use super::drafts::Definition;
+use super::inquiries::Obstacles;
+use super::manifest::{Manifest, Root, store_index};
+use super::rollout::{Node, Rollout, Status, Step};
+use super::{Event, Frontend, Publisher, timed};
+use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report};
+use crate::pull::reader::reports::{Received, Reporter, has_left};
+use crate::pull::reader::{CurrentHead, Reader};
+use crate::pull::site::SiteError;
+use crate::pull::store::StoreError;
+use crate::words::{HostName, HumanDuration};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Number of times that a write of the head is repeated because another command was faster.
+const MAX_CONFLICTS: usize = 20;
+const NOTICE_INTERVAL: Duration = Duration::from_secs(30);
+const MAX_MESSAGE_CHARACTERS: usize = 500;
+/// Limit for the ID of a push, which a host chooses and which enters the index.
+const MAX_ID_CHARACTERS: usize = 100;
+
+/// A release in the store.
+pub(super) struct Stored {
+    pub(super) current: CurrentHead,
+    pub(super) release: Release,
+    pub(super) root: Root,
+    pub(super) index: Index,
+    pub(super) manifest: Manifest,
+}
+
+/// Renews the latest head with a change that leaves its release alone, even during a rollout.
+pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut Head)) -> Result<Head, SiteError> {
+    for _ in 0..MAX_CONFLICTS {
+        match reader.write_head(&reader.head()?, key, &change) {
+            Err(SiteError::Store(StoreError::Conflict(_))) => {}
+            written => return Ok(written?.head),
+        }
+    }
+    Err(conflict())
+}
+
+fn conflict() -> SiteError {
+    StoreError::Conflict("the release".to_owned()).into()
+}
+
+/// Drops the parts of a report that a rollout does not need.
+pub(super) fn condense(mut report: Report) -> Report {
+    let cut = |text: &mut String, limit: usize| *text = text.chars().take(limit).collect();
+    match &mut report.progress {
+        Progress::Failed(reason) | Progress::Reverted(reason) => cut(reason, MAX_MESSAGE_CHARACTERS),
+        Progress::Pushed(push) => {
+            push.resources = Vec::new();
+            cut(&mut push.id, MAX_ID_CHARACTERS);
+        }
+        Progress::Waiting | Progress::Running | Progress::Applied => {}
+    }
+    if let Some(problem) = &mut report.problem {
+        cut(problem, MAX_MESSAGE_CHARACTERS);
+    }
+    Report { plan: None, ..report }
+}
+
+pub(super) fn valid_report(received: Received<Report>) -> Option<Report> {
+    match received {
+        Received::Valid(_, report) => Some(condense(report)),
+        Received::Missing | Received::Invalid(_) => None,
+    }
+}
+
+pub(super) fn note_pauses(head: &Head, manifest: &Manifest, rollout: &mut Rollout) {
+    let now = crate::pull::now();
+    let is_paused = |id: Id| head.pauses.get(&id).is_some_and(|pause| pause.until > now);
+    for (node, target) in rollout.nodes.iter_mut().zip(&manifest.targets) {
+        node.has_pause = !head.pauses.is_empty() && manifest.records.get(target.owner()).is_some_and(|record| is_paused(record.id));
+    }
+}
+
+impl Manifest {
+    /// Copies the places of a rollout into the rows, and returns whether a row has changed.
+    pub(super) fn update_rows(&mut self, rollout: &Rollout) -> bool {
+        let mut has_changed = false;
+        for (target, node) in self.targets.iter().zip(&rollout.nodes) {
+            if let Some(row) = self.rows.get_mut(&target.key.row_id()) {
+                has_changed |= (row.place, row.is_watched) != (node.place, node.is_watched());
+                (row.place, row.is_watched) = (node.place, node.is_watched());
+            }
+        }
+        has_changed
+    }
+}
+
+impl<F: Frontend> Publisher<'_, F> {
+    /// Replaces the release of `current`, and returns it as written. A pause or a renewal in between is no conflict.
+    pub(super) fn write_release(&self, current: &mut CurrentHead, number: u64, mut release: Release, calls_roll: bool) -> Result<Release, SiteError> {
+        for _ in 0..MAX_CONFLICTS {
+            let written = self.reader.write_head(current, &self.publish_key, |head| {
+                if calls_roll {
+                    release.roll_call = head.version.step;
+                }
+                (head.version.release, head.release) = (number, Some(release.clone()));
+            });
+            let latest = match written {
+                Err(SiteError::Store(StoreError::Conflict(_))) => self.reader.head()?,
+                written => {
+                    *current = written?;
+                    return Ok(release);
+                }
+            };
+            // The write may have succeeded although its answer was lost.
+            if latest.head.release != current.head.release && latest.head.release.as_ref() != Some(&release) {
+                break;
+            }
+            *current = latest;
+        }
+        Err(conflict())
+    }
+
+    /// Stores the state of the rollout, with the head last.
+    fn save(&self, stored: &mut Stored, rollout: &Rollout, calls_roll: bool) -> Result<(), SiteError> {
+        if stored.manifest.update_rows(rollout) {
+            stored.release.index = store_index(self.reader, &mut stored.index, &stored.manifest.rows)?;
+        }
+        stored.root.checkpoint = rollout.checkpoint.clone();
+        let release = Release {
+            manifest: stored.root.store(self.reader)?,
+            open: rollout.open,
+            confirm_within: rollout.checkpoint.rules.confirm_within(),
+            ..stored.release.clone()
+        };
+        stored.release = self.write_release(&mut stored.current, self.summary.release, release, calls_roll)?;
+        Ok(())
+    }
+
+    /// Continues a rollout. Its earlier publisher, if it still runs, sees the new head and ends.
+    pub(super) fn take_over(&mut self, definition: &Definition<'_>, mut stored: Stored, mut rollout: Rollout) -> Result<(), F::Error> {
+        self.save(&mut stored, &rollout, true)?;
+        rollout.note_roll_call(stored.current.head.version);
+        self.roll_out(definition, stored, rollout)
+    }
+
+    pub(super) fn roll_out(&mut self, definition: &Definition<'_>, mut stored: Stored, mut rollout: Rollout) -> Result<(), F::Error> {
+        self.frontend.notify(Event::RollCall { hosts: rollout.select(Node::is_watched).len(), timeout: HumanDuration(rollout.roll_call_timeout()) });
+        let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4).clamp(Duration::from_millis(100), Duration::from_secs(15));
+        let mut next_notice = NOTICE_INTERVAL;
+        loop {
+            match rollout.step() {
+                Step::Wait(reason, hosts) => {
+                    if rollout.clock >= next_notice {
+                        next_notice = rollout.clock + NOTICE_INTERVAL;
+                        self.frontend.notify(Event::Waiting { reason, hosts: rollout.names(&hosts) });
+                    }
+                    self.frontend.sleep(interval);
+                    // Requests do not advance the clock, so an outage of the store is no silence of a host.
+                    rollout.clock += interval;
+                    self.poll(&mut stored, &mut rollout)?;
+                }
+                Step::Refresh => {
+                    self.plan_peers(definition, &mut rollout, &mut Obstacles::default())?;
+                    self.poll(&mut stored, &mut rollout)?;
+                }
+                Step::RollCall => {
+                    stored.release = self.write_release(&mut stored.current, self.summary.release, stored.release.clone(), true)?;
+                    rollout.note_roll_call(stored.current.head.version);
+                }
+                Step::Open(wave) => {
+                    stored.release.waves += 1;
+                    self.save(&mut stored, &rollout, false)?;
+                    rollout.note_wave(&wave, stored.current.head.version);
+                    self.frontend.notify(Event::WaveOpened { wave: stored.release.waves, hosts: rollout.names(&wave) });
+                    if self.request.opens_one_wave {
+                        return Ok(());
+                    }
+                    next_notice = rollout.clock + NOTICE_INTERVAL;
+                }
+                Step::Halt(reason) => return Ok(self.conclude(stored, &rollout, Some(reason))?),
+                Step::Complete => return Ok(self.conclude(stored, &rollout, None)?),
+            }
+        }
+    }
+
+    fn poll(&mut self, stored: &mut Stored, rollout: &mut Rollout) -> Result<(), SiteError> {
+        let latest = self.reader.head()?;
+        if latest.head.release != stored.current.head.release {
+            return Err(conflict());
+        }
+        note_pauses(&latest.head, &stored.manifest, rollout);
+        stored.current = latest;
+        let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
+        let reporters: Vec<_> = hosts.iter().map(|host| Reporter { key: targets[*host].key, pool: targets[*host].pool.as_ref() }).collect();
+        let reports = timed(&mut self.summary.cpu.reports, || self.reader.reports(&self.read_keys, &reporters, valid_report))?;
+        for (host, report) in hosts.into_iter().zip(reports) {
+            let node = &mut rollout.nodes[host];
+            if let Some(report) = report {
+                node.receive(report);
+            }
+            node.has_left = targets[host].pool.is_some() && node.report.as_ref().is_some_and(has_left);
+        }
+        Ok(())
+    }
+
+    fn conclude(&mut self, mut stored: Stored, rollout: &Rollout, halted: Option<String>) -> Result<(), SiteError> {
+        let mut lists = BTreeMap::<(bool, String), Vec<HostName>>::new();
+        for (node, target) in rollout.nodes.iter().zip(&stored.manifest.targets) {
+            let (status, failure) = (rollout.status(node), rollout.failure(node));
+            self.summary.applied += usize::from(status == Status::Done);
+            let reason = match (&failure, status) {
+                (Some(reason), _) => reason.as_str(),
+                (_, Status::Unchanged | Status::Done | Status::Left) => continue,
+                _ if halted.is_some() => continue,
+                (_, Status::Pushed) => "the release would undo a push; add the pushed change to the definition, or use `--replace-pushed`",
+                _ if node.place > rollout.open => "silent or paused; run `publish` again when the host is back",
+                _ => "silent or paused; the host catches up by itself",
+            };
+            lists.entry((failure.is_some(), reason.to_owned())).or_default().push(node.name.clone());
+            stored.root.behind.insert(target.key.row_id());
+        }
+        for ((has_failed, reason), hosts) in lists {
+            self.frontend.notify(if has_failed { Event::HostsFailed { hosts, reason } } else { Event::HostsBehind { hosts, reason } });
+        }
+        (stored.release.is_complete, stored.release.halted) = (halted.is_none(), halted);
+        self.save(&mut stored, rollout, false)?;
+        (self.summary.complete, self.summary.halted) = (stored.release.is_complete, stored.release.halted);
+        Ok(())
+    }
+}

@@ -1,0 +1,159 @@
+//! Turns a definition into a release, and rolls it out in waves.
+//!
+//! `drafts` digests the definition, `release` compares it with the `manifest` of the last release, and `bundles` seals
+//! what has changed. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
+
+mod bundles;
+mod drafts;
+mod driver;
+mod groups;
+mod inquiries;
+mod manifest;
+mod release;
+mod rollout;
+#[cfg(test)]
+mod tests;
+mod waves;
+
+pub(crate) use {bundles::store_agent, driver::amend_head, inquiries::PlannedHost, manifest::Rules};
+
+use super::format::{FormatError, PrivateKey};
+use super::reader::{Reader, reports::ReadKeys};
+use super::site::SiteError;
+use super::store::{Login, StoreError};
+use crate::compile::Compiled;
+use crate::fleet::AgentPrograms;
+use crate::lint::Findings;
+use crate::mirror::directory::DirectoryError;
+use crate::model::run::exchange::ValueId;
+use crate::model::{Catalog, Problems};
+use crate::state::history::RunOrigin;
+use crate::words::{HostName, HumanDuration, SecretSource, SecretText, fold_names};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+type Secrets = BTreeMap<SecretSource, SecretText>;
+
+/// The services of the command line.
+pub(crate) trait Frontend {
+    type Error: From<SiteError> + From<StoreError> + From<FormatError> + From<Problems> + From<Refusal> + From<DirectoryError> + From<serde_json::Error>;
+
+    fn check_lints(&mut self, findings: Findings) -> Result<(), Self::Error>;
+
+    /// Reads the secrets of the catalogs that it has not read before, and returns all secrets so far.
+    fn load_secrets(&mut self, catalogs: &[&Catalog]) -> Result<&Secrets, Self::Error>;
+
+    fn select_agents(&mut self, kinds: &BTreeSet<&str>) -> Result<AgentPrograms, Self::Error>;
+
+    /// Plans all hosts of `compiled` over SSH, and reads those of `values` that they observe.
+    fn plan(&mut self, compiled: Compiled, values: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, Self::Error>;
+
+    fn origin(&self) -> RunOrigin;
+
+    fn notify(&mut self, event: Event);
+
+    fn sleep(&mut self, time: Duration);
+}
+
+/// A reason not to write a release.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct Refusal {
+    pub(crate) message: String,
+    pub(crate) details: Vec<String>,
+    pub(crate) hint: String,
+}
+
+impl Refusal {
+    fn new(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), details: Vec::new(), hint: hint.into() }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Request {
+    pub(crate) rules: Rules,
+    pub(crate) is_plan: bool,
+    pub(crate) replaces_pushes: bool,
+    /// True if the publisher ends once it has opened a wave.
+    pub(crate) opens_one_wave: bool,
+}
+
+/// Progress of `publish`. Its texts may come from hosts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(crate) enum Event {
+    Warning { message: String },
+    Planning { hosts: Vec<HostName> },
+    Change { hosts: Vec<HostName>, resources: Vec<String> },
+    WavePlanned { wave: usize, hosts: Vec<HostName> },
+    ReleaseStored { release: u64 },
+    ReleaseContinued { release: u64 },
+    RollCall { hosts: usize, timeout: HumanDuration },
+    WaveOpened { wave: u32, hosts: Vec<HostName> },
+    Waiting { reason: &'static str, hosts: Vec<HostName> },
+    HostsFailed { hosts: Vec<HostName>, reason: String },
+    HostsBehind { hosts: Vec<HostName>, reason: String },
+}
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct Summary {
+    pub(crate) release: u64,
+    /// Number of hosts and members with a place in the rollout.
+    pub(crate) changed: usize,
+    /// Number of these that report the release as applied and healthy.
+    pub(crate) applied: usize,
+    /// Number of new bundles.
+    pub(crate) bundles: usize,
+    pub(crate) complete: bool,
+    pub(crate) halted: Option<String>,
+    /// Size of the new bundles, each with its large texts.
+    pub(crate) plain_bytes: u64,
+    /// Size of the new bundles, texts, index and manifest in the store, without agents and packages.
+    pub(crate) stored_bytes: u64,
+    pub(crate) cpu: PhaseTimes,
+}
+
+/// Processor time in seconds. `store` includes sealing.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub(crate) struct PhaseTimes {
+    compile: f64,
+    compare: f64,
+    store: f64,
+    reports: f64,
+}
+
+/// One run of `publish`.
+pub(crate) struct Publisher<'p, F> {
+    pub(crate) reader: &'p Reader,
+    pub(crate) publish_key: PrivateKey,
+    pub(crate) read_keys: ReadKeys,
+    pub(crate) host_login: Option<Login>,
+    pub(crate) request: Request,
+    pub(crate) frontend: &'p mut F,
+    pub(crate) summary: Summary,
+}
+
+/// Adds the processor time that all threads use during `work` to `seconds`.
+fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
+    let read = || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime)).unwrap_or_default();
+    let (before, result) = (read(), work());
+    *seconds += read().saturating_sub(before).as_secs_f64();
+    result
+}
+
+/// Folds as many names as fit into a few lines, and counts the others.
+pub(crate) fn abridge_names(names: &[HostName]) -> String {
+    // Folding takes quadratic time for names without a pattern, so start with a few.
+    let (mut shown, mut text) = (0, String::new());
+    while shown < names.len() {
+        let count = names.len().min(2 * shown + 1);
+        let longer = fold_names(&names[..count]);
+        if longer.len() > 300 {
+            return format!("{text} and {} more", names.len() - shown);
+        }
+        (shown, text) = (count, longer);
+    }
+    text
+}

@@ -1,0 +1,2 @@
+mod releases;
+mod simulations;
