@@ -26,5 +26,9 @@ impl Declares for Released {
 }
 
 pub(crate) fn cluster() -> Result<Cluster> {
-    Cluster::new("enrollment").role(Released).hosts(hosts("web-[1-3]")).pool(pool("workers").at_most(10)).build()
+    Cluster::new("enrollment")
+        .role(Released)
+        .hosts(hosts("web-[1-3]"))
+        .pool(pool("workers").at_most(10))
+        .build()
 }

@@ -33,7 +33,11 @@ struct App;
 
 impl Declares for App {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        let limit = if variable("CASE") == "quorum" { MaxUnavailable::OneWithQuorum } else { MaxUnavailable::Percent(50) };
+        let limit = if variable("CASE") == "quorum" {
+            MaxUnavailable::OneWithQuorum
+        } else {
+            MaxUnavailable::Percent(50)
+        };
         let update = RollingUpdate::new(limit)
             .health_check(probe(["grep", "-qv", "broken", "/run/app/loaded"])?)
             .before_turn(command(["record", "down"]).only_if(["true"]))
@@ -49,7 +53,13 @@ impl Declares for App {
         if variable("CASE") == "reboot" {
             cx.add(reboot().on_change_of(release));
         }
-        cx.add(service("app").enabled().running().restart_on((unit, release)).after(written));
+        cx.add(
+            service("app")
+                .enabled()
+                .running()
+                .restart_on((unit, release))
+                .after(written),
+        );
         Ok(())
     }
 }
@@ -114,7 +124,11 @@ impl Declares for Rare {
 pub(crate) fn cluster() -> Result<Cluster> {
     let mut cluster = Cluster::new("pulling").appliance(appliance("node").role(Base).role(App));
     for (name, release) in variable("RELEASES").split(' ').filter_map(|word| word.split_once('=')) {
-        let os = if name == "node-rocky" { Os::rocky("9") } else { Os::debian("12") };
+        let os = if name == "node-rocky" {
+            Os::rocky("9")
+        } else {
+            Os::debian("12")
+        };
         let node = host(name).os(os).appliance("node").set(RELEASE, release);
         cluster = match name {
             "workers" => cluster.pool(pool(name).appliance("node").set(RELEASE, release).at_most(10)),

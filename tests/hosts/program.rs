@@ -113,7 +113,8 @@ impl<'b> Program<'b> {
         // The options belong to the second word of `secrets`.
         let (nested, arguments) = arguments.split_at(usize::from(*subcommand == "secrets"));
         command.arg(subcommand).args(nested).args(&self.options);
-        let uses_ssh = !matches!(*subcommand, "check" | "show" | "mirror" | "store" | "pause" | "resume") && !arguments.contains(&"--from=store");
+        let uses_ssh = !matches!(*subcommand, "check" | "show" | "mirror" | "store" | "pause" | "resume")
+            && !arguments.contains(&"--from=store");
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.
         if uses_ssh && self.variables.iter().all(|(name, _)| *name != "HOME") {
@@ -122,7 +123,10 @@ impl<'b> Program<'b> {
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
-        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets" | "enroll" | "publish") = (&self.agent, *subcommand) && uses_ssh {
+        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets" | "enroll" | "publish") =
+            (&self.agent, *subcommand)
+            && uses_ssh
+        {
             command.arg("--agent").arg(agent);
         }
         command

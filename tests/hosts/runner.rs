@@ -144,7 +144,8 @@ fn run_jobs(jobs: Vec<Job>, max_hosts: usize) {
 
 fn run_job(Job { area, group, tests }: &Job) {
     let started = Instant::now();
-    let bed = Bed::create(&group.hosts, group.image_of).map_err(|error| format!("cannot create the hosts: {}", describe(&*error)));
+    let bed = Bed::create(&group.hosts, group.image_of)
+        .map_err(|error| format!("cannot create the hosts: {}", describe(&*error)));
     for (index, (test, trial)) in tests.iter().enumerate() {
         let name = format!("[{area}] {}::{}", group.name, test.name);
         let outcome = bed

@@ -16,4 +16,5 @@ mod shells;
 mod sshd;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
+mod stores;
 mod support;

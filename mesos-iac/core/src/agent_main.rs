@@ -117,7 +117,11 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
         return Some(without_core_dumps(|| (command.run)(&arguments)));
     }
     if first == client::ARGUMENT || client::is_short_command(Path::new(&program), &first) {
-        let words: Vec<OsString> = (first != client::ARGUMENT).then_some(first).into_iter().chain(arguments).collect();
+        let words: Vec<OsString> = (first != client::ARGUMENT)
+            .then_some(first)
+            .into_iter()
+            .chain(arguments)
+            .collect();
         return Some(without_core_dumps(|| {
             let result = client::run(&words, &LocalMachine, &mut std::io::stdin(), &mut std::io::stdout());
             report_result(result.map_err(|error| visible(&error.to_string())))

@@ -235,7 +235,9 @@ pub(super) fn hosts_and_members_pull_from_the_lab_store() {
         let (mut lines, start) = (String::new(), std::time::Instant::now());
         while start.elapsed().as_secs() < 120 {
             lines = output("\"$PROGRAM\" status --lab --from store --format json | grep pull_status");
-            let mut rows = lines.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+            let mut rows = lines
+                .lines()
+                .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
             let row = rows.find(|row| row["host"] == host || row["pool"] == host);
             if !lines.is_empty() && row.as_ref().and_then(|row| row["state"].as_str()) == state {
                 return;
@@ -251,7 +253,11 @@ pub(super) fn hosts_and_members_pull_from_the_lab_store() {
     project.expect(0, "up", "lab up web-1 --image $IMAGE");
     project.expect(1, "has no store", "publish --lab");
     project.expect(1, "its own store", "store init --lab .machines/enrollment.pull/store");
-    project.expect(0, "ignores `--publish-key`", "store init --lab --publish-key file:missing");
+    project.expect(
+        0,
+        "ignores `--publish-key`",
+        "store init --lab --publish-key file:missing",
+    );
     project.expect(5, "1 enrolled, 1 failed", "enroll --lab web-[1-2] --every 1s");
     project.expect(1, "enroll --lab --pool workers", "lab join workers --image $IMAGE");
     project.expect(0, "lab join workers", "enroll --lab --pool workers --every 1s");
@@ -270,7 +276,11 @@ pub(super) fn hosts_and_members_pull_from_the_lab_store() {
     project.expect(0, "", "lab down workers-1");
     wait_for_state("workers", None);
     project.expect(0, "1 removed", "enroll --lab web-1 --remove");
-    project.expect(0, "", "lab exec web-1 -- test ! -e /var/lib/mesos-iac/pull -a -e /etc/release");
+    project.expect(
+        0,
+        "",
+        "lab exec web-1 -- test ! -e /var/lib/mesos-iac/pull -a -e /etc/release",
+    );
     project.assert_down_leaves_nothing();
     assert_eq!(real_files(), before);
 }

@@ -28,15 +28,31 @@ fn assert_all_use(site: &Site<'_>, name: &str) {
 
 /// Selects a copy of a program as the agent. The name is appended to its content, which gives it another digest.
 fn select_agent(site: &mut Site<'_>, program: &Path, name: &str) {
-    write_program(&site.shared(name), &[&fs::read(program).unwrap(), name.as_bytes()].concat());
+    write_program(
+        &site.shared(name),
+        &[&fs::read(program).unwrap(), name.as_bytes()].concat(),
+    );
     site.state.definition.agent = Some(site.shared(name));
 }
 
 /// Selects `fake_agent.c`, and keeps the agent that the hosts use now under the name `agent`.
 fn select_fake_agent(site: &mut Site<'_>, name: &str) {
-    site.bed.run_on(site.nodes[0], "cp --remove-destination /var/lib/mesos-iac/pull/current /mnt/share/agent");
-    let (source, fake) = (repository().join("tests/hosts/pull/fake_agent.c"), site.bed.path("fake"));
-    assert!(Command::new("cc").args(["-static", "-o"]).args([&fake, &source]).status().unwrap().success());
+    site.bed.run_on(
+        site.nodes[0],
+        "cp --remove-destination /var/lib/mesos-iac/pull/current /mnt/share/agent",
+    );
+    let (source, fake) = (
+        repository().join("tests/hosts/pull/fake_agent.c"),
+        site.bed.path("fake"),
+    );
+    assert!(
+        Command::new("cc")
+            .args(["-static", "-o"])
+            .args([&fake, &source])
+            .status()
+            .unwrap()
+            .success()
+    );
     select_agent(site, &fake, name);
 }
 
@@ -72,7 +88,8 @@ fn fake_agent_that_crashes_later_is_replaced(site: &mut Site<'_>) {
     site.roll_out("");
     assert_all_use(site, "unstable");
     for host in site.nodes {
-        site.bed.run_on(host, "touch /run/crash-tick /run/crash-work /run/crash-rescue");
+        site.bed
+            .run_on(host, "touch /run/crash-tick /run/crash-work /run/crash-rescue");
     }
     for host in site.nodes {
         site.await_success(host, &uses("agent"));

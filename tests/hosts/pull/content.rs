@@ -19,23 +19,36 @@ pub(super) const TESTS: &[Test] = tests![
 /// Includes the managed files, to show that the search works.
 fn find_copies(site: &Site<'_>, host: &str, text: &str) -> String {
     // The encoding depends on the position of the text in a group of three bytes.
-    let encoded = [0, 1, 2].map(|skipped| BASE64.encode(&text[skipped..skipped + 15])).join(" -e ");
+    let encoded = [0, 1, 2]
+        .map(|skipped| BASE64.encode(&text[skipped..skipped + 15]))
+        .join(" -e ");
     let places = "/etc/password /etc/text /mnt/store /var/lib/mesos-iac /run/mesos-iac* /var/log /tmp /var/tmp";
-    site.bed.run_on(host, &format!("journalctl -o export >/tmp/journal && echo $(grep -rlsF -e {text} -e {encoded} {places})"))
+    site.bed.run_on(
+        host,
+        &format!("journalctl -o export >/tmp/journal && echo $(grep -rlsF -e {text} -e {encoded} {places})"),
+    )
 }
 
 fn large_text_is_stored_once(site: &mut Site<'_>) {
     let objects = site.shared("store/objects");
-    let count_large = || fs::read_dir(&objects).unwrap().filter(|entry| entry.as_ref().unwrap().metadata().unwrap().len() > 60_000).count();
+    let count_large = || {
+        fs::read_dir(&objects)
+            .unwrap()
+            .filter(|entry| entry.as_ref().unwrap().metadata().unwrap().len() > 60_000)
+            .count()
+    };
     let before = count_large();
     // These digests cannot be compressed below 64,000 bytes.
-    let text: String = (0..2000_u32).map(|line| BASE64.encode(Sha256::digest(line.to_be_bytes())) + "\n").collect();
+    let text: String = (0..2000_u32)
+        .map(|line| BASE64.encode(Sha256::digest(line.to_be_bytes())) + "\n")
+        .collect();
     site.set("TEXT", &text);
     site.publish("", 0);
     site.assert_file(site.nodes, "/etc/text", &text);
     site.roll_out("");
     assert_eq!(count_large(), before + 1);
-    site.bed.run_on("node-01", &format!("grep -rF {} /mnt/store; test $? = 1", &text[..40]));
+    site.bed
+        .run_on("node-01", &format!("grep -rF {} /mnt/store; test $? = 1", &text[..40]));
 }
 
 fn value_of_another_host_is_fixed_by_publish(site: &mut Site<'_>) {
@@ -58,7 +71,10 @@ fn package_of_a_mirror_comes_from_the_store(site: &mut Site<'_>) {
     site.set("CASE", "mirror");
     site.publish("", 0);
     for host in site.nodes {
-        assert_eq!(site.bed.run_on(host, "dpkg-query -W -f '${Status} ${Version}' pulled"), "install ok installed 1.5");
+        assert_eq!(
+            site.bed.run_on(host, "dpkg-query -W -f '${Status} ${Version}' pulled"),
+            "install ok installed 1.5"
+        );
     }
     site.assert_file(site.nodes, "/opt/pulled", &"1.5".repeat(50_000));
 }
@@ -67,7 +83,9 @@ fn package_of_a_mirror_comes_from_the_store(site: &mut Site<'_>) {
 fn secret_is_in_no_object_journal_or_output(site: &mut Site<'_>) {
     let show = |site: &Site<'_>, command: &str, text: &str| {
         for format in ["human", "json"] {
-            site.start(&format!("{command} --from=store -vv --format={format}")).wait().assert_output_contains(text);
+            site.start(&format!("{command} --from=store -vv --format={format}"))
+                .wait()
+                .assert_output_contains(text);
         }
     };
     site.set("MESOS_IAC_LOG", "trace");

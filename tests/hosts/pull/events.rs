@@ -16,7 +16,11 @@ impl<'s> Site<'s> {
             let mut words = line.split(' ').skip(1).map(str::to_owned);
             words.next().zip(words.next())
         };
-        fs::read_to_string(self.shared("events")).unwrap().lines().filter_map(parse).collect()
+        fs::read_to_string(self.shared("events"))
+            .unwrap()
+            .lines()
+            .filter_map(parse)
+            .collect()
     }
 
     /// Returns the named hosts that have recorded an event.
@@ -43,7 +47,9 @@ impl<'s> Site<'s> {
     /// Waits until at least `count` hosts have changed the app's file, and returns them.
     #[track_caller]
     pub(super) fn await_turns(&self, count: usize, publisher: &mut Run<'_>) -> Vec<&'s str> {
-        eventually(&format!("{count} turns"), LIMIT, || self.nodes_with("written").len() >= count || publisher.has_ended());
+        eventually(&format!("{count} turns"), LIMIT, || {
+            self.nodes_with("written").len() >= count || publisher.has_ended()
+        });
         assert!(!publisher.has_ended(), "the publisher has ended early");
         self.nodes_with("written")
     }
@@ -72,7 +78,12 @@ impl<'s> Site<'s> {
     #[track_caller]
     pub(super) fn assert_rolled_out(&self, hosts: &[&str]) -> usize {
         self.assert_released(hosts);
-        let mut restarted: Vec<_> = self.events().into_iter().filter(|(_, event)| event == "start").map(|(host, _)| host).collect();
+        let mut restarted: Vec<_> = self
+            .events()
+            .into_iter()
+            .filter(|(_, event)| event == "start")
+            .map(|(host, _)| host)
+            .collect();
         restarted.sort();
         assert_eq!(restarted, hosts, "restarts");
         self.assert_turns_within((self.nodes.len() / 2).max(1))

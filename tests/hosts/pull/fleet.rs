@@ -31,9 +31,20 @@ fn waves_begin_with_one_host_of_each_change(site: &mut Site<'_>) {
 
     let waves: Vec<_> = waves.iter().map(|wave| wave["hosts"].as_array().unwrap()).collect();
     let sizes: Vec<_> = waves.iter().map(|wave| wave.len()).collect();
-    assert!(sizes.len() >= 3 && sizes.iter().all(|size| *size <= nodes.len() / 2), "{sizes:?}");
-    let wave_of = |host: &str| waves.iter().position(|wave| wave.iter().any(|name| name == host)).unwrap();
-    assert!(site.events().iter().map(|(host, _)| wave_of(host)).is_sorted(), "the waves overlap: {waves:?}");
+    assert!(
+        sizes.len() >= 3 && sizes.iter().all(|size| *size <= nodes.len() / 2),
+        "{sizes:?}"
+    );
+    let wave_of = |host: &str| {
+        waves
+            .iter()
+            .position(|wave| wave.iter().any(|name| name == host))
+            .unwrap()
+    };
+    assert!(
+        site.events().iter().map(|(host, _)| wave_of(host)).is_sorted(),
+        "the waves overlap: {waves:?}"
+    );
     site.await_state(nodes, "current");
     println!("waves of {sizes:?} hosts; at most {most} were down at once");
 }
@@ -107,7 +118,13 @@ fn release_that_cuts_off_the_store_reverts(site: &mut Site<'_>) {
     site.assert_released(site.nodes);
     site.assert_turns_within(1);
     assert_eq!(site.nodes_with("start"), cut);
-    assert_eq!(site.events().iter().filter(|(_, event)| event == "disconnected").count(), 1);
+    assert_eq!(
+        site.events()
+            .iter()
+            .filter(|(_, event)| event == "disconnected")
+            .count(),
+        1
+    );
     site.publish("", 0);
     site.assert_released(hosts);
 }

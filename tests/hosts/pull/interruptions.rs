@@ -59,8 +59,13 @@ fn rollouts_survive_twenty_kills(site: &mut Site<'_>) {
         most = most.max(site.assert_rolled_out(site.nodes));
         rollouts += 1;
     }
-    println!("seed {seed}: {kills} kills in {rollouts} rollouts, after {phases:?} begun turns; at most {most} hosts were down");
-    assert!(phases.iter().any(|turns| (1..site.nodes.len()).contains(turns)), "no kill hit the middle of a rollout");
+    println!(
+        "seed {seed}: {kills} kills in {rollouts} rollouts, after {phases:?} begun turns; at most {most} hosts were down"
+    );
+    assert!(
+        phases.iter().any(|turns| (1..site.nodes.len()).contains(turns)),
+        "no kill hit the middle of a rollout"
+    );
     assert_eq!(most, 2, "the turns never overlap, so the test could not see an excess");
 }
 
@@ -95,7 +100,10 @@ fn rollout_survives_an_outage_of_the_store(site: &mut Site<'_>) {
     }
     site.publish("--store-patience=3s", 5);
     assert_eq!(site.nodes_with("down"), first);
-    site.bed.lab.within(|| site.state.server.as_mut().unwrap().restart()).unwrap();
+    site.bed
+        .lab
+        .within(|| site.state.server.as_mut().unwrap().restart())
+        .unwrap();
     publisher.wait().expect(0);
     site.assert_rolled_out(site.nodes);
 }
@@ -107,7 +115,10 @@ fn killed_worker_loses_no_restart(site: &mut Site<'_>) {
     let mut publisher = site.start_publisher("--confirm=8s");
     let host = site.await_turns(1, &mut publisher)[0];
     assert_eq!(site.apps(site.nodes), before, "the restart is no longer pending");
-    site.bed.run_on(host, "kill -KILL $(pgrep -P $(systemctl show -P MainPID mesos-iac-pull) -f 'pull-client work')");
+    site.bed.run_on(
+        host,
+        "kill -KILL $(pgrep -P $(systemctl show -P MainPID mesos-iac-pull) -f 'pull-client work')",
+    );
     site.continue_turns();
     publisher.wait().expect(0);
     site.assert_released(site.nodes);
@@ -123,7 +134,10 @@ fn hosts_reboot_once_in_their_turns(site: &mut Site<'_>) {
     site.publish("", 0);
     site.assert_released(nodes);
     site.await_tick(nodes);
-    assert!(nodes.iter().all(|host| !before.contains(&boot_id(host))), "a host has not rebooted");
+    assert!(
+        nodes.iter().all(|host| !before.contains(&boot_id(host))),
+        "a host has not rebooted"
+    );
     site.assert_turns_within(1);
     // Each shutdown disconnects the store.
     let mut events: Vec<_> = site.events().into_iter().map(|(_, event)| event).collect();

@@ -35,13 +35,21 @@ fn hosts(nodes: usize, others: &[&str]) -> Vec<String> {
 
 pub(crate) fn groups() -> Vec<Group> {
     let size = std::env::var("PULL_HOSTS").map_or(Some(50), |text| text.parse().ok());
-    let size = size.filter(|size| (8..100).contains(size)).expect("invalid PULL_HOSTS: expected 8-99");
+    let size = size
+        .filter(|size| (8..100).contains(size))
+        .expect("invalid PULL_HOSTS: expected 8-99");
     let many = hosts(size, &["member-1"]);
     vec![
         group("basics", Store::Directory, &hosts(2, &[]), operators::QUICK_TESTS).quick(),
         group("publishers", Store::S3, &hosts(4, &[]), interruptions::PUBLISHER_TESTS).timed(),
         group("operators", Store::Directory, &hosts(3, &[]), operators::TESTS).timed(),
-        group("nginx", Store::Nginx, &hosts(1, &["node-rocky:rocky9", "server"]), web::TESTS).timed(),
+        group(
+            "nginx",
+            Store::Nginx,
+            &hosts(1, &["node-rocky:rocky9", "server"]),
+            web::TESTS,
+        )
+        .timed(),
         group("agents", Store::Directory, &hosts(2, &[]), agents::TESTS).timed(),
         group("turns", Store::Directory, &hosts(2, &[]), interruptions::HOST_TESTS).timed(),
         group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),

@@ -37,7 +37,10 @@ fn release_reaches_hosts_and_history(site: &mut Site<'_>) {
 
     let head = read_head(site);
     assert_eq!(json_events(&site.publish("", 0), "summary")[0]["changed"], 0);
-    assert!(read_head(site) == head, "`publish` without a change has written the head");
+    assert!(
+        read_head(site) == head,
+        "`publish` without a change has written the head"
+    );
     site.run("publish --renew", 0);
     assert!(read_head(site) != head, "the head is not renewed");
     site.await_tick(site.nodes);
@@ -136,7 +139,10 @@ fn quorum_needs_the_printed_command(site: &mut Site<'_>) {
     let refusal = site.publish("--format=human", 1);
     refusal.assert_output_contains("quorum");
     assert!(read_head(site) == head, "the refused release has changed the head");
-    let start = refusal.stderr.find("apply --limit").expect("the refusal names no command");
+    let start = refusal
+        .stderr
+        .find("apply --limit")
+        .expect("the refusal names no command");
     let command = refusal.stderr[start..].split(['`', '\n']).next().unwrap();
     site.run(&command.replace('\'', ""), 0);
     site.await_tick(site.nodes);

@@ -15,7 +15,10 @@ const KEY_FILE: &str = "/var/lib/mesos-iac/pull/key.json";
 /// Copies everything that mesos-iac has written to hosts with other machine IDs, and boots them.
 fn boot_clones(site: &Site<'_>, original: &str, clones: &[&str]) {
     let files = "var/lib/mesos-iac etc/systemd/system usr/local/sbin etc/app.release etc/password etc/text";
-    site.bed.run_on(original, &format!("tar -C / --ignore-failed-read -cf /mnt/share/disk.tar {files}"));
+    site.bed.run_on(
+        original,
+        &format!("tar -C / --ignore-failed-read -cf /mnt/share/disk.tar {files}"),
+    );
     for clone in clones {
         site.bed.run_on(clone, "tar -C / -xf /mnt/share/disk.tar");
     }
@@ -30,7 +33,8 @@ fn clones_join_with_their_own_keys(site: &mut Site<'_>) {
     site.bed.run_on(template, "sh /mnt/share/join.sh --template");
     boot_clones(site, template, &[first, second]);
     site.await_members(2);
-    site.bed.run_on(template, &format!("test ! -e {KEY_FILE} && test ! -e /etc/password"));
+    site.bed
+        .run_on(template, &format!("test ! -e {KEY_FILE} && test ! -e /etc/password"));
     // The clone of a member starts with the key of that member.
     site.await_tick(&[first]);
     boot_clones(site, first, &[template]);

@@ -48,10 +48,20 @@ pub(super) fn group(name: &'static str, store: Store, hosts: &[String], tests: &
         let shared = Arc::clone(&shared);
         group.test(test, move |bed| {
             let mut state = shared.1.lock().unwrap_or_else(PoisonError::into_inner);
-            assert!(state.condition != Condition::Unusable, "the setup has failed in an earlier test");
+            assert!(
+                state.condition != Condition::Unusable,
+                "the setup has failed in an earlier test"
+            );
             let hosts: Vec<_> = shared.0.iter().map(|host| host_name(host)).collect();
             let nodes: Vec<_> = hosts.iter().copied().filter(|host| host.starts_with("node-")).collect();
-            let (mut site, started) = (Site { bed, nodes: &nodes, state: &mut state }, Instant::now());
+            let (mut site, started) = (
+                Site {
+                    bed,
+                    nodes: &nodes,
+                    state: &mut state,
+                },
+                Instant::now(),
+            );
             let result = catch_unwind(AssertUnwindSafe(|| {
                 if site.state.condition != Condition::Ready {
                     set_up(&mut site, store, &hosts);
@@ -62,7 +72,10 @@ pub(super) fn group(name: &'static str, store: Store, hosts: &[String], tests: &
             println!("{name}::{test} took {} s", started.elapsed().as_secs());
             if let Err(panic) = result {
                 site.discard();
-                eprintln!("==== after the failure of {name}::{test}\n{}\n====", describe(&site, &hosts));
+                eprintln!(
+                    "==== after the failure of {name}::{test}\n{}\n====",
+                    describe(&site, &hosts)
+                );
                 resume_unwind(panic);
             }
         })
@@ -85,7 +98,10 @@ fn make_image(bed: &Bed, mut system: System) -> Result<Image> {
 fn set_up(site: &mut Site<'_>, store: Store, hosts: &[&str]) {
     let bed = site.bed;
     let was_used = site.state.condition == Condition::Discarded;
-    *site.state = State { condition: Condition::Unusable, ..State::default() };
+    *site.state = State {
+        condition: Condition::Unusable,
+        ..State::default()
+    };
     if was_used {
         bed.operate(Lab::power_off, hosts);
         for directory in ["share", ".machines"] {
@@ -120,14 +136,28 @@ fn start_store(site: &mut Site<'_>, store: Store) -> String {
         Store::S3 => {
             // The server runs in the network of the cluster program, which cannot download it.
             let mut script = Command::new(repository().join("tests/tools/stores/install.sh"));
-            assert!(script.arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/seaweedfs")).status().unwrap().success());
-            let server = bed.lab.within(|| Seaweed::start(Some(&site.shared("s3.sock")))).unwrap();
+            assert!(
+                script
+                    .arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/seaweedfs"))
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+            let server = bed
+                .lab
+                .within(|| Seaweed::start(Some(&site.shared("s3.sock"))))
+                .unwrap();
             let endpoint = site.state.server.insert(server).endpoint();
-            format!("{ADDRESS} --endpoint={endpoint} --host-address=http://127.0.0.1:8333 --login=env:OPERATOR --host-login=env:HOST")
+            format!(
+                "{ADDRESS} --endpoint={endpoint} --host-address=http://127.0.0.1:8333 --login=env:OPERATOR --host-login=env:HOST"
+            )
         }
         Store::Nginx => {
             super::web::start_nginx(site);
-            format!("share/store --host-address=http://{} --host-login=env:HOST", bed.address("server"))
+            format!(
+                "share/store --host-address=http://{} --host-login=env:HOST",
+                bed.address("server")
+            )
         }
     }
 }
@@ -135,7 +165,8 @@ fn start_store(site: &mut Site<'_>, store: Store) -> String {
 /// Returns the latest output and events, the status of each host, and the journals of the six most notable hosts.
 fn describe(site: &Site<'_>, hosts: &[&str]) -> String {
     const STATUS: &str = "cat /run/app/loaded; timeout 20 mesos-iac-agent status";
-    const JOURNAL: &str = "journalctl -q -o short-precise | grep -E 'mesos-iac|app\\.service|store-link|nginx' | tail -n 40
+    const JOURNAL: &str =
+        "journalctl -q -o short-precise | grep -E 'mesos-iac|app\\.service|store-link|nginx' | tail -n 40
         ps -eo pid,etimes,args | grep -E '[m]esos-iac|[r]ecord'";
     let ask = |host: &str, script: &str| {
         let output = site.bed.try_exec(host, script, b"");
@@ -145,9 +176,16 @@ fn describe(site: &Site<'_>, hosts: &[&str]) -> String {
     for (file, count) in [("last-output", 60), ("share/events", 60), ("share/requests", 20)] {
         let text = fs::read_to_string(site.bed.path(file)).unwrap_or_default();
         parts.push(format!("-- {file}"));
-        parts.extend(text.lines().skip(text.lines().count().saturating_sub(count)).map(|line| format!("{line:.600}")));
+        parts.extend(
+            text.lines()
+                .skip(text.lines().count().saturating_sub(count))
+                .map(|line| format!("{line:.600}")),
+        );
     }
-    let mut statuses: Vec<_> = hosts.iter().map(|host| (host, ask(host, STATUS).replace('\n', "; "))).collect();
+    let mut statuses: Vec<_> = hosts
+        .iter()
+        .map(|host| (host, ask(host, STATUS).replace('\n', "; ")))
+        .collect();
     statuses.sort_by_key(|(_, status)| [", applied", ": healthy;", "problem: none"].map(|text| status.contains(text)));
     for (index, (host, status)) in statuses.iter().enumerate() {
         parts.push(format!("-- {host} runs {status}"));

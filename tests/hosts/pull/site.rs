@@ -51,7 +51,10 @@ impl<'s> Site<'s> {
     }
 
     pub(super) fn set_release(&mut self, hosts: &[&str], release: &str) {
-        self.state.definition.releases.extend(hosts.iter().map(|&host| (host.to_owned(), release.to_owned())));
+        self.state
+            .definition
+            .releases
+            .extend(hosts.iter().map(|&host| (host.to_owned(), release.to_owned())));
     }
 
     /// Defines a new, working release of the app for some hosts.
@@ -62,8 +65,16 @@ impl<'s> Site<'s> {
 
     /// Starts the cluster program with the words of `line`.
     pub(super) fn start(&self, line: &str) -> Run<'s> {
-        let Definition { releases, variables, agent, .. } = &self.state.definition;
-        let releases: Vec<_> = releases.iter().map(|(host, release)| format!("{host}={release}")).collect();
+        let Definition {
+            releases,
+            variables,
+            agent,
+            ..
+        } = &self.state.definition;
+        let releases: Vec<_> = releases
+            .iter()
+            .map(|(host, release)| format!("{host}={release}"))
+            .collect();
         let mut program = Program::cluster(self.bed, "pulling")
             .with_agent(agent.as_deref().unwrap_or(builds::agent()))
             .with_env_var("RELEASES", &releases.join(" "))
@@ -77,10 +88,15 @@ impl<'s> Site<'s> {
         // The inputs of the lab also list the hosts that the definition lacks.
         if !self.bed.path("nodes.toml").exists() {
             let table = |host: &&str| format!("[host.{host}]\naddress = '{}'\n", self.bed.address(host));
-            self.bed.write_temp_file("nodes.toml", self.nodes.iter().map(table).collect::<Vec<_>>().concat());
+            self.bed
+                .write_temp_file("nodes.toml", self.nodes.iter().map(table).collect::<Vec<_>>().concat());
         }
         let words: Vec<_> = line.split_whitespace().chain(["--inputs=nodes.toml"]).collect();
-        Run { bed: self.bed, line: line.to_owned(), program: Some(program.start(&words)) }
+        Run {
+            bed: self.bed,
+            line: line.to_owned(),
+            program: Some(program.start(&words)),
+        }
     }
 
     #[track_caller]
@@ -100,12 +116,18 @@ impl<'s> Site<'s> {
     #[track_caller]
     pub(super) fn enroll(&self, hosts: &[&str], options: &str) {
         let options = with_defaults(options, "--drift=repair --drift-every=1h");
-        self.run(&format!("enroll --limit={} --every={} {options}", hosts.join(","), self.tick()), 0);
+        self.run(
+            &format!("enroll --limit={} --every={} {options}", hosts.join(","), self.tick()),
+            0,
+        );
     }
 
     #[track_caller]
     pub(super) fn write_join_script(&self) {
-        self.run(&format!("enroll --pool={POOL} -o share/join.sh --every={}", self.tick()), 0);
+        self.run(
+            &format!("enroll --pool={POOL} -o share/join.sh --every={}", self.tick()),
+            0,
+        );
     }
 
     /// Starts `publish`. By default, only the limit of the role restricts the waves after the first.
@@ -132,7 +154,10 @@ impl<'s> Site<'s> {
     #[track_caller]
     pub(super) fn apps(&self, hosts: &[&str]) -> BTreeMap<String, String> {
         let script = "echo $(systemctl show -P MainPID app) $(cat /run/app/loaded)";
-        hosts.iter().map(|&host| (host.to_owned(), self.bed.run_on(host, script))).collect()
+        hosts
+            .iter()
+            .map(|&host| (host.to_owned(), self.bed.run_on(host, script)))
+            .collect()
     }
 
     /// Returns a script that succeeds if the app runs with the defined release.
@@ -158,7 +183,10 @@ impl<'s> Site<'s> {
     pub(super) fn assert_file(&self, hosts: &[&str], path: &str, content: &str) {
         for host in hosts {
             let found = self.bed.run_on(host, &format!("cat {path}"));
-            assert!(found == content, "{path} on {host} has `{found:.100}` instead of `{content:.100}`");
+            assert!(
+                found == content,
+                "{path} on {host} has `{found:.100}` instead of `{content:.100}`"
+            );
         }
     }
 
@@ -175,7 +203,10 @@ impl<'s> Site<'s> {
     /// Waits until each host has run a whole tick that began after this call.
     #[track_caller]
     pub(super) fn await_tick(&self, hosts: &[&str]) {
-        let started = |host: &str| self.bed.run_on(host, "systemctl show -P ExecMainStartTimestampMonotonic mesos-iac-pull");
+        let started = |host: &str| {
+            self.bed
+                .run_on(host, "systemctl show -P ExecMainStartTimestampMonotonic mesos-iac-pull")
+        };
         for _ in 0..2 {
             let before: Vec<_> = hosts.iter().map(|host| started(host)).collect();
             for (host, before) in hosts.iter().zip(before) {
@@ -195,7 +226,9 @@ impl<'s> Site<'s> {
     pub(super) fn await_state(&self, hosts: &[&str], state: &str) {
         poll(&format!("the state `{state}` of {hosts:?}"), || {
             let lines = self.statuses();
-            hosts.iter().all(|host| lines.iter().any(|line| line["host"] == *host && line["state"] == state))
+            hosts
+                .iter()
+                .all(|host| lines.iter().any(|line| line["host"] == *host && line["state"] == state))
         });
     }
 
@@ -203,13 +236,21 @@ impl<'s> Site<'s> {
     #[track_caller]
     pub(super) fn await_members(&self, count: usize) {
         poll(&format!("{count} current members"), || {
-            let members: Vec<_> = self.statuses().into_iter().filter(|line| line["pool"] == POOL).collect();
+            let members: Vec<_> = self
+                .statuses()
+                .into_iter()
+                .filter(|line| line["pool"] == POOL)
+                .collect();
             members.len() == count && members.iter().all(|line| line["state"] == "current")
         });
     }
 
     pub(super) fn nodes_except(&self, hosts: &[&str]) -> Vec<&'s str> {
-        self.nodes.iter().copied().filter(|host| !hosts.contains(host)).collect()
+        self.nodes
+            .iter()
+            .copied()
+            .filter(|host| !hosts.contains(host))
+            .collect()
     }
 }
 
@@ -227,13 +268,19 @@ pub(super) fn poll(description: &str, mut condition: impl FnMut() -> bool) {
 
 /// Adds each `--NAME=VALUE` of `defaults` that `options` does not set.
 fn with_defaults(options: &str, defaults: &str) -> String {
-    let missing = defaults.split(' ').filter(|word| !options.contains(word.split_inclusive('=').next().unwrap()));
+    let missing = defaults
+        .split(' ')
+        .filter(|word| !options.contains(word.split_inclusive('=').next().unwrap()));
     missing.chain([options]).collect::<Vec<_>>().join(" ")
 }
 
 pub(super) fn json_events(ran: &FinishedRun, event: &str) -> Vec<Value> {
     let parse = |line| serde_json::from_str::<Value>(line).unwrap_or_else(|error| panic!("{error} in {line:?}"));
-    ran.stdout.lines().map(parse).filter(|line| line["event"] == event).collect()
+    ran.stdout
+        .lines()
+        .map(parse)
+        .filter(|line| line["event"] == event)
+        .collect()
 }
 
 /// A running command. Its output is kept for the description of a failure, even if the command has not ended.
@@ -261,14 +308,21 @@ impl Run<'_> {
             std::thread::sleep(Duration::from_millis(10));
         }
         let ran = self.end().unwrap();
-        let leak = ran.stdout.lines().chain(ran.stderr.lines()).find(|line| line.contains(CANARY));
+        let leak = ran
+            .stdout
+            .lines()
+            .chain(ran.stderr.lines())
+            .find(|line| line.contains(CANARY));
         assert_eq!(leak, None, "`{}` prints a secret", self.line);
         ran
     }
 
     fn end(&mut self) -> Option<FinishedRun> {
         let ran = self.program.take()?.kill();
-        let text = format!("{}{}`{}` ended with {:?}", ran.stdout, ran.stderr, self.line, ran.status);
+        let text = format!(
+            "{}{}`{}` ended with {:?}",
+            ran.stdout, ran.stderr, self.line, ran.status
+        );
         self.bed.write_temp_file("last-output", text);
         Some(ran)
     }

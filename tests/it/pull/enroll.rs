@@ -23,24 +23,40 @@ fn with_store() -> Lab {
     let lab = Lab::of_cluster("enrollment");
     lab.run(&["store", "init"]).expect(0);
     write_program(&lab.path("ssh"), FAKE_SSH);
-    fs::write(lab.path("fake-agent"), [fs::read("/bin/true").unwrap(), b"--pull-client".to_vec()].concat()).unwrap();
+    fs::write(
+        lab.path("fake-agent"),
+        [fs::read("/bin/true").unwrap(), b"--pull-client".to_vec()].concat(),
+    )
+    .unwrap();
     lab
 }
 
 #[track_caller]
 fn enroll(lab: &Lab, line: &str, status: i32, text: &str) {
-    let words: Vec<_> = ["enroll", "--transport", "openssh"].into_iter().chain(line.split(' ')).collect();
+    let words: Vec<_> = ["enroll", "--transport", "openssh"]
+        .into_iter()
+        .chain(line.split(' '))
+        .collect();
     let output = lab.run_with(&words, |command| {
-        command.env("MESOS_IAC_AGENT", "fake-agent").env("PATH", format!("{}:/usr/bin:/bin", lab.path("").display()));
+        command
+            .env("MESOS_IAC_AGENT", "fake-agent")
+            .env("PATH", format!("{}:/usr/bin:/bin", lab.path("").display()));
     });
     let output = output.expect(status);
     let printed = output.stdout + &output.stderr;
-    assert!(printed.contains(text) && !printed.contains('\u{1b}'), "{line}: {printed}");
+    assert!(
+        printed.contains(text) && !printed.contains('\u{1b}'),
+        "{line}: {printed}"
+    );
 }
 
 fn recorded(lab: &Lab) -> String {
     let text = lab.read(&format!("{SITE}/hosts"));
-    text.lines().skip(1).filter_map(|line| line.split(' ').next()).collect::<Vec<_>>().join(" ")
+    text.lines()
+        .skip(1)
+        .filter_map(|line| line.split(' ').next())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]
@@ -103,7 +119,11 @@ fn dead_and_undefined_hosts_need_force() {
     let (lab, file) = (with_store(), format!("{SITE}/hosts"));
     enroll(&lab, "--read-key file:absent", 0, "next: commit");
     fs::write(lab.path(&file), lab.read(&file).replace("web-3", "old-3")).unwrap();
-    fs::write(lab.path("web-2"), "echo 'ssh: connect to host web-2 port 22: Connection refused' >&2; exit 255").unwrap();
+    fs::write(
+        lab.path("web-2"),
+        "echo 'ssh: connect to host web-2 port 22: Connection refused' >&2; exit 255",
+    )
+    .unwrap();
     enroll(&lab, "web-1,old-* --remove", 1, "add `--force`");
     enroll(&lab, "web-[1-2] --remove", 5, "1 removed, 1 failed");
     assert_eq!(recorded(&lab), "old-3 web-2");
@@ -116,14 +136,34 @@ fn join_script_is_private_and_checks_its_pinned_agent() {
     let lab = with_store();
     enroll(&lab, "--pool workers -o join.sh", 0, "new pool key");
     let script = lab.read("join.sh");
-    enroll(&lab, "--pool workers -o join.sh --format json", 0, r#""new_key_file":null"#);
+    enroll(
+        &lab,
+        "--pool workers -o join.sh --format json",
+        0,
+        r#""new_key_file":null"#,
+    );
     assert!(lab.read("join.sh") == script && script.len() < 8 << 10);
     assert_eq!(lab.path("join.sh").metadata().unwrap().mode() & 0o777, 0o600);
 
-    let object = fs::read_dir(lab.path(&format!("{SITE}/store/objects"))).unwrap().next().unwrap().unwrap().path();
-    fs::File::open(&object).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    let object = fs::read_dir(lab.path(&format!("{SITE}/store/objects")))
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
+    fs::File::open(&object)
+        .unwrap()
+        .set_modified(std::time::UNIX_EPOCH)
+        .unwrap();
     lab.run(&["store", "clean"]).expect(0);
-    let join = || Command::new("sh").arg(lab.path("join.sh")).env("TMPDIR", lab.path("work")).env("MESOS_IAC_JOIN_ATTEMPTS", "1").output().unwrap();
+    let join = || {
+        Command::new("sh")
+            .arg(lab.path("join.sh"))
+            .env("TMPDIR", lab.path("work"))
+            .env("MESOS_IAC_JOIN_ATTEMPTS", "1")
+            .output()
+            .unwrap()
+    };
     assert!(join().status.success());
     fs::write(object, "damaged").unwrap();
     let output = join();

@@ -13,7 +13,10 @@ fn summary(output: ProgramOutput, code: i32) -> Value {
 
 /// Returns the plain forms of all bundles that the keys of a host open.
 fn readable_bundles(site: &Simulation, host: usize) -> Vec<String> {
-    let opened = site.objects().into_values().filter_map(|object| site.fleet.hosts[host].open_bundle(&object));
+    let opened = site
+        .objects()
+        .into_values()
+        .filter_map(|object| site.fleet.hosts[host].open_bundle(&object));
     opened.map(|plain| String::from_utf8(plain).unwrap()).collect()
 }
 
@@ -21,7 +24,10 @@ fn readable_bundles(site: &Simulation, host: usize) -> Vec<String> {
 fn plan_writes_nothing() {
     let site = Simulation::enrolled();
     let before = site.objects();
-    assert_has(&site.run_with_secret(&format!("{PUBLISH} --plan")).expect(0).stdout, &["web-"]);
+    assert_has(
+        &site.run_with_secret(&format!("{PUBLISH} --plan")).expect(0).stdout,
+        &["web-"],
+    );
     assert_eq!(site.objects(), before);
 }
 
@@ -30,16 +36,25 @@ fn unchanged_definition_writes_nothing() {
     let site = Simulation::published();
     let before = site.objects();
     let last = summary(site.publish(""), 0);
-    assert_eq!(json!([last["release"], last["changed"], last["traffic"]["puts"]]), json!([1, 0, 0]));
+    assert_eq!(
+        json!([last["release"], last["changed"], last["traffic"]["puts"]]),
+        json!([1, 0, 0])
+    );
     assert_eq!(site.objects(), before);
 }
 
 #[test]
 fn no_wait_leaves_a_rollout_that_publish_continues() {
     let (site, options) = (Simulation::published(), "--set simulated.release=2 --waves 1%");
-    assert_eq!(summary(site.publish(&format!("{options} --no-wait")), 3)["complete"], false);
+    assert_eq!(
+        summary(site.publish(&format!("{options} --no-wait")), 3)["complete"],
+        false
+    );
     site.fleet.tick().unwrap();
-    assert_has(&site.status("").expect(0).stdout, &["rollout: unfinished", "waits for its wave"]);
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &["rollout: unfinished", "waits for its wave"],
+    );
     let last = summary(site.publish(options), 0);
     assert_eq!(json!([last["release"], last["complete"]]), json!([2, true]));
     assert_eq!(site.column("", "state"), ["current"; 7]);
@@ -50,7 +65,10 @@ fn failure_in_the_first_wave_halts_the_rollout() {
     let mut site = Simulation::published();
     site.fleet.failure = Some("no space".to_owned());
     assert!(summary(site.publish("--set simulated.release=2 --waves 1%"), 4)["halted"].is_string());
-    assert_has(&site.status("").expect(4).stdout, &["rollout: halted", "6 behind, 1 failed"]);
+    assert_has(
+        &site.status("").expect(4).stdout,
+        &["rollout: halted", "6 behind, 1 failed"],
+    );
 }
 
 #[test]
@@ -72,9 +90,15 @@ fn pause_counts_once_the_host_has_reported_it() {
     site.run("pause web-1,workers --for 2d --reason disk-swap").expect(0);
     assert_has(&site.status("").stdout, &["pause not confirmed", "8 current"]);
     site.fleet.tick().unwrap();
-    assert_eq!(site.column("web-[0-1],workers", "state"), ["current", "paused", "paused"]);
+    assert_eq!(
+        site.column("web-[0-1],workers", "state"),
+        ["current", "paused", "paused"]
+    );
     let pause = site.column("web-1", "pause").remove(0);
-    assert_has(&site.status("").stdout, &[&format!("by {} until", pause["author"].as_str().unwrap()), "disk-swap"]);
+    assert_has(
+        &site.status("").stdout,
+        &[&format!("by {} until", pause["author"].as_str().unwrap()), "disk-swap"],
+    );
     site.run("resume web-1").expect(0);
     site.fleet.tick().unwrap();
     assert_eq!(site.column("web-1,workers", "state"), ["current", "paused"]);
@@ -93,7 +117,13 @@ fn bad_input_is_refused_before_anything_is_written() {
         ("--wave-timeout", &["never"]),
     ] {
         for value in values {
-            assert_has(&site.run_with_secret(&format!("{PUBLISH} {option}={value}")).expect(1).stderr, &[option]);
+            assert_has(
+                &site
+                    .run_with_secret(&format!("{PUBLISH} {option}={value}"))
+                    .expect(1)
+                    .stderr,
+                &[option],
+            );
         }
     }
     for (line, message) in [
@@ -141,9 +171,16 @@ fn host_or_pool_key_opens_only_its_own_bundle() {
 fn read_key_cannot_publish() {
     let site = Simulation::published();
     let (key, before) = (site.keep_only_read_key(), site.objects());
-    for command in [format!("{PUBLISH} --set simulated.release=2").as_str(), "publish --renew", "pause web-1 --for 1h --reason x"] {
+    for command in [
+        format!("{PUBLISH} --set simulated.release=2").as_str(),
+        "publish --renew",
+        "pause web-1 --for 1h --reason x",
+    ] {
         for option in [String::new(), format!("--publish-key file:{}", key.display())] {
-            assert_has(&site.run_with_secret(&format!("{command} {option}")).expect(1).stderr, &["missing publish key"]);
+            assert_has(
+                &site.run_with_secret(&format!("{command} {option}")).expect(1).stderr,
+                &["missing publish key"],
+            );
         }
     }
     assert_eq!(site.objects(), before);

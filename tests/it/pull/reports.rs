@@ -13,8 +13,13 @@ fn report_drift(site: &Simulation) {
     for file in ["release", "token"] {
         fs::write(site.lab.path(&format!("box/web-1/etc/{file}")), "edited\n").unwrap();
     }
-    let status = site.run_with_secret("status web-1 --sandbox box --format json").expect(0);
-    site.report(1, News::Plan(serde_json::from_value(events(&status, "host_finished")[0]["plan"].clone()).unwrap()));
+    let status = site
+        .run_with_secret("status web-1 --sandbox box --format json")
+        .expect(0);
+    site.report(
+        1,
+        News::Plan(serde_json::from_value(events(&status, "host_finished")[0]["plan"].clone()).unwrap()),
+    );
 }
 
 #[test]
@@ -32,33 +37,65 @@ fn each_state_has_its_exit_code_and_is_in_each_format() {
     site.report(6, News::Age(4 * 3600));
 
     assert_eq!(site.column("", "state"), STATES);
-    for (host, codes) in [[0, 0, 0], [0, 2, 2], [0, 2, 0], [0, 2, 0], [4; 3], [0, 2, 0], [5; 3]].into_iter().enumerate() {
-        let found = ["", "--detailed-exitcode", "--drift-exitcode"].map(|option| site.status(&format!("web-{host} {option}")).status);
+    for (host, codes) in [[0, 0, 0], [0, 2, 2], [0, 2, 0], [0, 2, 0], [4; 3], [0, 2, 0], [5; 3]]
+        .into_iter()
+        .enumerate()
+    {
+        let found = ["", "--detailed-exitcode", "--drift-exitcode"]
+            .map(|option| site.status(&format!("web-{host} {option}")).status);
         assert_eq!(found, codes, "{}", STATES[host]);
     }
     for language in ["text", "markdown", "html"] {
-        let text = site.status(&format!("--as {language} --metrics metrics")).expect(5).stdout;
+        let text = site
+            .status(&format!("--as {language} --metrics metrics"))
+            .expect(5)
+            .stdout;
         assert_has(&text, &[&STATES.map(|state| format!("1 {state}")).join(", ")]);
-        assert_has(&text, &["release 1: ", "note: first", "rollout: complete", "not checked: web-7"]);
-        assert_has(&text, &["file[/etc/release]", "operator changed", "no space", "disk-swap", "is 4h old"]);
+        assert_has(
+            &text,
+            &["release 1: ", "note: first", "rollout: complete", "not checked: web-7"],
+        );
+        assert_has(
+            &text,
+            &[
+                "file[/etc/release]",
+                "operator changed",
+                "no space",
+                "disk-swap",
+                "is 4h old",
+            ],
+        );
     }
     for (host, state) in STATES.iter().enumerate() {
-        let sample = format!("mesos_iac_pull_host_state{{cluster=\"simulated\",host=\"web-{host}\",state=\"{state}\"}} 1\n");
+        let sample =
+            format!("mesos_iac_pull_host_state{{cluster=\"simulated\",host=\"web-{host}\",state=\"{state}\"}} 1\n");
         assert_has(&site.lab.read("metrics"), &[&sample]);
     }
     let totals = events(&site.status("--format json"), "finished").remove(0);
-    assert_eq!(["hosts", "hosts_changed", "hosts_failed", "hosts_unreachable"].map(|name| totals[name].clone()), [7, 3, 1, 1]);
+    assert_eq!(
+        ["hosts", "hosts_changed", "hosts_failed", "hosts_unreachable"].map(|name| totals[name].clone()),
+        [7, 3, 1, 1]
+    );
 }
 
 #[test]
 fn drift_looks_the_same_as_without_a_store() {
     let site = Simulation::published();
     report_drift(&site);
-    let direct = site.run_with_secret("status web-1 --sandbox box --metrics direct").expect(0).stdout;
+    let direct = site
+        .run_with_secret("status web-1 --sandbox box --metrics direct")
+        .expect(0)
+        .stdout;
     let stored = site.status("web-1 --metrics stored").expect(0).stdout;
     assert_has(&stored, &direct.lines().collect::<Vec<_>>());
     let direct = site.lab.read("direct");
-    assert_has(&site.lab.read("stored"), &direct.lines().filter(|line| !line.contains("timestamp")).collect::<Vec<_>>());
+    assert_has(
+        &site.lab.read("stored"),
+        &direct
+            .lines()
+            .filter(|line| !line.contains("timestamp"))
+            .collect::<Vec<_>>(),
+    );
     let diffs = site.status("-v").expect(0).stdout;
     assert!(diffs.contains("plain-canary") && !diffs.contains(SECRET), "{diffs}");
 }
@@ -70,11 +107,14 @@ fn reading_needs_only_the_read_key() {
     let before = site.objects();
     site.run("check --set simulated.release=invalid").expect(1);
     for command in ["status --detailed-exitcode", "history"] {
-        site.run(&format!("{command} --from shared --set simulated.release=invalid")).expect(0);
+        site.run(&format!("{command} --from shared --set simulated.release=invalid"))
+            .expect(0);
     }
     assert_eq!(site.objects(), before);
     let gets = ["web-0", "web-[0-6]"].map(|hosts| {
-        events(&site.status(&format!("{hosts} --format json")), "pull_release")[0]["traffic"]["gets"].as_u64().unwrap()
+        events(&site.status(&format!("{hosts} --format json")), "pull_release")[0]["traffic"]["gets"]
+            .as_u64()
+            .unwrap()
     });
     assert_eq!(gets[1] - gets[0], 6);
 }
@@ -92,7 +132,10 @@ fn bad_options_and_outages_are_errors() {
             ("store --machines other", "store init"),
             ("store --read-key env:MISSING", "MISSING"),
         ] {
-            assert_has(&site.run(&format!("{command} --from {options}")).expect(1).stderr, &[message]);
+            assert_has(
+                &site.run(&format!("{command} --from {options}")).expect(1).stderr,
+                &[message],
+            );
         }
     }
     fs::rename(site.lab.path("shared"), site.lab.path("away")).unwrap();
@@ -102,15 +145,32 @@ fn bad_options_and_outages_are_errors() {
 #[test]
 fn texts_of_hosts_stay_text() {
     let (site, text) = (Simulation::published(), "\u{1b}[2J<img src=x>");
-    for (host, news) in [News::Revert(text), News::PushBy(text), News::Problem(text), News::UnhealthyRole(text)].into_iter().enumerate() {
+    for (host, news) in [
+        News::Revert(text),
+        News::PushBy(text),
+        News::Problem(text),
+        News::UnhealthyRole(text),
+    ]
+    .into_iter()
+    .enumerate()
+    {
         site.report(host, news);
     }
     for language in ["text", "markdown", "html"] {
-        let page = site.status(&format!("--as {language} --metrics metrics")).expect(4).stdout;
+        let page = site
+            .status(&format!("--as {language} --metrics metrics"))
+            .expect(4)
+            .stdout;
         assert_eq!(page.matches("img src=x").count(), 4, "{page}");
-        assert!(!page.contains('\u{1b}') && (language == "text" || !page.contains("<img")), "{page}");
+        assert!(
+            !page.contains('\u{1b}') && (language == "text" || !page.contains("<img")),
+            "{page}"
+        );
     }
-    let samples = [r#"problem{cluster="simulated",host="web-2"} 1"#, r#"unhealthy_roles{cluster="simulated",host="web-3"} 1"#];
+    let samples = [
+        r#"problem{cluster="simulated",host="web-2"} 1"#,
+        r#"unhealthy_roles{cluster="simulated",host="web-3"} 1"#,
+    ];
     assert_has(&site.lab.read("metrics"), &samples);
 }
 
@@ -125,7 +185,8 @@ fn store_cannot_hide_a_freeze() {
         assert!(site.column("web-0", "age")[0].as_i64().unwrap() >= age);
     }
     site.report(0, News::Age(0));
-    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --no-wait")).expect(3);
+    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --no-wait"))
+        .expect(3);
     assert_eq!(site.column("", "state"), ["behind"; 7]);
     fs::write(site.object("head"), old_head).unwrap();
     assert_has(&site.status("").expect(4).stderr, &["this machine has seen"]);
@@ -141,8 +202,14 @@ fn neither_store_nor_host_can_forge_a_report() {
     fs::write(site.report_file(3), vec![0; 1 << 20]).unwrap();
     fs::remove_file(site.report_file(4)).unwrap();
     assert_eq!(site.column("web-[1-4]", "state"), ["silent"; 4]);
-    assert_eq!(site.column("web-[0-4]", "has_invalid_report"), [false, true, true, true, false]);
-    assert_has(&site.status("").expect(5).stdout, &["belongs to another host", "damaged", "no report", "3 current"]);
+    assert_eq!(
+        site.column("web-[0-4]", "has_invalid_report"),
+        [false, true, true, true, false]
+    );
+    assert_has(
+        &site.status("").expect(5).stdout,
+        &["belongs to another host", "damaged", "no report", "3 current"],
+    );
 }
 
 #[test]
@@ -160,10 +227,16 @@ fn members_have_unique_names_and_leave() {
     site.publish("--set simulated.release=2").expect(0);
     site.report(7, News::Farewell);
     site.report(8, News::Age(4 * 3600));
-    assert_has(&site.status("workers").expect(0).stdout, &["0 of at most 2 members; left or silent since the release: 2"]);
+    assert_has(
+        &site.status("workers").expect(0).stdout,
+        &["0 of at most 2 members; left or silent since the release: 2"],
+    );
     fs::remove_file(site.report_file(7)).unwrap();
     site.run("store rotate workers").expect(0);
-    assert_has(&site.run("history workers --from store").expect(0).stdout, &[&format!("  {first}  succeeded\n")]);
+    assert_has(
+        &site.run("history workers --from store").expect(0).stdout,
+        &[&format!("  {first}  succeeded\n")],
+    );
     assert!(persons(&site, "builders", 0).is_empty());
 }
 
@@ -177,7 +250,10 @@ fn pool_key_reports_for_no_other_pool_or_host() {
         fs::copy(site.report_file(7), target).unwrap();
     }
     assert_eq!(site.column("web-0,builders", "state"), ["silent"]);
-    assert_has(&site.status("builders").stdout, &["0 of at most 2 members; invalid reports: 1"]);
+    assert_has(
+        &site.status("builders").stdout,
+        &["0 of at most 2 members; invalid reports: 1"],
+    );
 }
 
 #[test]
@@ -186,26 +262,43 @@ fn pool_key_invents_no_members_beyond_the_limit() {
     site.fleet.join("workers", &["real"]).unwrap();
     site.publish("").expect(0);
     site.fleet.join("workers", &["a", "b", "c", "d"]).unwrap();
-    assert_has(&site.status("workers").expect(4).stdout, &["workers.real.", "status: 2 hosts", "further members are ignored"]);
+    assert_has(
+        &site.status("workers").expect(4).stdout,
+        &["workers.real.", "status: 2 hosts", "further members are ignored"],
+    );
     site.publish("--set simulated.release=2").expect(0);
     assert_eq!(site.release()["places"], 7 + 2);
 }
 
 #[track_caller]
 fn history(site: &Simulation, options: &str, code: i32) -> Value {
-    serde_json::from_str(&site.run(&format!("history --from store --format json {options}")).expect(code).stdout).unwrap()
+    serde_json::from_str(
+        &site
+            .run(&format!("history --from store --format json {options}"))
+            .expect(code)
+            .stdout,
+    )
+    .unwrap()
 }
 
 #[track_caller]
 fn persons(site: &Simulation, options: &str, code: i32) -> Vec<Value> {
-    history(site, options, code)["runs"].as_array().unwrap().iter().map(|run| run["person"].clone()).collect()
+    history(site, options, code)["runs"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|run| run["person"].clone())
+        .collect()
 }
 
 /// Stores the runs of the persons `a` to `d` on `web-0` and `web-1`, and returns their names for `web-0`.
 fn with_history() -> (Simulation, [String; 4]) {
     let site = Simulation::enrolled();
     let names = [("a", 60), ("b", 10), ("c", 3), ("d", 0)].map(|(person, days)| {
-        site.fleet.store_run(&[0, 1], days * DAY, person, &format!("file[/{person}]")).unwrap().remove(0)
+        site.fleet
+            .store_run(&[0, 1], days * DAY, person, &format!("file[/{person}]"))
+            .unwrap()
+            .remove(0)
     });
     (site, names)
 }
@@ -228,7 +321,9 @@ fn history_has_all_filters_and_formats() {
         assert_eq!(persons(&site, options, 0), expected, "{options}");
     }
     for language in ["text", "html"] {
-        let output = site.run(&format!("history --from store --last 2 --as {language}")).expect(0);
+        let output = site
+            .run(&format!("history --from store --last 2 --as {language}"))
+            .expect(0);
         assert_has(&output.stdout, &["web-[0-1]", "file[/d]", "older runs are not shown"]);
         assert_has(&output.stderr, &["not listed: web-7"]);
     }
@@ -249,11 +344,19 @@ fn history_shows_each_lost_run() {
     let (site, names) = with_history();
     for (name, number) in names.iter().zip(1..) {
         fs::rename(site.object(name), site.lab.path("lost")).unwrap();
-        assert_eq!(history(&site, "", 4)["problems"][0]["error"], format!("lost runs: the store lacks number {number}"));
+        assert_eq!(
+            history(&site, "", 4)["problems"][0]["error"],
+            format!("lost runs: the store lacks number {number}")
+        );
         fs::rename(site.lab.path("lost"), site.object(name)).unwrap();
     }
-    names.iter().for_each(|name| fs::remove_file(site.object(name)).unwrap());
-    assert_has(&site.run("history --from store").expect(4).stderr, &["web-0  FAILED lost runs", "number 1-4"]);
+    names
+        .iter()
+        .for_each(|name| fs::remove_file(site.object(name)).unwrap());
+    assert_has(
+        &site.run("history --from store").expect(4).stderr,
+        &["web-0  FAILED lost runs", "number 1-4"],
+    );
 }
 
 #[test]

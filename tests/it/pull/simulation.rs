@@ -41,9 +41,10 @@ impl Simulation {
     }
 
     pub(super) fn run_with_secret(&self, line: &str) -> ProgramOutput {
-        self.lab.run_with(&line.split_whitespace().collect::<Vec<_>>(), |command| {
-            command.env("TOKEN", SECRET);
-        })
+        self.lab
+            .run_with(&line.split_whitespace().collect::<Vec<_>>(), |command| {
+                command.env("TOKEN", SECRET);
+            })
     }
 
     /// Publishes while the hosts tick.
@@ -62,7 +63,10 @@ impl Simulation {
 
     /// Returns one field of each selected host.
     pub(super) fn column(&self, hosts: &str, field: &str) -> Vec<Value> {
-        events(&self.status(&format!("--format json {hosts}")), "pull_status").iter().map(|line| line[field].clone()).collect()
+        events(&self.status(&format!("--format json {hosts}")), "pull_status")
+            .iter()
+            .map(|line| line[field].clone())
+            .collect()
     }
 
     pub(super) fn release(&self) -> Value {
@@ -90,8 +94,11 @@ impl Simulation {
 
     /// Deletes all private keys except the read key, and returns its file.
     pub(super) fn keep_only_read_key(&self) -> PathBuf {
-        let files = fs::read_dir(self.lab.path(".machines/simulated.pull/private")).unwrap().map(|entry| entry.unwrap().path());
-        let (mut kept, others): (Vec<_>, Vec<_>) = files.partition(|path| path.to_string_lossy().contains("/private/read-"));
+        let files = fs::read_dir(self.lab.path(".machines/simulated.pull/private"))
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        let (mut kept, others): (Vec<_>, Vec<_>) =
+            files.partition(|path| path.to_string_lossy().contains("/private/read-"));
         others.iter().for_each(|path| fs::remove_file(path).unwrap());
         kept.remove(0)
     }
@@ -101,8 +108,13 @@ impl Simulation {
 #[track_caller]
 pub(super) fn events(output: &ProgramOutput, name: &str) -> Vec<Value> {
     assert!(!output.stdout.is_empty(), "{output}");
-    let lines = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    lines.filter(|line| line["event"] == name || line["type"] == name).collect()
+    let lines = output
+        .stdout
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
+    lines
+        .filter(|line| line["event"] == name || line["type"] == name)
+        .collect()
 }
 
 #[track_caller]

@@ -10,7 +10,10 @@ const SITE_FILE: &str = ".machines/history.pull/site.json";
 
 #[track_caller]
 fn store(lab: &Lab, line: &str) -> Value {
-    let words: Vec<_> = ["--format", "json", "store"].into_iter().chain(line.split(' ')).collect();
+    let words: Vec<_> = ["--format", "json", "store"]
+        .into_iter()
+        .chain(line.split(' '))
+        .collect();
     serde_json::from_str(&lab.run(&words).expect(0).stdout).unwrap()
 }
 
@@ -18,7 +21,10 @@ fn store(lab: &Lab, line: &str) -> Value {
 fn fails(lab: &Lab, line: &str, status: i32, message: &str) {
     let words: Vec<_> = ["store"].into_iter().chain(line.split(' ')).collect();
     let error = lab.run(&words).expect(status).stderr;
-    assert!(error.contains(message) && error.contains("hint:") && !error.contains("canary"), "{error}");
+    assert!(
+        error.contains(message) && error.contains("hint:") && !error.contains("canary"),
+        "{error}"
+    );
 }
 
 fn with_store() -> Lab {
@@ -31,14 +37,26 @@ fn with_store() -> Lab {
 fn init_is_repeatable_and_hides_keys_from_git() {
     let lab = Lab::of_cluster("history");
     fails(&lab, "clean", 1, "run `store init`");
-    assert!(lab.run(&["store", "init"]).expect(0).stdout.contains("back up the keys"));
+    assert!(
+        lab.run(&["store", "init"])
+            .expect(0)
+            .stdout
+            .contains("back up the keys")
+    );
     let site = lab.read(SITE_FILE);
     assert_eq!(store(&lab, "init")["created"], false);
     assert_eq!(lab.read(SITE_FILE), site);
     assert!(!site.contains("private-key"));
     let script = "git init -q && git ls-files --others --exclude-standard";
-    let git = Command::new("sh").args(["-c", script]).current_dir(lab.path("")).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&git.stdout), format!(".machines/history.pull/.gitignore\n{SITE_FILE}\n"));
+    let git = Command::new("sh")
+        .args(["-c", script])
+        .current_dir(lab.path(""))
+        .output()
+        .unwrap();
+    assert_eq!(
+        String::from_utf8_lossy(&git.stdout),
+        format!(".machines/history.pull/.gitignore\n{SITE_FILE}\n")
+    );
 }
 
 #[test]
@@ -70,9 +88,15 @@ fn bad_input_is_refused_before_anything_is_written() {
         ("init https://store.invalid", "expected a directory or"),
         ("init s3://", "invalid bucket"),
         ("init s3://b/../p", "invalid prefix"),
-        ("init s3://b --endpoint http://a:canary@store.invalid", "without a login"),
+        (
+            "init s3://b --endpoint http://a:canary@store.invalid",
+            "without a login",
+        ),
         ("init s3://b --endpoint http://store.invalid", "missing `--login`"),
-        ("init s3://b --endpoint http://store.invalid --login file:text", "invalid login"),
+        (
+            "init s3://b --endpoint http://store.invalid --login file:text",
+            "invalid login",
+        ),
         ("init s3://b --endpoint http://store.invalid --ca text", "PEM"),
         ("init --login key:canary", "never the value itself"),
         ("init --root-key file:text", "invalid private key"),
@@ -99,7 +123,9 @@ fn keys_can_move_to_other_sources() {
     store(&lab, "init --root-key file:root");
     fails(&lab, "rotate read --publish-key file:root", 1, "contains another key");
     let rotated = lab.run_with(&["store", "rotate", "read"], |command| {
-        command.env("MESOS_IAC_PUBLISH_KEY", "env:KEY").env("KEY", lab.read("root") + &lab.read("publish"));
+        command
+            .env("MESOS_IAC_PUBLISH_KEY", "env:KEY")
+            .env("KEY", lab.read("root") + &lab.read("publish"));
     });
     assert!(rotated.expect(0).stdout.starts_with("key list 4 "));
     fails(&lab, "rotate workers", 1, "unknown key or pool");
@@ -123,9 +149,15 @@ fn new_publish_key_repairs_a_damaged_head() {
 fn clean_plans_and_deletes_without_keys() {
     let (lab, object) = (with_store(), format!("shared/objects/{:064}", 0));
     fs::remove_dir_all(lab.path(".machines/history.pull/private")).unwrap();
-    fs::File::create(lab.path(&object)).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    fs::File::create(lab.path(&object))
+        .unwrap()
+        .set_modified(std::time::UNIX_EPOCH)
+        .unwrap();
     let planned = lab.run(&["store", "clean", "--plan"]).expect(0).stdout;
-    assert_eq!(planned, "would delete 1 object, 0 reports and 0 history records (0 bytes)\n");
+    assert_eq!(
+        planned,
+        "would delete 1 object, 0 reports and 0 history records (0 bytes)\n"
+    );
     assert_eq!(store(&lab, "clean")["deleted"]["objects"], 1);
     assert!(!lab.exists(&object));
 }
@@ -133,5 +165,8 @@ fn clean_plans_and_deletes_without_keys() {
 #[test]
 fn policy_lets_hosts_write_only_reports() {
     let policy = store(&Lab::of_cluster("history"), "policy s3://fleet/shop/");
-    assert_eq!(policy["Statement"][1]["Resource"].to_string(), r#"["arn:aws:s3:::fleet/shop/reports/*"]"#);
+    assert_eq!(
+        policy["Statement"][1]["Resource"].to_string(),
+        r#"["arn:aws:s3:::fleet/shop/reports/*"]"#
+    );
 }

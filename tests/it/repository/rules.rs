@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 27] = [
+const LAYERS: [(&str, u8); 28] = [
     ("words", 0),
     ("file_lock", 0),
     ("http", 0),
@@ -32,6 +32,7 @@ const LAYERS: [(&str, u8); 27] = [
     ("compare", 34),
     ("fleet", 34),
     ("machines", 36),
+    ("pull", 37),
     ("agent_main", 40),
     ("report", 40),
     ("cli", 40),

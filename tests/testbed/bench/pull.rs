@@ -2,7 +2,11 @@
 //! budgets: `cargo bench --bench pull [-- [--s3] SIZE…]`. The store is a directory, or `SeaweedFS` with `--s3`.
 //!
 //! Each command runs in a process of its own, which is this program again. All times are processor times.
-#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark fails by panicking, and prints its results")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a benchmark fails by panicking, and prints its results"
+)]
 
 #[expect(dead_code, reason = "the benchmark needs neither TLS nor a second login")]
 #[path = "../../tools/stores/seaweed.rs"]
@@ -34,13 +38,22 @@ struct Base;
 /// Defines only agents, because the masters would need `apply`.
 fn cluster(size: u32) -> Result<Cluster> {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
-    let agent = mesos.zookeeper("zk://zk.invalid:2181/mesos".parse()?).agent().attribute("rack", "r1");
+    let agent = mesos
+        .zookeeper("zk://zk.invalid:2181/mesos".parse()?)
+        .agent()
+        .attribute("rack", "r1");
     let mut cluster = Cluster::new("simulated").appliance(appliance("agent").role(agent).role(Base));
     // A pattern has at most 65,536 names.
     for first in (1..=size).step_by(50_000) {
         let last = size.min(first + 49_999);
         let addresses = (first..=last).map(|number| Ipv4Addr::from((10 << 24) + number).to_string());
-        cluster = cluster.hosts(hosts(&format!("agent-[{first}-{last}]")).appliance("agent").addrs(addresses).connect("127.0.0.1").port(1));
+        cluster = cluster.hosts(
+            hosts(&format!("agent-[{first}-{last}]"))
+                .appliance("agent")
+                .addrs(addresses)
+                .connect("127.0.0.1")
+                .port(1),
+        );
     }
     cluster.build()
 }
@@ -48,8 +61,20 @@ fn cluster(size: u32) -> Result<Cluster> {
 /// Saves the processor seconds and the peak megabytes of this process.
 fn save_usage() {
     let [stat, status] = ["stat", "status"].map(|name| fs::read_to_string(format!("/proc/self/{name}")).unwrap());
-    let field = |text: &str, after: &str, index| -> f64 { text.rsplit_once(after).unwrap().1.split_whitespace().nth(index).unwrap().parse().unwrap() };
-    let usage = [(field(&stat, ")", 11) + field(&stat, ")", 12)) / 100.0, field(&status, "VmHWM:", 0) * 1024.0 / 1e6];
+    let field = |text: &str, after: &str, index| -> f64 {
+        text.rsplit_once(after)
+            .unwrap()
+            .1
+            .split_whitespace()
+            .nth(index)
+            .unwrap()
+            .parse()
+            .unwrap()
+    };
+    let usage = [
+        (field(&stat, ")", 11) + field(&stat, ")", 12)) / 100.0,
+        field(&status, "VmHWM:", 0) * 1024.0 / 1e6,
+    ];
     fs::write("usage.json", format!("{usage:?}")).unwrap();
 }
 
@@ -68,15 +93,28 @@ impl Run {
             .env_clear()
             .env("HOME", directory)
             .env(SIZE_VARIABLE, size.to_string())
-            .envs([("PATH", "/usr/bin:/bin"), ("TOKEN", "token"), ("OPERATOR", OPERATOR_LOGIN), ("HOST", HOST_LOGIN)])
+            .envs([
+                ("PATH", "/usr/bin:/bin"),
+                ("TOKEN", "token"),
+                ("OPERATOR", OPERATOR_LOGIN),
+                ("HOST", HOST_LOGIN),
+            ])
             .output()
             .unwrap();
         let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        let mut lines = stdout.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let mut lines = stdout
+            .lines()
+            .rev()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let summary = lines.find(|line| line["traffic"].is_object()).unwrap_or_default();
         assert_eq!(output.status.code(), Some(status), "{line}: {stderr}{summary}");
-        let [seconds, megabytes]: [f64; 2] = serde_json::from_slice(&fs::read(directory.join("usage.json")).unwrap()).unwrap();
-        Self { seconds, megabytes, summary }
+        let [seconds, megabytes]: [f64; 2] =
+            serde_json::from_slice(&fs::read(directory.join("usage.json")).unwrap()).unwrap();
+        Self {
+            seconds,
+            megabytes,
+            summary,
+        }
     }
 
     fn storing_seconds(&self) -> f64 {
@@ -84,7 +122,11 @@ impl Run {
     }
 
     fn number(&self, pointer: &str) -> f64 {
-        self.summary.pointer(pointer).and_then(Value::as_f64).ok_or((pointer, &self.summary)).unwrap()
+        self.summary
+            .pointer(pointer)
+            .and_then(Value::as_f64)
+            .ok_or((pointer, &self.summary))
+            .unwrap()
     }
 }
 
@@ -107,28 +149,78 @@ impl Budgets {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let run = |line: &str, status| Run::execute(directory.path(), size, line, status);
         let server = uses_s3.then(|| Seaweed::start(None));
-        let address = server.as_ref().map(|server| format!(" {ADDRESS} --endpoint {} --login env:OPERATOR --host-login env:HOST", server.endpoint()));
+        let address = server.as_ref().map(|server| {
+            format!(
+                " {ADDRESS} --endpoint {} --login env:OPERATOR --host-login env:HOST",
+                server.endpoint()
+            )
+        });
         run(&format!("store init{}", address.unwrap_or_default()), 0);
-        println!("{size} Mesos agents with simulated reports, in {}", if uses_s3 { "SeaweedFS" } else { "a directory" });
+        println!(
+            "{size} Mesos agents with simulated reports, in {}",
+            if uses_s3 { "SeaweedFS" } else { "a directory" }
+        );
         let names: Vec<_> = (1..=size).map(|number| format!("agent-{number}")).collect();
-        let fleet = SimulatedFleet::enroll(&directory.path().join(".machines"), "simulated", Some(OPERATOR_LOGIN), &names).unwrap();
+        let fleet = SimulatedFleet::enroll(
+            &directory.path().join(".machines"),
+            "simulated",
+            Some(OPERATOR_LOGIN),
+            &names,
+        )
+        .unwrap();
 
         let first = run(&format!("{PUBLISH} --no-wait"), 3);
         let rest = fleet.follow(|| run(PUBLISH, 0)).unwrap();
         let (again, status) = (run(PUBLISH, 0), run("status --from store --detailed-exitcode", 0));
         let (hosts, storing) = (f64::from(size), first.storing_seconds());
-        self.compare("seal, sign, store: seconds / one compilation", storing, first.number("/cpu_seconds/compile") / COMPILATIONS, 0.5);
-        self.compare("seal, sign, store: PUTs / hosts", first.number("/traffic/puts"), hosts, 1.02);
-        self.compare("seal, sign, store: MB / plain bundles", first.number("/traffic/bytes_written") / 1e6, first.number("/plain_bytes") / 1e6, 0.25);
-        self.compare("no change: seconds of storing / the first", again.storing_seconds(), storing, 0.1);
+        self.compare(
+            "seal, sign, store: seconds / one compilation",
+            storing,
+            first.number("/cpu_seconds/compile") / COMPILATIONS,
+            0.5,
+        );
+        self.compare(
+            "seal, sign, store: PUTs / hosts",
+            first.number("/traffic/puts"),
+            hosts,
+            1.02,
+        );
+        self.compare(
+            "seal, sign, store: MB / plain bundles",
+            first.number("/traffic/bytes_written") / 1e6,
+            first.number("/plain_bytes") / 1e6,
+            0.25,
+        );
+        self.compare(
+            "no change: seconds of storing / the first",
+            again.storing_seconds(),
+            storing,
+            0.1,
+        );
         self.compare("no change: PUTs / hosts", again.number("/traffic/puts"), hosts, 0.0);
         self.compare("status: seconds / storing", status.seconds, storing, 1.0);
         self.compare("status: GETs / hosts", status.number("/traffic/gets"), hosts, 1.02);
-        self.compare("publish: peak MB / 2 GB", first.megabytes.max(rest.megabytes).max(again.megabytes), 2000.0, 1.0);
+        self.compare(
+            "publish: peak MB / 2 GB",
+            first.megabytes.max(rest.megabytes).max(again.megabytes),
+            2000.0,
+            1.0,
+        );
         self.compare("status: peak MB / 2 GB", status.megabytes, 2000.0, 1.0);
-        println!("  rollout: {} PUTs for {} waves and their roll calls", rest.number("/traffic/puts"), status.number("/waves"));
-        println!("  whole commands: {:.1} s up to the first wave, {:.1} s for the rest, {:.1} s without a change", first.seconds, rest.seconds, again.seconds);
-        [("publish up to the first wave", first), ("publish without a change", again), ("status", status)]
+        println!(
+            "  rollout: {} PUTs for {} waves and their roll calls",
+            rest.number("/traffic/puts"),
+            status.number("/waves")
+        );
+        println!(
+            "  whole commands: {:.1} s up to the first wave, {:.1} s for the rest, {:.1} s without a change",
+            first.seconds, rest.seconds, again.seconds
+        );
+        [
+            ("publish up to the first wave", first),
+            ("publish without a change", again),
+            ("status", status),
+        ]
     }
 }
 
@@ -155,11 +247,19 @@ fn main() -> ExitCode {
     }
     sizes.sort_unstable();
     let mut budgets = Budgets::default();
-    let results: Vec<_> = sizes.into_iter().map(|size| (size, budgets.measure(size, uses_s3))).collect();
+    let results: Vec<_> = sizes
+        .into_iter()
+        .map(|size| (size, budgets.measure(size, uses_s3)))
+        .collect();
     for ((small, before), (large, after)) in results.iter().zip(&results[1..]) {
         println!("seconds for {large} hosts / {small} hosts");
         for ((subject, before), (_, after)) in before.iter().zip(after) {
-            budgets.compare(subject, after.seconds, before.seconds, 1.2 * f64::from(*large) / f64::from(*small));
+            budgets.compare(
+                subject,
+                after.seconds,
+                before.seconds,
+                1.2 * f64::from(*large) / f64::from(*small),
+            );
         }
     }
     ExitCode::from(u8::from(budgets.is_exceeded))

@@ -15,7 +15,17 @@ pub(crate) const HOST_LOGIN: &str = "host:host-canary";
 pub(crate) const NEXT_HOST_LOGIN: &str = "next:next-canary";
 
 const TOOLS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/seaweedfs");
-const PORT_OPTIONS: [&str; 9] = ["s3.port", "s3.port.https", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc"];
+const PORT_OPTIONS: [&str; 9] = [
+    "s3.port",
+    "s3.port.https",
+    "s3.port.grpc",
+    "master.port",
+    "master.port.grpc",
+    "volume.port",
+    "volume.port.grpc",
+    "filer.port",
+    "filer.port.grpc",
+];
 
 pub(crate) struct Seaweed {
     directory: TempDir,
@@ -34,14 +44,31 @@ impl Seaweed {
             let (key, secret) = login.split_once(':').unwrap();
             json!({ "name": key, "credentials": [{ "accessKey": key, "secretKey": secret }], "actions": actions })
         };
-        let host = ["Read:fleet/shop/head*", "Read:fleet/shop/keys/*", "Read:fleet/shop/objects/*", "Write:fleet/shop/reports/*"];
-        let identities = [identity(OPERATOR_LOGIN, &["Admin", "Read", "Write", "List"]), identity(HOST_LOGIN, &host), identity(NEXT_HOST_LOGIN, &host)];
-        fs::write(directory.path().join("s3.json"), json!({ "identities": identities }).to_string()).unwrap();
+        let host = [
+            "Read:fleet/shop/head*",
+            "Read:fleet/shop/keys/*",
+            "Read:fleet/shop/objects/*",
+            "Write:fleet/shop/reports/*",
+        ];
+        let identities = [
+            identity(OPERATOR_LOGIN, &["Admin", "Read", "Write", "List"]),
+            identity(HOST_LOGIN, &host),
+            identity(NEXT_HOST_LOGIN, &host),
+        ];
+        fs::write(
+            directory.path().join("s3.json"),
+            json!({ "identities": identities }).to_string(),
+        )
+        .unwrap();
         let certificates = "new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
             $new -subj /CN=authority -keyout ca.key -out ca.pem
             $new -subj /CN=store -keyout tls.key -out tls.pem -CA ca.pem -CAkey ca.key \
                 -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,DNS:localhost";
-        let made = Command::new("sh").args(["-ec", certificates]).current_dir(&directory).output().unwrap();
+        let made = Command::new("sh")
+            .args(["-ec", certificates])
+            .current_dir(&directory)
+            .output()
+            .unwrap();
         assert!(made.status.success(), "{made:?}");
         let listeners = PORT_OPTIONS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
         let mut seaweed = Self {
@@ -60,7 +87,10 @@ impl Seaweed {
 
     /// Returns the endpoint with TLS, and the file of its certificate authority.
     pub(crate) fn tls_endpoint(&self) -> (String, PathBuf) {
-        (format!("https://localhost:{}", self.ports[1]), self.directory.path().join("ca.pem"))
+        (
+            format!("https://localhost:{}", self.ports[1]),
+            self.directory.path().join("ca.pem"),
+        )
     }
 
     /// Kills the server, which keeps its data.
@@ -86,7 +116,12 @@ impl Seaweed {
             -s3 -s3.port.iceberg=0 -s3.config=s3.json -s3.cert.file=tls.pem -s3.key.file=tls.key";
         let server = Command::new(format!("{TOOLS}/bin/weed"))
             .args(options.split(' '))
-            .args(PORT_OPTIONS.iter().zip(&self.ports).map(|(option, port)| format!("-{option}={port}")))
+            .args(
+                PORT_OPTIONS
+                    .iter()
+                    .zip(&self.ports)
+                    .map(|(option, port)| format!("-{option}={port}")),
+            )
             .arg(format!("-s3.localSocket={}", self.socket.display()))
             .env_clear()
             .env("HOME", self.directory.path())
@@ -98,7 +133,11 @@ impl Seaweed {
         let deadline = Instant::now() + Duration::from_secs(120);
         while self.request(OPERATOR_LOGIN, "PUT", "fleet/ready", "ready") != 200 {
             let is_running = self.server.as_mut().unwrap().try_wait().unwrap().is_none();
-            assert!(is_running && Instant::now() < deadline, "{}", fs::read_to_string(&log).unwrap());
+            assert!(
+                is_running && Instant::now() < deadline,
+                "{}",
+                fs::read_to_string(&log).unwrap()
+            );
             self.request(OPERATOR_LOGIN, "PUT", "fleet", "");
             std::thread::sleep(Duration::from_millis(300));
         }
@@ -109,7 +148,12 @@ impl Seaweed {
         let options = "-q -s -m 20 --noproxy * -o /dev/null -w %{http_code} --aws-sigv4 aws:amz:us-east-1:s3";
         let output = Command::new("curl")
             .args(options.split(' '))
-            .args(["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-H", "Content-Type: application/octet-stream"])
+            .args([
+                "-H",
+                "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+                "-H",
+                "Content-Type: application/octet-stream",
+            ])
             .args(["-u", login, "-X", method, "--data-binary", body])
             .arg(format!("{}/{path}", self.endpoint()))
             .output();

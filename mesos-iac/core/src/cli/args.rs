@@ -98,6 +98,17 @@ pub(super) enum Command {
     Apply(commands::ApplyArguments),
     /// Deploy apps and jobs through the APIs of their schedulers
     Deploy(commands::DeployArguments),
+    /// Set up and maintain the store from which hosts pull
+    #[command(subcommand)]
+    Store(commands::StoreCommand),
+    /// Let hosts pull from the store, or write the join script of a pool
+    Enroll(commands::EnrollArguments),
+    /// Store the definition as a release, and roll it out in waves
+    Publish(commands::PublishArguments),
+    /// Keep hosts that pull from making changes for some time
+    Pause(commands::PauseArguments),
+    /// End the pause of hosts
+    Resume(commands::ResumeArguments),
     /// Summarize the differences between each host and the definition
     Status(commands::StatusArguments),
     /// List pending restarts and reloads
@@ -199,7 +210,12 @@ impl Command {
                 (&mut command.hosts.hosts, &mut command.target.selection)
             }
             Self::Deploy(command) => (&mut command.hosts.hosts, &mut command.target.selection),
+            Self::Enroll(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Check(_)
+            | Self::Store(_)
+            | Self::Publish(_)
+            | Self::Pause(_)
+            | Self::Resume(_)
             | Self::Diff(_)
             | Self::Launch(_)
             | Self::Terminate(_)

@@ -4,7 +4,7 @@ use clap::Command;
 use std::fmt::Write as _;
 
 /// Each task with its commands, in the order of the help. A program need not have all of them.
-const TASKS: [(&str, &[&str]); 6] = [
+const TASKS: [(&str, &[&str]); 7] = [
     (
         "set up a project",
         &["new", "import", "secrets", "mirror", "build-agent", "completions"],
@@ -15,6 +15,7 @@ const TASKS: [(&str, &[&str]); 6] = [
     ),
     ("provide hosts", &["lab", "launch", "terminate", "trust"]),
     ("plan and make changes", &["plan", "show", "apply", "deploy", "forget"]),
+    ("let hosts pull", &["store", "enroll", "publish", "pause", "resume"]),
     ("inspect hosts", &["status", "history", "pending", "orphans", "facts"]),
     ("work on hosts directly", &["run", "fetch"]),
 ];

@@ -66,19 +66,31 @@ pub(super) fn read_histories(
 }
 
 /// Adds the runs in a store to `timeline`. Returns the problems, sorted by host.
-pub(super) fn read_stored_runs(source: &StoreSource, filter: &RunFilter, timeline: &mut Timeline) -> Result<BTreeSet<ReadProblem>, CliError> {
+pub(super) fn read_stored_runs(
+    source: &StoreSource,
+    filter: &RunFilter,
+    timeline: &mut Timeline,
+) -> Result<BTreeSet<ReadProblem>, CliError> {
     let StoreSource { reader, keys, scope } = source;
     // A wrong or emptied store must not pass for an empty history.
     reader.head()?;
     if !scope.unenrolled.is_empty() {
-        Environment::print_to_stderr(&format!("warning: not enrolled, so not listed: {}\n", fold_names(&scope.unenrolled)));
+        Environment::print_to_stderr(&format!(
+            "warning: not enrolled, so not listed: {}\n",
+            fold_names(&scope.unenrolled)
+        ));
     }
     let problems = read_runs(reader, keys, scope, filter, &mut |host, record| {
         timeline.add(host, record);
         timeline.has_older_runs
     })?;
     let hint = "the readable records are listed; without `--from`, `history` reads the copies on named hosts";
-    let problem = |(host, error)| ReadProblem { host, error, hint: Some(hint.to_owned()), is_unreachable: false };
+    let problem = |(host, error)| ReadProblem {
+        host,
+        error,
+        hint: Some(hint.to_owned()),
+        is_unreachable: false,
+    };
     Ok(problems.into_iter().map(problem).collect())
 }
 

@@ -7,8 +7,8 @@ use super::error::CliError;
 use super::selection;
 use crate::compile::{Compiled, CompiledHost};
 use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
-use crate::model::{Cluster, Host};
 use crate::model::hooks::Simulation;
+use crate::model::{Cluster, Host};
 use crate::pull::site::Site;
 use crate::words::{HostName, fold_names};
 use serde_json::Value;
@@ -64,7 +64,11 @@ pub(super) fn join_script_in_lab(site: &Site, pool: &HostName) -> PathBuf {
 pub(super) fn pool_of_member<'c>(cluster: &'c Cluster, host: &HostName) -> Option<&'c HostName> {
     let (pool, number) = host.as_str().rsplit_once('-')?;
     let is_member = number.parse::<u16>().is_ok() && cluster.host_index(host.as_str()).is_none();
-    cluster.pools().iter().map(Host::name).find(|name| is_member && name.as_str() == pool)
+    cluster
+        .pools()
+        .iter()
+        .map(Host::name)
+        .find(|name| is_member && name.as_str() == pool)
 }
 
 /// Guard for a command that runs in a lab. When dropped, it warns about the downloads that the lab's proxy refused
@@ -139,8 +143,18 @@ pub(super) fn allow_resources(lab: &Lab, cluster: &Cluster, compiled: &Compiled)
     servers.extend(download_servers(&compiled.pools));
     lab.allow_downloads(servers, None)?;
     let existing = lab.hosts()?;
-    let members = existing.iter().filter_map(|host| Some((&host.name, compiled.pool(pool_of_member(cluster, &host.name)?.as_str())?)));
-    let hosts: Vec<_> = compiled.hosts.iter().map(|host| (host.name(), host)).chain(members).collect();
+    let members = existing.iter().filter_map(|host| {
+        Some((
+            &host.name,
+            compiled.pool(pool_of_member(cluster, &host.name)?.as_str())?,
+        ))
+    });
+    let hosts: Vec<_> = compiled
+        .hosts
+        .iter()
+        .map(|host| (host.name(), host))
+        .chain(members)
+        .collect();
     allow_sysctls(lab, &hosts)
 }
 

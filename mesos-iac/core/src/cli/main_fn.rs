@@ -214,6 +214,7 @@ fn run_built_in_command(
         session.check_lints()?;
         Ok(session)
     };
+    let shown = |cluster: Cluster| compiled(cluster).map(selection::with_pools_as_hosts);
     let limited = |cluster: Cluster, selection: &Selection| {
         let selected = selection::selected_names(&cluster, selection.limit.as_deref())?;
         limited_compile::compile_session(cluster, &selected, terminal, needs_lints)
@@ -223,7 +224,7 @@ fn run_built_in_command(
         commands::run_read_only_command(&session, &arguments, view)
     };
     let mut command = cli.command.move_hosts_into_limit();
-    let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
+    let (define, lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
         true => {
             let mut cluster = define()?;
             let run = in_lab::redirect_command_to_lab(&mut cluster, &mut command)?;
@@ -231,11 +232,16 @@ fn run_built_in_command(
         }
         false => (Box::new(define), None),
     };
+    let machines = lab_run.as_ref().map_or(machines, |run| run.machines.as_path());
     match command {
         Command::Check(command) => {
             // Do not call the closure `compiled`, which fails on lint errors. The `check` command prints those errors
             // itself.
-            match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
+            let session = match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
+                Ok(session) => session.find_harm_to_clients(machines, |_| true)?.into_result(session),
+                problems => problems,
+            };
+            match session {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, command.deny_warnings),
             }
@@ -247,20 +253,20 @@ fn run_built_in_command(
         Command::List(command) if command.what == ListSubject::Attributes => {
             commands::list_attributes(&terminal, &define()?, command.all, &command.selection)
         }
-        Command::List(command) => commands::list(&compiled(define()?)?, command.what, command.all, &command.selection),
+        Command::List(command) => commands::list(&shown(define()?)?, command.what, command.all, &command.selection),
         Command::Explain(command) => {
             let (host, subject) = command.into_host_and_subject()?;
             let cluster = define()?;
             let index = selection::resolve_host_index(&cluster, &host)?;
             match subject.as_deref().and_then(|subject| cluster.attributes().get(subject)) {
                 Some(spec) => commands::explain_attribute(&terminal, &cluster, index, spec),
-                None => commands::explain(&compiled(cluster)?, index, subject.as_deref()),
+                None => commands::explain(&shown(cluster)?, index, subject.as_deref()),
             }
         }
         Command::Diff(command) => commands::diff(|| compiled(define()?), &cli.global, &command),
         Command::Render(command) => {
             let session = remove_unselected(
-                compiled(define()?)?,
+                shown(define()?)?,
                 command.selection.limit.as_deref(),
                 &command.only.only,
             )?;
@@ -268,7 +274,7 @@ fn run_built_in_command(
         }
         Command::Graph(command) => {
             let session = remove_unselected(
-                compiled(define()?)?,
+                shown(define()?)?,
                 command.selection.limit.as_deref(),
                 &command.only.only,
             )?;
@@ -277,8 +283,16 @@ fn run_built_in_command(
         Command::Plan(command) => commands::plan(&limited(define()?, &command.inspect.target.selection)?, &command),
         Command::Show(command) => commands::show(&terminal, &command, || define().ok()?.compile().ok()),
         Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
-        Command::Secrets(command) => commands::run_secrets_command(&terminal, &command, define, compiled),
+        Command::Secrets(command) => commands::run_secrets_command(&terminal, &command, define, shown),
         Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
+        Command::Store(command) => commands::run_store_command(&terminal, machines, define()?.name(), &command),
+        Command::Enroll(command) => commands::enroll(&terminal, machines, &define()?, &command),
+        Command::Publish(command) => commands::publish(terminal, machines, &define()?, command),
+        Command::Pause(command) => commands::pause(terminal, machines, &define()?, &command),
+        Command::Resume(command) => commands::resume(terminal, machines, &define()?, &command),
+        Command::Status(command) if command.from.is_some() => {
+            commands::status_from_store(terminal, &define()?, machines, &command)
+        }
         Command::Status(command) => commands::status(&limited(define()?, &command.inspect.target.selection)?, &command),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
@@ -287,9 +301,9 @@ fn run_built_in_command(
             &command.target,
             command.resources,
         ),
-        Command::Apply(command) => commands::apply(terminal, define()?, &command),
+        Command::Apply(command) => commands::apply(terminal, define()?, machines, &command),
         Command::Deploy(command) => commands::deploy(&compiled(define()?)?, &command),
-        Command::History(command) => commands::show_history(terminal, define()?, &command),
+        Command::History(command) => commands::show_history(terminal, define()?, machines, &command),
         Command::Facts(command) => commands::show_facts(terminal, define()?, &command),
         Command::Run(command) => commands::run(&limited(define()?, &command.selection)?, command),
         Command::Fetch(command) => commands::fetch(&limited(define()?, &command.selection)?, &command),

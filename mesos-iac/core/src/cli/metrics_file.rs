@@ -18,7 +18,12 @@ pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
 }
 
 /// Replaces the file atomically, and keeps its mode.
-pub(super) fn save(path: &Path, cluster: &str, results: &FleetResults, pulled: Option<&PullStatus>) -> Result<(), CliError> {
+pub(super) fn save(
+    path: &Path,
+    cluster: &str,
+    results: &FleetResults,
+    pulled: Option<&PullStatus>,
+) -> Result<(), CliError> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let replace = |draft: &Path, file: &File| {
         if let Ok(old) = fs::metadata(path) {

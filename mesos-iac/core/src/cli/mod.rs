@@ -31,6 +31,8 @@ mod secret_access;
 mod selection;
 mod session;
 mod signals;
+mod store_access;
+mod store_source;
 mod table;
 
 pub use clap;

@@ -69,7 +69,17 @@ impl ProgramCommand {
 }
 
 /// Built-in commands that are newer than `program_command!`. A program that has registered such a name keeps its command.
-const REPLACEABLE_COMMANDS: [&str; 4] = ["completions", "diff", "history", "secrets"];
+const REPLACEABLE_COMMANDS: [&str; 9] = [
+    "completions",
+    "diff",
+    "enroll",
+    "history",
+    "pause",
+    "publish",
+    "resume",
+    "secrets",
+    "store",
+];
 
 /// Adds all registered commands to `program` as subcommands, sorted by name.
 pub(super) fn add_commands(mut program: clap::Command) -> Result<clap::Command, CliError> {

@@ -47,7 +47,12 @@ pub(super) fn describe_run(
     (!request.mode.only_looks()).then(|| describe_command(environment, request.command, note, secrets))
 }
 
-pub(super) fn describe_command(environment: &Environment, command: &str, note: Option<&str>, secrets: &Secrets) -> RunOrigin {
+pub(super) fn describe_command(
+    environment: &Environment,
+    command: &str,
+    note: Option<&str>,
+    secrets: &Secrets,
+) -> RunOrigin {
     let note = note.filter(|note| !note.is_empty());
     RunOrigin {
         commit: COMMIT.clone(),

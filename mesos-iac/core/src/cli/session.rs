@@ -3,9 +3,12 @@ use super::environment::Environment;
 use super::error::CliError;
 use crate::compile::Compiled;
 use crate::lint::Findings;
-use crate::model::Cluster;
+use crate::model::{Cluster, Problems};
+use crate::pull::site::Site;
 use crate::report::Paint;
+use crate::words::HostName;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 /// Output settings of a command.
 #[derive(Clone, Copy)]
@@ -32,6 +35,18 @@ pub(super) struct Session<'e> {
 }
 
 impl Session<'_> {
+    /// Returns the resources that would keep a selected host from pulling.
+    pub(super) fn find_harm_to_clients(
+        &self,
+        machines: &Path,
+        is_selected: impl Fn(&HostName) -> bool,
+    ) -> Result<Problems, CliError> {
+        let enrolled = Site::new(machines, self.cluster.name()).hosts()?;
+        Ok(self
+            .compiled
+            .find_harm_to_clients(|host| is_selected(host) && enrolled.contains_key(host)))
+    }
+
     /// Returns an error if a lint found an error. Otherwise, prints the names of the lints that found warnings.
     pub(super) fn check_lints(&self) -> Result<(), CliError> {
         let errors = self.findings.errors();

@@ -55,7 +55,12 @@ impl StoreArguments {
         self.open_with(&RareKeyArguments::default(), Site::new(machines, cluster), patience)
     }
 
-    pub(super) fn open_with(&self, rare: &RareKeyArguments, site: Site, patience: Duration) -> Result<StoreAccess, CliError> {
+    pub(super) fn open_with(
+        &self,
+        rare: &RareKeyArguments,
+        site: Site,
+        patience: Duration,
+    ) -> Result<StoreAccess, CliError> {
         let (overrides, settings) = (self.sources(rare)?, site.settings()?);
         let address = site.store_address(&settings.addresses);
         let options = self.options(&address, &overrides.clone().or(settings.sources.clone()), patience)?;
@@ -69,7 +74,9 @@ impl StoreArguments {
             None | Some("") => Ok(None),
             // Real hosts would accept a head that the lab has signed with the real key.
             Some(_) if is_in_lab() => {
-                Environment::print_to_stderr(&format!("warning: the lab has its own store and keys, and ignores {option} and its variable\n"));
+                Environment::print_to_stderr(&format!(
+                    "warning: the lab has its own store and keys, and ignores {option} and its variable\n"
+                ));
                 Ok(None)
             }
             Some(text) => parse_source(option, text).map(|_| Some(text.to_owned())),
@@ -84,7 +91,12 @@ impl StoreArguments {
         })
     }
 
-    pub(super) fn options(&self, address: &Address, sources: &Sources, patience: Duration) -> Result<StoreOptions, CliError> {
+    pub(super) fn options(
+        &self,
+        address: &Address,
+        sources: &Sources,
+        patience: Duration,
+    ) -> Result<StoreOptions, CliError> {
         let mut options = StoreOptions {
             patience: self.store_patience.map_or(patience, |time| time.0),
             warn: Some(|text| Environment::print_to_stderr(&format!("warning: {}\n", visible(text)))),
@@ -113,18 +125,26 @@ impl StoreAccess {
     pub(super) fn check_address(&self, from: &str) -> Result<(), CliError> {
         let address = self.reader.site.store_address(&self.reader.settings.addresses);
         let is_same = match &address {
-            Address::Directory(path) => path.canonicalize().is_ok_and(|path| Path::new(from).canonicalize().ok() == Some(path)),
+            Address::Directory(path) => path
+                .canonicalize()
+                .is_ok_and(|path| Path::new(from).canonicalize().ok() == Some(path)),
             _ => from.trim_end_matches('/') == address.to_string(),
         };
         match is_same || from == "store" {
             true => Ok(()),
-            false => Err(CliError::usage(format!("unknown store in `--from`: the cluster uses {address}")).with_hint("use `--from store`")),
+            false => Err(
+                CliError::usage(format!("unknown store in `--from`: the cluster uses {address}"))
+                    .with_hint("use `--from store`"),
+            ),
         }
     }
 
     pub(super) fn host_login(&self) -> Result<Option<Login>, CliError> {
         let settings = &self.reader.settings;
-        read_host_login(&settings.addresses.hosts, &self.overrides.clone().or(settings.sources.clone()))
+        read_host_login(
+            &settings.addresses.hosts,
+            &self.overrides.clone().or(settings.sources.clone()),
+        )
     }
 
     pub(super) fn publish_key(&self) -> Result<PrivateKey, CliError> {
@@ -134,7 +154,12 @@ impl StoreAccess {
     pub(super) fn read_keys(&self) -> Result<ReadKeys, CliError> {
         let current = self.key(KeyRole::Read, self.reader.keys().read)?;
         let earlier = self.reader.earlier_read_keys().into_iter();
-        Ok(ReadKeys { current, earlier: earlier.filter_map(|public| self.key_from_anywhere(KeyRole::Read, public).ok()).collect() })
+        Ok(ReadKeys {
+            current,
+            earlier: earlier
+                .filter_map(|public| self.key_from_anywhere(KeyRole::Read, public).ok())
+                .collect(),
+        })
     }
 
     /// Reads a key from the source in its option. The default is its file on this machine, or else the site's source.
@@ -147,24 +172,44 @@ impl StoreAccess {
 
     /// Prefers the file even to an option, which cannot yet have the key that an interrupted rotation has made.
     pub(super) fn key_from_anywhere(&self, role: KeyRole, public: PublicKey) -> Result<PrivateKey, CliError> {
-        let source = self.overrides.of_key(role).or(self.reader.settings.sources.of_key(role));
-        self.reader.site.find_key(role, public)?.map_or_else(|| self.key_from(source, role, public), Ok)
+        let source = self
+            .overrides
+            .of_key(role)
+            .or(self.reader.settings.sources.of_key(role));
+        self.reader
+            .site
+            .find_key(role, public)?
+            .map_or_else(|| self.key_from(source, role, public), Ok)
     }
 
     fn key_from(&self, source: Option<&str>, role: KeyRole, public: PublicKey) -> Result<PrivateKey, CliError> {
         let keys = source.map(read_private_keys).transpose()?.unwrap_or_default();
         keys.into_iter().find(|key| key.public() == public).ok_or_else(|| {
-            let reason = source.map_or_else(|| "it has no file and no source".to_owned(), |source| format!("{source} contains another key"));
-            let (file, plural) = (self.reader.site.key_path(role, public), if role == KeyRole::Pool { "s" } else { "" });
-            CliError::usage(format!("missing {role} key: {reason}")).with_hint(format!("the key was made as {}; restore that file, or use `--{role}-key{plural} SOURCE`", file.display()))
+            let reason = source.map_or_else(
+                || "it has no file and no source".to_owned(),
+                |source| format!("{source} contains another key"),
+            );
+            let (file, plural) = (
+                self.reader.site.key_path(role, public),
+                if role == KeyRole::Pool { "s" } else { "" },
+            );
+            CliError::usage(format!("missing {role} key: {reason}")).with_hint(format!(
+                "the key was made as {}; restore that file, or use `--{role}-key{plural} SOURCE`",
+                file.display()
+            ))
         })
     }
 }
 
 /// Reads a secret with one key in each line.
 pub(super) fn read_private_keys(source: &str) -> Result<Vec<PrivateKey>, CliError> {
-    let keys: Result<_, _> = read_source(source)?.split_whitespace().map(|line| PrivateKey::parse(line.as_bytes())).collect();
-    keys.map_err(|error| CliError::usage(format!("{source}: {error}")).with_hint("copy the whole content of the key's file"))
+    let keys: Result<_, _> = read_source(source)?
+        .split_whitespace()
+        .map(|line| PrivateKey::parse(line.as_bytes()))
+        .collect();
+    keys.map_err(|error| {
+        CliError::usage(format!("{source}: {error}")).with_hint("copy the whole content of the key's file")
+    })
 }
 
 pub(super) fn read_host_login(address: &Address, sources: &Sources) -> Result<Option<Login>, CliError> {
@@ -176,26 +221,38 @@ pub(super) fn read_host_login(address: &Address, sources: &Sources) -> Result<Op
 }
 
 fn missing_login(option: &str) -> CliError {
-    CliError::usage(format!("missing `{option}`, which S3 needs")).with_hint(format!("put `KEY:SECRET` into a secret, and name it as in `{option} env:NAME`"))
+    CliError::usage(format!("missing `{option}`, which S3 needs")).with_hint(format!(
+        "put `KEY:SECRET` into a secret, and name it as in `{option} env:NAME`"
+    ))
 }
 
 fn parse_login(source: &str, text: &str) -> Result<Login, CliError> {
     Login::parse(text).ok_or_else(|| {
-        CliError::usage(format!("invalid login in {source}: expected `KEY:SECRET` or `USER:PASSWORD`")).with_hint("write both parts in one line, with a colon between them")
+        CliError::usage(format!(
+            "invalid login in {source}: expected `KEY:SECRET` or `USER:PASSWORD`"
+        ))
+        .with_hint("write both parts in one line, with a colon between them")
     })
 }
 
 fn parse_source(place: &str, text: &str) -> Result<SecretSource, CliError> {
-    text.parse().map_err(|error| CliError::usage(format!("{place}: {error}")).with_hint("put the value into a variable, and name it as `env:NAME`"))
+    text.parse().map_err(|error| {
+        CliError::usage(format!("{place}: {error}"))
+            .with_hint("put the value into a variable, and name it as `env:NAME`")
+    })
 }
 
 fn read_source(text: &str) -> Result<String, CliError> {
     let sources = [parse_source("site.json", text)?].into();
     let values = run_outside_lab(|| read_secrets(&sources))?.map_err(|errors| {
         let reasons: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        CliError::usage(reasons.join("; ")).with_hint("provide the secret, or name another source; `--help` lists the options")
+        CliError::usage(reasons.join("; "))
+            .with_hint("provide the secret, or name another source; `--help` lists the options")
     })?;
-    let text: String = values.values().map(|value| String::from_utf8_lossy(value.expose())).collect();
+    let text: String = values
+        .values()
+        .map(|value| String::from_utf8_lossy(value.expose()))
+        .collect();
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
@@ -203,11 +260,17 @@ impl From<StoreError> for CliError {
     fn from(error: StoreError) -> Self {
         let message = error.to_string();
         match error {
-            StoreError::Unavailable(_) => Self::unreachable(message).with_hint("repeat the command when the store is back; `--store-patience` waits longer"),
-            StoreError::Conflict(_) => Self::locked(message).with_hint("wait until the other command has finished, and try again"),
-            StoreError::Denied(_) => Self::failed(message).with_hint("check the login, its rights in the store, and the clock of this machine"),
-            StoreError::Missing(_) | StoreError::Invalid(_) => Self::failed(message).with_hint("if the store is damaged, run `store rotate publish` and then `publish`"),
-            StoreError::Other(_) => Self::failed(message).with_hint("check the store; `store init` changes its address, region and certificates"),
+            StoreError::Unavailable(_) => Self::unreachable(message)
+                .with_hint("repeat the command when the store is back; `--store-patience` waits longer"),
+            StoreError::Conflict(_) => {
+                Self::locked(message).with_hint("wait until the other command has finished, and try again")
+            }
+            StoreError::Denied(_) => Self::failed(message)
+                .with_hint("check the login, its rights in the store, and the clock of this machine"),
+            StoreError::Missing(_) | StoreError::Invalid(_) => Self::failed(message)
+                .with_hint("if the store is damaged, run `store rotate publish` and then `publish`"),
+            StoreError::Other(_) => Self::failed(message)
+                .with_hint("check the store; `store init` changes its address, region and certificates"),
         }
     }
 }

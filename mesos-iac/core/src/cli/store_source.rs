@@ -16,7 +16,13 @@ pub(super) struct StoreSource {
 }
 
 impl StoreSource {
-    pub(super) fn open(arguments: &StoreArguments, from: &str, machines: &Path, cluster: &Cluster, selection: &Selection) -> Result<Self, CliError> {
+    pub(super) fn open(
+        arguments: &StoreArguments,
+        from: &str,
+        machines: &Path,
+        cluster: &Cluster,
+        selection: &Selection,
+    ) -> Result<Self, CliError> {
         let limit = selection.limit.as_deref();
         let (selected, members) = match matching_hosts_and_pools(cluster, limit) {
             Ok(selected) => (selected, None),
@@ -29,11 +35,17 @@ impl StoreSource {
         access.check_address(from)?;
         let (keys, reader) = (access.read_keys()?, access.reader);
         let enrolled = reader.site.hosts()?;
-        let mut scope = Scope { members, is_whole: limit.is_none(), ..Scope::default() };
+        let mut scope = Scope {
+            members,
+            is_whole: limit.is_none(),
+            ..Scope::default()
+        };
         for host in selected {
             let name = host.name().clone();
             match (host.pool_limit, enrolled.get(&name)) {
-                (Some(at_most), _) if reader.settings.pools.contains_key(&name) => scope.pools.push((name, at_most as usize)),
+                (Some(at_most), _) if reader.settings.pools.contains_key(&name) => {
+                    scope.pools.push((name, at_most as usize))
+                }
                 (None, Some(host)) => scope.hosts.push((name, host.key)),
                 _ => scope.unenrolled.push(name),
             }
@@ -48,6 +60,11 @@ impl StoreSource {
 
 /// Parses a pattern for members of one pool, such as `workers.node-7.*`.
 fn parse_members<'c>(cluster: &'c Cluster, limit: &str) -> Option<(&'c Host, HostPattern)> {
-    let pools = cluster.pools().iter().filter(|pool| limit.starts_with(&format!("{}.", pool.name())));
-    pools.max_by_key(|pool| pool.name().as_str().len()).zip(HostPattern::new(limit).ok())
+    let pools = cluster
+        .pools()
+        .iter()
+        .filter(|pool| limit.starts_with(&format!("{}.", pool.name())));
+    pools
+        .max_by_key(|pool| pool.name().as_str().len())
+        .zip(HostPattern::new(limit).ok())
 }

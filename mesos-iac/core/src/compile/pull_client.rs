@@ -7,13 +7,20 @@ use crate::words::AbsPath;
 use std::any::Any;
 use std::path::Path;
 
-const UNITS: [&str; 2] = ["mesos-iac-pull.timer", "mesos-iac-pull.service"];
+const UNITS: [&str; 4] = [
+    "mesos-iac-pull.timer",
+    "mesos-iac-pull.service",
+    "mesos-iac-pull-rescue.service",
+    "mesos-iac-pull-farewell.service",
+];
 const STATE: &str = "/var/lib/mesos-iac";
 
 /// Files that `enroll` writes. Replacing one of them can mask a unit.
-const OWN_FILES: [&str; 3] = [
+const OWN_FILES: [&str; 5] = [
     "/etc/systemd/system/mesos-iac-pull.timer",
     "/etc/systemd/system/mesos-iac-pull.service",
+    "/etc/systemd/system/mesos-iac-pull-rescue.service",
+    "/etc/systemd/system/mesos-iac-pull-farewell.service",
     "/etc/systemd/system/timers.target.wants/mesos-iac-pull.timer",
 ];
 

@@ -290,7 +290,10 @@ impl Run<'_, '_> {
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 let recorded = self.store.record_push([&orphan.id]).map_err(|error| error.to_string());
-                match recorded.and_then(|()| self.prepare()).and_then(|()| self.record_orphan_undo_steps(&orphan)) {
+                match recorded
+                    .and_then(|()| self.prepare())
+                    .and_then(|()| self.record_orphan_undo_steps(&orphan))
+                {
                     Ok(()) => self.prune_and_restore(catalog, &orphan, may_be_removed),
                     Err(reason) => OrphanOutcome::Failed(reason),
                 }

@@ -41,7 +41,9 @@ pub(crate) fn run_agent_command(
             // A panic in this task fails only its host.
             let work = spawn_local(async move { run_on_host(&task, arguments, &options, &access).await });
             running.spawn_local(async move {
-                let result = work.await.unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
+                let result = work
+                    .await
+                    .unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
                 results.send((host, result)).ok();
             });
         }
@@ -49,7 +51,12 @@ pub(crate) fn run_agent_command(
     })
 }
 
-async fn run_on_host(task: &HostTask, arguments: &[&str], options: &FleetOptions, access: &Access) -> Result<AgentAnswer, HostError> {
+async fn run_on_host(
+    task: &HostTask,
+    arguments: &[&str],
+    options: &FleetOptions,
+    access: &Access,
+) -> Result<AgentAnswer, HostError> {
     options.stop.check_not_stopped()?;
     let mut program = options.agents.choose(task.arch.as_ref())?;
     let login = access.log_in(task, options, false).await?;
@@ -57,7 +64,9 @@ async fn run_on_host(task: &HostTask, arguments: &[&str], options: &FleetOptions
     let (mut is_uploaded, mut has_switched) = (false, false);
     loop {
         options.stop.check_not_stopped()?;
-        let channel = login.run_as_root(&agent_command_script(program.digest(), arguments)).await?;
+        let channel = login
+            .run_as_root(&agent_command_script(program.digest(), arguments))
+            .await?;
         let captured = tokio::time::timeout(limit, channel.capture(&task.requests, MAX_OUTPUT)).await;
         let captured = captured.map_err(|_| HostError::NotEnded(HumanDuration(limit)))??;
         if let Some(output) = find_after(&captured.stdout, COMMAND_STARTED_MARKER) {

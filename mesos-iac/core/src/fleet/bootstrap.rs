@@ -140,7 +140,10 @@ mod tests {
 
     #[test]
     fn scripts_have_valid_shell_syntax() {
-        assert!(has_valid_shell_syntax(&agent_command_script(&"0".repeat(64), &["kinds"])));
+        assert!(has_valid_shell_syntax(&agent_command_script(
+            &"0".repeat(64),
+            &["kinds"]
+        )));
         assert!(has_valid_shell_syntax(&agent_start_script(&"0".repeat(64))));
         assert!(has_valid_shell_syntax(&agent_upload_script(&"0".repeat(64), "1-2")));
     }

@@ -681,16 +681,20 @@ pub(super) fn start_failure_hint(output: &str, code: Option<u32>, program: &Agen
 }
 
 /// Uploads an agent, and returns the number of bytes sent.
-pub(super) async fn install_agent(login: &Login<'_>, program: &Arc<AgentProgram>, silence: Duration) -> Result<u64, HostError> {
-        let uncompressed = Arc::clone(program);
-        let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
-            .await
-            .map_err(|error| HostError::Panicked(error.to_string()))?
-            .map_err(HostError::Upload)?;
-        let unique = format!("{}-{:x}", std::process::id(), unique_number());
-        let script = bootstrap::agent_upload_script(program.digest(), &unique);
-        let channel = login.run_as_root(&script).await?;
-        upload(channel, &compressed, silence).await?;
+pub(super) async fn install_agent(
+    login: &Login<'_>,
+    program: &Arc<AgentProgram>,
+    silence: Duration,
+) -> Result<u64, HostError> {
+    let uncompressed = Arc::clone(program);
+    let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
+        .await
+        .map_err(|error| HostError::Panicked(error.to_string()))?
+        .map_err(HostError::Upload)?;
+    let unique = format!("{}-{:x}", std::process::id(), unique_number());
+    let script = bootstrap::agent_upload_script(program.digest(), &unique);
+    let channel = login.run_as_root(&script).await?;
+    upload(channel, &compressed, silence).await?;
     Ok(compressed.len() as u64)
 }
 

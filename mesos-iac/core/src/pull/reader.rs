@@ -4,7 +4,9 @@ pub(crate) mod reports;
 pub(crate) mod runs;
 pub(crate) mod scope;
 
-use super::format::{Digest, HEAD_LIFETIME, Head, Index, KeyList, ObjectKind, PrivateKey, PublicKey, Row, Shard, Version, names};
+use super::format::{
+    Digest, HEAD_LIFETIME, Head, Index, KeyList, ObjectKind, PrivateKey, PublicKey, Row, Shard, Version, names,
+};
 use super::site::{KeyChain, Settings, SignedList, Site, SiteError};
 use super::store::{OperatorStore, Store as _, StoreError, Tag, if_intact, in_parallel};
 use serde::de::DeserializeOwned;
@@ -33,7 +35,12 @@ pub(crate) struct Reader {
 impl Reader {
     /// Follows the key lists from the newest one that the site trusts.
     pub(crate) fn open(site: Site, settings: Settings, store: OperatorStore) -> Result<Self, SiteError> {
-        let mut reader = Self { chain: settings.key_lists.clone(), site, settings, store };
+        let mut reader = Self {
+            chain: settings.key_lists.clone(),
+            site,
+            settings,
+            store,
+        };
         while let Some(next) = reader.next_key_list()? {
             reader.chain.push(next);
         }
@@ -73,10 +80,14 @@ impl Reader {
             Some((keys, head)) if is_trusted(keys) => head,
             Some((keys, _)) => return Err(refused(&format!("it belongs to the replaced key list {}", keys.number))),
             None if self.next_key_list()?.is_some() => return Err(StoreError::Conflict("the keys".into()).into()),
-            None => self.keys().verify_head(&signed).map_err(|error| SiteError::failed(error.to_string(), REPAIR_HINT))?,
+            None => self
+                .keys()
+                .verify_head(&signed)
+                .map_err(|error| SiteError::failed(error.to_string(), REPAIR_HINT))?,
         };
         if head.version < seen {
-            let [found, seen] = [head.version, seen].map(|Version { keys, release, step }| format!("key list {keys}, release {release}, step {step}"));
+            let [found, seen] = [head.version, seen]
+                .map(|Version { keys, release, step }| format!("key list {keys}, release {release}, step {step}"));
             return Err(refused(&format!("it has {found}, but this machine has seen {seen}")));
         }
         self.site.record_seen(&self.chain, head.version);
@@ -84,18 +95,27 @@ impl Reader {
     }
 
     pub(super) fn verify_with_any_list(&self, signed: &[u8]) -> Option<(&KeyList, Head)> {
-        self.chain.newest_first().find_map(|list| Some((&list.keys, list.keys.verify_head(signed).ok()?)))
+        self.chain
+            .newest_first()
+            .find_map(|list| Some((&list.keys, list.keys.verify_head(signed).ok()?)))
     }
 
     /// Replaces `current` if the store still has it. `change` gets a head with the next step, a new expiry, and
     /// without the pauses that have ended.
-    pub(crate) fn write_head(&self, current: &CurrentHead, key: &PrivateKey, change: impl FnOnce(&mut Head)) -> Result<CurrentHead, SiteError> {
+    pub(crate) fn write_head(
+        &self,
+        current: &CurrentHead,
+        key: &PrivateKey,
+        change: impl FnOnce(&mut Head),
+    ) -> Result<CurrentHead, SiteError> {
         let mut head = self.advance(current.head.clone());
         change(&mut head);
         if head.version <= current.head.version {
             return Err(SiteError::failed("invalid head: its version cannot grow", REPAIR_HINT));
         }
-        let tag = self.store_head(&head, key, |signed| self.store.put_if(names::HEAD, signed, Some(&current.tag)))?;
+        let tag = self.store_head(&head, key, |signed| {
+            self.store.put_if(names::HEAD, signed, Some(&current.tag))
+        })?;
         Ok(CurrentHead { head, tag })
     }
 
@@ -109,14 +129,24 @@ impl Reader {
     }
 
     /// Signs a head, writes it with `put`, and records it here and in the log.
-    pub(super) fn store_head<T>(&self, head: &Head, key: &PrivateKey, put: impl FnOnce(&[u8]) -> Result<T, StoreError>) -> Result<T, SiteError> {
+    pub(super) fn store_head<T>(
+        &self,
+        head: &Head,
+        key: &PrivateKey,
+        put: impl FnOnce(&[u8]) -> Result<T, StoreError>,
+    ) -> Result<T, SiteError> {
         let signed = key.sign(ObjectKind::HEAD, &ObjectKind::HEAD.encode(head)?)?;
         self.keys().verify_head(&signed)?;
         let result = put(&signed)?;
         self.site.record_seen(&self.chain, head.version);
         let Version { keys, release, step } = head.version;
-        if let Err(error) = self.store.put(&format!("{}{keys:04}-{release:08}-{step:010}", names::LOG), &signed) {
-            self.store.warn(&format!("the new head is in force, but the log lacks its copy: {error}"));
+        if let Err(error) = self
+            .store
+            .put(&format!("{}{keys:04}-{release:08}-{step:010}", names::LOG), &signed)
+        {
+            self.store.warn(&format!(
+                "the new head is in force, but the log lacks its copy: {error}"
+            ));
         }
         Ok(result)
     }

@@ -35,11 +35,17 @@ pub(crate) enum SiteError {
 
 impl SiteError {
     pub(crate) fn usage(message: impl Into<String>, hint: &'static str) -> Self {
-        Self::Usage { message: message.into(), hint }
+        Self::Usage {
+            message: message.into(),
+            hint,
+        }
     }
 
     pub(crate) fn failed(message: impl Into<String>, hint: &'static str) -> Self {
-        Self::Failed { message: message.into(), hint }
+        Self::Failed {
+            message: message.into(),
+            hint,
+        }
     }
 }
 
@@ -145,11 +151,16 @@ pub(super) struct SignedList {
 
 impl SignedList {
     pub(super) fn new(keys: KeyList, object: &[u8]) -> Self {
-        Self { keys, object: BASE64.encode(object) }
+        Self {
+            keys,
+            object: BASE64.encode(object),
+        }
     }
 
     pub(super) fn object(&self) -> Result<Vec<u8>, SiteError> {
-        BASE64.decode(&self.object).map_err(|error| invalid_file(SETTINGS_FILE.as_ref(), error))
+        BASE64
+            .decode(&self.object)
+            .map_err(|error| invalid_file(SETTINGS_FILE.as_ref(), error))
     }
 }
 
@@ -162,16 +173,24 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn new(machines: &Path, cluster: &str) -> Self {
-        Self { directory: machines.join(format!("{cluster}.pull")), cluster: cluster.to_owned() }
+        Self {
+            directory: machines.join(format!("{cluster}.pull")),
+            cluster: cluster.to_owned(),
+        }
     }
 
     /// Returns the settings of a store that is ready for use.
     pub(crate) fn settings(&self) -> Result<Settings, SiteError> {
-        self.find_settings()?.filter(|settings| settings.is_ready).ok_or_else(|| {
-            let path = self.directory.join(SETTINGS_FILE);
-            let message = format!("the cluster has no store: {} is missing or unfinished", path.display());
-            SiteError::usage(message, "run `store init`, or select another directory with `--machines`")
-        })
+        self.find_settings()?
+            .filter(|settings| settings.is_ready)
+            .ok_or_else(|| {
+                let path = self.directory.join(SETTINGS_FILE);
+                let message = format!("the cluster has no store: {} is missing or unfinished", path.display());
+                SiteError::usage(
+                    message,
+                    "run `store init`, or select another directory with `--machines`",
+                )
+            })
     }
 
     /// Returns the settings, even those of an unfinished `store init`.
@@ -184,11 +203,17 @@ impl Site {
         let Some(text) = read_text(&path)? else { return Ok(None) };
         let Versioned { format } = serde_json::from_str(&text).map_err(|error| invalid_file(&path, error))?;
         if format != FORMAT {
-            return Err(SiteError::usage(format!("unknown format {format} of {}", path.display()), "use a newer release of mesos-iac"));
+            return Err(SiteError::usage(
+                format!("unknown format {format} of {}", path.display()),
+                "use a newer release of mesos-iac",
+            ));
         }
         let settings: Settings = serde_json::from_str(&text).map_err(|error| invalid_file(&path, error))?;
         let Addresses { operators, hosts } = &settings.addresses;
-        operators.check().and(hosts.check()).map_err(|error| invalid_file(&path, error))?;
+        operators
+            .check()
+            .and(hosts.check())
+            .map_err(|error| invalid_file(&path, error))?;
         match &settings.key_lists.current.keys.cluster {
             cluster if *cluster == self.cluster => Ok(Some(settings)),
             cluster => Err(invalid_file(&path, format!("it belongs to the cluster {cluster:?}"))),
@@ -210,7 +235,11 @@ impl Site {
         if let Some(pool) = settings.pools.get(name) {
             return Ok(pool.clone());
         }
-        let pool = PoolRecord { key: self.create_key(KeyRole::Pool)?.public(), earlier_keys: Vec::new(), join_objects: BTreeSet::new() };
+        let pool = PoolRecord {
+            key: self.create_key(KeyRole::Pool)?.public(),
+            earlier_keys: Vec::new(),
+            join_objects: BTreeSet::new(),
+        };
         settings.pools.insert(name.clone(), pool.clone());
         self.save_settings(&settings).map(|()| pool)
     }
@@ -241,9 +270,15 @@ fn read_text(path: &Path) -> Result<Option<String>, SiteError> {
 }
 
 fn file_error(action: &str, path: &Path, error: &io::Error) -> SiteError {
-    SiteError::failed(format!("cannot {action} {}: {error}", path.display()), "check the path, its permissions and the free space")
+    SiteError::failed(
+        format!("cannot {action} {}: {error}", path.display()),
+        "check the path, its permissions and the free space",
+    )
 }
 
 fn invalid_file(path: &Path, reason: impl Display) -> SiteError {
-    SiteError::usage(format!("invalid file {}: {reason}", path.display()), "correct the file, or restore it from Git or from a backup")
+    SiteError::usage(
+        format!("invalid file {}: {reason}", path.display()),
+        "correct the file, or restore it from Git or from a backup",
+    )
 }

@@ -45,8 +45,15 @@ pub(crate) fn write_metrics(out: &mut dyn Write, cluster: &str, results: &FleetR
     let samples = plans.iter().flat_map(|(host, plan)| {
         ResourceState::ALL.map(|state| {
             let resources = plan.resources.iter().filter(|one| ResourceState::of(one) == state);
-            let unlisted = results.unlisted_unchanged.get(host).filter(|_| state == ResourceState::Unchanged);
-            (host, Some(state.name().to_owned()), (resources.count() + unlisted.unwrap_or(&0)) as u64)
+            let unlisted = results
+                .unlisted_unchanged
+                .get(host)
+                .filter(|_| state == ResourceState::Unchanged);
+            (
+                host,
+                Some(state.name().to_owned()),
+                (resources.count() + unlisted.unwrap_or(&0)) as u64,
+            )
         })
     });
     gauge("resources", "Number of declared resources.", samples.collect())?;

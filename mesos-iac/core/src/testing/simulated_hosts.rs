@@ -4,7 +4,10 @@
 
 use crate::model::run::turns::{Health, RoleStatus};
 use crate::plan::{Plan, Planned};
-use crate::pull::format::{Bundle, Digest, Enrolled, Head, HostKeys, Id, ObjectKind, PrivateKey, Progress, PublicKey, Push, Report, Row, StoredRun, names};
+use crate::pull::format::{
+    Bundle, Digest, Enrolled, Head, HostKeys, Id, ObjectKind, PrivateKey, Progress, PublicKey, Push, Report, Row,
+    StoredRun, names,
+};
 use crate::pull::now;
 use crate::pull::reader::Reader;
 use crate::pull::site::{KeyRole, Site};
@@ -50,17 +53,28 @@ impl SimulatedHost {
             system: "simulated".to_owned(),
             ..Report::default()
         };
-        Ok(Self { owner: HostName::new(owner)?, keys: HostKeys { own, pool }, report: Mutex::new(report) })
+        Ok(Self {
+            owner: HostName::new(owner)?,
+            keys: HostKeys { own, pool },
+            report: Mutex::new(report),
+        })
     }
 
     /// Returns the name of the report in the store.
     pub fn report_name(&self) -> String {
-        names::report(self.keys.pool.as_ref().map(|_| &self.owner), self.keys.own.public().report_id())
+        names::report(
+            self.keys.pool.as_ref().map(|_| &self.owner),
+            self.keys.own.public().report_id(),
+        )
     }
 
     /// Returns the plain form of an object, if it is a bundle that a key of the host opens.
     pub fn open_bundle(&self, object: &[u8]) -> Option<Vec<u8>> {
-        self.keys.pool.iter().chain([&self.keys.own]).find_map(|key| key.open(ObjectKind::BUNDLE, object).ok())
+        self.keys
+            .pool
+            .iter()
+            .chain([&self.keys.own])
+            .find_map(|key| key.open(ObjectKind::BUNDLE, object).ok())
     }
 
     fn report(&self) -> MutexGuard<'_, Report> {
@@ -80,12 +94,28 @@ impl SimulatedFleet {
     pub fn enroll(machines: &Path, cluster: &str, login: Option<&str>, hosts: &[String]) -> Result<Self> {
         let site = Site::new(machines, cluster);
         let settings = site.settings()?;
-        let options = StoreOptions { login: login.and_then(Login::parse), patience: Duration::from_secs(30), ..StoreOptions::default() };
+        let options = StoreOptions {
+            login: login.and_then(Login::parse),
+            patience: Duration::from_secs(30),
+            ..StoreOptions::default()
+        };
         let store = OperatorStore::connect(&site.store_address(&settings.addresses), options)?;
         let hosts = in_parallel(hosts, |name| SimulatedHost::new(name, None))?;
-        let line = |host: &SimulatedHost| (host.owner.clone(), Enrolled { key: host.keys.own.public(), arch: host.report().arch.clone() });
+        let line = |host: &SimulatedHost| {
+            (
+                host.owner.clone(),
+                Enrolled {
+                    key: host.keys.own.public(),
+                    arch: host.report().arch.clone(),
+                },
+            )
+        };
         site.update_hosts(|enrolled| enrolled.extend(hosts.iter().map(line)))?;
-        let fleet = Self { reader: Reader::open(site, settings, store)?, hosts, failure: None };
+        let fleet = Self {
+            reader: Reader::open(site, settings, store)?,
+            hosts,
+            failure: None,
+        };
         fleet.tick().map(|()| fleet)
     }
 
@@ -125,23 +155,34 @@ impl SimulatedFleet {
 
     fn tick_host(&self, host: &SimulatedHost, head: &Head, rows: &HashMap<Id, Row>) -> Result<()> {
         let (mut report, bundle_key) = (host.report(), host.keys.pool.as_ref().unwrap_or(&host.keys.own));
-        let (before, ids) = (report.clone(), [&host.keys.own, bundle_key].map(|key| key.public().row_id()));
+        let (before, ids) = (
+            report.clone(),
+            [&host.keys.own, bundle_key].map(|key| key.public().row_id()),
+        );
         report.pause = ids.iter().find_map(|id| head.pauses.get(id)).cloned();
         let mut is_called = report.number == 0;
         if let Some(release) = &head.release {
             let [own, pool] = ids.map(|id| rows.get(&id));
-            is_called |= own.is_some_and(|row| row.is_watched) && (report.seen.release != head.version.release || report.seen.step < release.roll_call);
+            is_called |= own.is_some_and(|row| row.is_watched)
+                && (report.seen.release != head.version.release || report.seen.step < release.roll_call);
             let due = match own {
                 Some(row) => row.is_due(release).then_some(row.bundle),
                 None => report.bundle.or_else(|| pool?.bundle_for_new_member(release)),
             };
             if let Some(digest) = due.filter(|_| due != report.bundle && report.pause.is_none()) {
-                let body = Bundle::open(&self.reader.store.get_object(digest, ObjectKind::BUNDLE)?, bundle_key)?.body()?;
+                let body =
+                    Bundle::open(&self.reader.store.get_object(digest, ObjectKind::BUNDLE)?, bundle_key)?.body()?;
                 let updates = body.extras.turns.iter().flat_map(|updates| &updates.roles);
-                report.roles = updates.map(|update| (update.role.clone(), role_with(Health::Healthy))).collect();
+                report.roles = updates
+                    .map(|update| (update.role.clone(), role_with(Health::Healthy)))
+                    .collect();
                 report.unchanged = body.catalog["entries"].as_array().map_or(0, Vec::len);
-                report.plan = Some(Plan { generation: 1, ..Plan::default() });
-                (report.bundle, report.progress) = (due, self.failure.clone().map_or(Progress::Applied, Progress::Failed));
+                report.plan = Some(Plan {
+                    generation: 1,
+                    ..Plan::default()
+                });
+                (report.bundle, report.progress) =
+                    (due, self.failure.clone().map_or(Progress::Applied, Progress::Failed));
             }
         }
         if is_called || *report != before {
@@ -157,17 +198,29 @@ impl SimulatedFleet {
         let (mut report, mut time) = (host.report(), now());
         match news {
             SimulatedNews::Plan(mut plan) => {
-                report.unchanged = plan.resources.extract_if(.., |resource| resource.planned == Planned::NoChange).count();
+                report.unchanged = plan
+                    .resources
+                    .extract_if(.., |resource| resource.planned == Planned::NoChange)
+                    .count();
                 report.plan = Some(plan);
             }
             SimulatedNews::Failure(reason) => report.progress = Progress::Failed(reason.to_owned()),
-            SimulatedNews::Revert(reason) => (report.progress, report.plan) = (Progress::Reverted(reason.to_owned()), None),
+            SimulatedNews::Revert(reason) => {
+                (report.progress, report.plan) = (Progress::Reverted(reason.to_owned()), None)
+            }
             SimulatedNews::PushBy(author) => {
                 let resources = vec!["file[/simulated]".parse()?];
-                report.progress = Progress::Pushed(Push { id: "simulated".to_owned(), author: author.to_owned(), time, resources });
+                report.progress = Progress::Pushed(Push {
+                    id: "simulated".to_owned(),
+                    author: author.to_owned(),
+                    time,
+                    resources,
+                });
             }
             SimulatedNews::Problem(text) => report.problem = Some(text.to_owned()),
-            SimulatedNews::UnhealthyRole(role) => report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))]),
+            SimulatedNews::UnhealthyRole(role) => {
+                report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))])
+            }
             SimulatedNews::Age(seconds) => time = time.saturating_add_signed(-seconds),
             SimulatedNews::Farewell => report.is_farewell = true,
         }
@@ -193,9 +246,15 @@ impl SimulatedFleet {
             };
             let mut report = host.report();
             report.runs += 1;
-            let run = StoredRun { number: report.runs, machine_name: report.machine_name.clone(), record };
+            let run = StoredRun {
+                number: report.runs,
+                machine_name: report.machine_name.clone(),
+                record,
+            };
             let name = names::run(origin.time / 1000, host.keys.own.public().report_id(), run.number);
-            self.reader.store.put(&name, &host.keys.seal(ObjectKind::RUN, &run, self.reader.keys())?)?;
+            self.reader
+                .store
+                .put(&name, &host.keys.seal(ObjectKind::RUN, &run, self.reader.keys())?)?;
             self.send(host, &mut report, now()).map(|()| name)
         })
     }
@@ -203,7 +262,8 @@ impl SimulatedFleet {
     /// Writes a head that expires in `seconds`.
     pub fn expire_head(&self, seconds: u64) -> Result<()> {
         let key = self.key(KeyRole::Publish, self.reader.keys().publish)?;
-        self.reader.write_head(&self.reader.head()?, &key, |head| head.expires = now() + seconds)?;
+        self.reader
+            .write_head(&self.reader.head()?, &key, |head| head.expires = now() + seconds)?;
         Ok(())
     }
 
@@ -211,15 +271,23 @@ impl SimulatedFleet {
     pub fn sign_head_with_read_key(&self) -> Result<()> {
         let (kind, mut head) = (ObjectKind::HEAD, self.reader.head()?.head);
         head.version.step += 1;
-        let signed = self.key(KeyRole::Read, self.reader.keys().read)?.sign(kind, &kind.encode(&head)?)?;
+        let signed = self
+            .key(KeyRole::Read, self.reader.keys().read)?
+            .sign(kind, &kind.encode(&head)?)?;
         Ok(self.reader.store.put(names::HEAD, &signed)?)
     }
 
     fn key(&self, role: KeyRole, public: PublicKey) -> Result<PrivateKey> {
-        self.reader.site.find_key(role, public)?.ok_or_else(|| format!("missing {role} key").into())
+        self.reader
+            .site
+            .find_key(role, public)?
+            .ok_or_else(|| format!("missing {role} key").into())
     }
 }
 
 fn role_with(health: Health) -> RoleStatus {
-    RoleStatus { health, ..RoleStatus::default() }
+    RoleStatus {
+        health,
+        ..RoleStatus::default()
+    }
 }

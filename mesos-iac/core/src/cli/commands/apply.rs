@@ -80,6 +80,7 @@ pub(in crate::cli) struct RollingArguments {
 pub(in crate::cli) fn apply(
     terminal: OutputSettings<'_>,
     cluster: Cluster,
+    machines: &std::path::Path,
     arguments: &ApplyArguments,
 ) -> Result<ExitCode, CliError> {
     let ApplyArguments {
@@ -106,6 +107,9 @@ pub(in crate::cli) fn apply(
         None => selection::selected_names(&cluster, target.selection.limit.as_deref())?,
     };
     let session = limited_compile::compile_session(cluster, &selected, terminal, true)?;
+    session
+        .find_harm_to_clients(machines, |host| selected.contains(host))?
+        .into_result(())?;
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,

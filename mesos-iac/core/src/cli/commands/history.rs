@@ -115,11 +115,17 @@ pub(in crate::cli) fn show_history(
             let source = StoreSource::open(&arguments.store, from, machines, &cluster, &arguments.target.selection)?;
             read_stored_runs(&source, &filter, &mut timeline)?
         }
-        None => read_histories(terminal, cluster, &arguments.target, &HistoryQuery::Runs(filter), &mut |host, item| {
-            if let HistoryItem::Run(record) = item {
-                timeline.add(host, *record);
-            }
-        })?,
+        None => read_histories(
+            terminal,
+            cluster,
+            &arguments.target,
+            &HistoryQuery::Runs(filter),
+            &mut |host, item| {
+                if let HistoryItem::Run(record) = item {
+                    timeline.add(host, *record);
+                }
+            },
+        )?,
     };
     let mut out = BufWriter::new(std::io::stdout().lock());
     match terminal.format {

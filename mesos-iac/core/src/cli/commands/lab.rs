@@ -158,8 +158,16 @@ enum ImageSource {
 }
 
 fn select_hosts_to_start<'c>(cluster: &'c Cluster, patterns: &[String]) -> Result<Vec<&'c Host>, CliError> {
-    if let Some(pool) = cluster.pools().iter().map(Host::name).find(|pool| patterns.contains(&pool.to_string())) {
-        return Err(CliError::usage(format!("cannot select the pool `{pool}`: this command needs named hosts")).with_hint(format!("start a member with `lab join {pool}`")));
+    if let Some(pool) = cluster
+        .pools()
+        .iter()
+        .map(Host::name)
+        .find(|pool| patterns.contains(&pool.to_string()))
+    {
+        return Err(CliError::usage(format!(
+            "cannot select the pool `{pool}`: this command needs named hosts"
+        ))
+        .with_hint(format!("start a member with `lab join {pool}`")));
     }
     // A cluster that has only pools still needs the network and the store.
     if patterns.is_empty() && cluster.hosts().is_empty() {
@@ -219,7 +227,10 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, hosts: &[&Host], arguments: &BootAr
     lab.allow_downloads(servers, Some(upstream))?;
     lab.create_store_directory()?;
     if !hosts.is_empty() {
-        Environment::print_to_stderr(&format!("starting {}\n", fold_names(hosts.iter().map(|host| host.name()))));
+        Environment::print_to_stderr(&format!(
+            "starting {}\n",
+            fold_names(hosts.iter().map(|host| host.name()))
+        ));
     }
     Ok(lab.up(&specs)?)
 }

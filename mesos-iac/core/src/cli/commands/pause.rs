@@ -47,7 +47,9 @@ pub(in crate::cli) struct ResumeArguments {
 fn parse_length(text: &str) -> Result<HumanDuration, String> {
     match text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
         Some(days) => Ok(HumanDuration(Duration::from_secs(u64::from(days) * DAY))),
-        None => text.parse().map_err(|_| "expected a whole number and a unit (s, m, h or d), such as `4h`".to_owned()),
+        None => text
+            .parse()
+            .map_err(|_| "expected a whole number and a unit (s, m, h or d), such as `4h`".to_owned()),
     }
 }
 
@@ -69,7 +71,9 @@ impl ResumeArguments {
         }
         let message = format!("not enrolled: {}", abridge_names(&others));
         if rows.is_empty() {
-            return Err(CliError::usage(message).with_hint("select hosts that pull; the others change only with `apply`"));
+            return Err(
+                CliError::usage(message).with_hint("select hosts that pull; the others change only with `apply`")
+            );
         }
         if !others.is_empty() {
             Environment::print_to_stderr(&format!("warning: {message}\n"));
@@ -79,34 +83,65 @@ impl ResumeArguments {
 }
 
 /// Runs `pause`.
-pub(in crate::cli) fn pause(terminal: OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: &PauseArguments) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn pause(
+    terminal: OutputSettings<'_>,
+    machines: &Path,
+    cluster: &Cluster,
+    arguments: &PauseArguments,
+) -> Result<ExitCode, CliError> {
     let now = crate::pull::now();
-    let pause = Pause::new(person(terminal.environment), arguments.reason.clone(), arguments.length, now);
-    let pause = pause.map_err(|message| CliError::usage(message).with_hint("use for example `--for 4h --reason 'disk swap'`"))?;
+    let pause = Pause::new(
+        person(terminal.environment),
+        arguments.reason.clone(),
+        arguments.length,
+        now,
+    );
+    let pause = pause
+        .map_err(|message| CliError::usage(message).with_hint("use for example `--for 4h --reason 'disk swap'`"))?;
     let (access, rows) = arguments.target.open(machines, cluster)?;
     let add = |head: &mut Head| head.pauses.extend(rows.iter().map(|(_, id)| (*id, pause.clone())));
     let mut trial = access.reader.head()?.head;
     trial.pauses.retain(|_, pause| pause.until > now);
     add(&mut trial);
     if serde_json::to_vec(&trial.pauses)?.len() > MAX_PAUSE_BYTES {
-        let message = format!("cannot pause {} hosts: their pauses exceed {} KiB", trial.pauses.len(), MAX_PAUSE_BYTES >> 10);
-        return Err(CliError::usage(message).with_hint("select fewer hosts, shorten the reason, or run `mesos-iac-agent pause` on the hosts"));
+        let message = format!(
+            "cannot pause {} hosts: their pauses exceed {} KiB",
+            trial.pauses.len(),
+            MAX_PAUSE_BYTES >> 10
+        );
+        return Err(CliError::usage(message)
+            .with_hint("select fewer hosts, shorten the reason, or run `mesos-iac-agent pause` on the hosts"));
     }
     amend_head(&access.reader, &access.publish_key()?, add)?;
     let hosts: Vec<HostName> = rows.into_iter().map(|(name, _)| name).collect();
-    let text = format!("paused {} from the next tick until {}", abridge_names(&hosts), format_time(pause.until * 1000));
-    print(terminal, &text, &json!({ "event": "paused", "hosts": hosts, "pause": pause }))
+    let text = format!(
+        "paused {} from the next tick until {}",
+        abridge_names(&hosts),
+        format_time(pause.until * 1000)
+    );
+    print(
+        terminal,
+        &text,
+        &json!({ "event": "paused", "hosts": hosts, "pause": pause }),
+    )
 }
 
 /// Runs `resume`.
-pub(in crate::cli) fn resume(terminal: OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: &ResumeArguments) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn resume(
+    terminal: OutputSettings<'_>,
+    machines: &Path,
+    cluster: &Cluster,
+    arguments: &ResumeArguments,
+) -> Result<ExitCode, CliError> {
     let (access, rows) = arguments.open(machines, cluster)?;
     let pauses = access.reader.head()?.head.pauses;
     let (hosts, ids): (Vec<HostName>, Vec<Id>) = rows.into_iter().filter(|(_, id)| pauses.contains_key(id)).unzip();
     let text = if hosts.is_empty() {
         "the store has no pause of these hosts; `mesos-iac-agent resume` ends a pause that was set on a host".to_owned()
     } else {
-        amend_head(&access.reader, &access.publish_key()?, |head| head.pauses.retain(|id, _| !ids.contains(id)))?;
+        amend_head(&access.reader, &access.publish_key()?, |head| {
+            head.pauses.retain(|id, _| !ids.contains(id))
+        })?;
         format!("resumed {} from the next tick", abridge_names(&hosts))
     };
     print(terminal, &text, &json!({ "event": "resumed", "hosts": hosts }))

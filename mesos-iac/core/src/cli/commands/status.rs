@@ -62,25 +62,57 @@ pub(in crate::cli) fn status(session: &Session<'_>, arguments: &StatusArguments)
 }
 
 /// Runs `status --from`, which compares the hosts with the published release.
-pub(in crate::cli) fn status_from_store(terminal: OutputSettings<'_>, cluster: &Cluster, machines: &Path, arguments: &StatusArguments) -> Result<ExitCode, CliError> {
-    let StatusArguments { review, metrics, drift_exitcode, inspect, from, store } = arguments;
+pub(in crate::cli) fn status_from_store(
+    terminal: OutputSettings<'_>,
+    cluster: &Cluster,
+    machines: &Path,
+    arguments: &StatusArguments,
+) -> Result<ExitCode, CliError> {
+    let StatusArguments {
+        review,
+        metrics,
+        drift_exitcode,
+        inspect,
+        from,
+        store,
+    } = arguments;
     let started = Instant::now();
     terminal.format.reject_json_if(review.language != Language::Text)?;
     if let Some(file) = metrics {
         metrics_file::check_writable(file)?;
     }
-    let source = StoreSource::open(store, from.as_deref().unwrap_or_default(), machines, cluster, &inspect.target.selection)?;
+    let source = StoreSource::open(
+        store,
+        from.as_deref().unwrap_or_default(),
+        machines,
+        cluster,
+        &inspect.target.selection,
+    )?;
     let status = PullStatus::read(&source.reader, &source.keys, &source.scope)?;
-    if status.tally.hosts == 0 && let Some(pattern) = &source.scope.members {
-        return Err(CliError::usage(format!("`{pattern}` matches no member")).with_hint("select the pool to list its members"));
+    if status.tally.hosts == 0
+        && let Some(pattern) = &source.scope.members
+    {
+        return Err(
+            CliError::usage(format!("`{pattern}` matches no member")).with_hint("select the pool to list its members")
+        );
     }
     let mut out = BufWriter::new(std::io::stdout().lock());
     let written = match terminal.format {
         Format::Json => status.write_json(&mut out),
-        Format::Human => status.write(&mut out, review.language, terminal.stdout_style(), terminal.verbose, started.elapsed()),
+        Format::Human => status.write(
+            &mut out,
+            review.language,
+            terminal.stdout_style(),
+            terminal.verbose,
+            started.elapsed(),
+        ),
     };
     // A closed pipe must not replace the exit code.
-    let error = written.and_then(|()| out.flush()).err().map(CliError::from).filter(|error| !error.is_broken_pipe());
+    let error = written
+        .and_then(|()| out.flush())
+        .err()
+        .map(CliError::from)
+        .filter(|error| !error.is_broken_pipe());
     if let Some(error) = &error {
         Environment::print_to_stderr(&error.render(terminal.environment.stderr_style()));
     }

@@ -47,7 +47,10 @@ impl ObjectKind {
     }
 
     pub(crate) fn error(self, reason: impl ToString) -> FormatError {
-        FormatError { object: self.name, reason: reason.to_string() }
+        FormatError {
+            object: self.name,
+            reason: reason.to_string(),
+        }
     }
 
     pub(crate) fn check_size(self, bytes: usize) -> Result<(), FormatError> {

@@ -19,11 +19,22 @@ const POOL: u8 = 13;
 
 /// Returns a list whose root key has the seed `number`.
 fn key_list(number: u8) -> KeyList {
-    KeyList { format: FORMAT, cluster: "shop".into(), number: number.into(), root: key(number).public(), publish: key(PUBLISH).public(), read: key(READ).public() }
+    KeyList {
+        format: FORMAT,
+        cluster: "shop".into(),
+        number: number.into(),
+        root: key(number).public(),
+        publish: key(PUBLISH).public(),
+        read: key(READ).public(),
+    }
 }
 
 fn head() -> Value {
-    let origin = RunOrigin { time: 1, id: "a".into(), ..RunOrigin::new("publish", "ci".into()) };
+    let origin = RunOrigin {
+        time: 1,
+        id: "a".into(),
+        ..RunOrigin::new("publish", "ci".into())
+    };
     json!({
         "format": FORMAT, "cluster": "shop", "written": 1, "expires": 2,
         "version": { "keys": 1, "release": 2, "step": 3 },
@@ -40,7 +51,10 @@ fn sign_head(json: &[u8]) -> Vec<u8> {
 }
 
 fn plain_bundle() -> Vec<u8> {
-    let agent = StoredAgent { digest: Digest::of(b"a"), object: Digest::of(b"o") };
+    let agent = StoredAgent {
+        digest: Digest::of(b"a"),
+        object: Digest::of(b"o"),
+    };
     let header = json!({ "format": FORMAT, "cluster": "shop", "host": "web-1", "agents": { "x86_64": agent } });
     let body = json!({
         "hello": {
@@ -62,12 +76,23 @@ fn open_bundle(sealed: &[u8]) -> Result<BundleBody, FormatError> {
 }
 
 fn sealed_report(pool: Option<u8>) -> Vec<u8> {
-    let report = Report { problem: Some("canary".into()), ..Report::default() };
-    HostKeys { own: key(HOST), pool: pool.map(key) }.seal(ObjectKind::REPORT, &report, &key_list(1)).unwrap()
+    let report = Report {
+        problem: Some("canary".into()),
+        ..Report::default()
+    };
+    HostKeys {
+        own: key(HOST),
+        pool: pool.map(key),
+    }
+    .seal(ObjectKind::REPORT, &report, &key_list(1))
+    .unwrap()
 }
 
 fn member(pool: u8, own: u8) -> Sender {
-    Sender::Member { pool: key(pool).public(), report_id: key(own).public().report_id() }
+    Sender::Member {
+        pool: key(pool).public(),
+        report_id: key(own).public().report_id(),
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -81,11 +106,22 @@ enum Damage {
 
 impl Damage {
     fn any() -> impl Strategy<Value = Self> {
-        let values = &["18446744073709551615", "-1", "1e999", "[[]]", "\"é\"", "\"99999999999999999d\"", " 0", " []", " null"][..];
+        let values = &[
+            "18446744073709551615",
+            "-1",
+            "1e999",
+            "[[]]",
+            "\"é\"",
+            "\"99999999999999999d\"",
+            " 0",
+            " []",
+            " null",
+        ][..];
         prop_oneof![
             (any::<Position>(), 0..8_u8).prop_map(|(at, bit)| Self::Flip(at, bit)),
             any::<Position>().prop_map(Self::Cut),
-            (any::<Position>(), prop::collection::vec(any::<u8>(), 1..9)).prop_map(|(at, bytes)| Self::Insert(at, bytes)),
+            (any::<Position>(), prop::collection::vec(any::<u8>(), 1..9))
+                .prop_map(|(at, bytes)| Self::Insert(at, bytes)),
             (any::<Position>(), prop::sample::select(values)).prop_map(|(at, value)| Self::Replace(at, value)),
         ]
     }
@@ -191,7 +227,11 @@ fn head_may_gain_fields_but_must_match_its_key_list() {
     assert!(!accepts("cluster", json!("other")) && !accepts("format", json!(FORMAT + 1)));
     let json = head().to_string().into_bytes();
     assert!(key_list(2).verify_head(&sign_head(&json)).is_err());
-    for (seed, kind) in [(READ, ObjectKind::HEAD), (1, ObjectKind::HEAD), (PUBLISH, ObjectKind::REPORT)] {
+    for (seed, kind) in [
+        (READ, ObjectKind::HEAD),
+        (1, ObjectKind::HEAD),
+        (PUBLISH, ObjectKind::REPORT),
+    ] {
         assert!(key_list(1).verify_head(&key(seed).sign(kind, &json).unwrap()).is_err());
     }
 }
@@ -209,7 +249,11 @@ fn next_key_list_needs_both_root_keys_and_the_next_number() {
 fn only_the_recipient_opens_a_bundle() {
     let sealed = seal_bundle(&plain_bundle());
     assert_eq!(open_bundle(&sealed).unwrap().catalog, "canary");
-    assert!([1, PUBLISH, READ, POOL].iter().all(|seed| Bundle::open(&sealed, &key(*seed)).is_err()));
+    assert!(
+        [1, PUBLISH, READ, POOL]
+            .iter()
+            .all(|seed| Bundle::open(&sealed, &key(*seed)).is_err())
+    );
     assert!(key(HOST).open(ObjectKind::REPORT, &sealed).is_err());
 }
 
@@ -228,12 +272,27 @@ fn report_counts_only_for_its_host_pool_and_cluster() {
 
 #[test]
 fn size_limits_hold_beneath_signatures_and_seals() {
-    for kind in [ObjectKind::HEAD, ObjectKind::KEY_LIST, ObjectKind::INDEX, ObjectKind::SHARD, ObjectKind::BUNDLE, ObjectKind::REPORT, ObjectKind::RUN] {
+    for kind in [
+        ObjectKind::HEAD,
+        ObjectKind::KEY_LIST,
+        ObjectKind::INDEX,
+        ObjectKind::SHARD,
+        ObjectKind::BUNDLE,
+        ObjectKind::REPORT,
+        ObjectKind::RUN,
+    ] {
         let (own, unlimited) = (key(HOST), ObjectKind::new(kind.name, usize::MAX));
         let large = vec![b' '; kind.max_bytes + 1];
         let bomb = own.public().seal(unlimited, &large).unwrap();
         assert!(bomb.len() < kind.max_bytes / 50);
-        for error in [own.open(kind, &bomb).err(), own.open(kind, &large).err(), own.sign(kind, &large).err(), own.public().seal(kind, &large).err(), own.public().verify(kind, &large).err(), kind.decode::<Value>(&large).err()] {
+        for error in [
+            own.open(kind, &bomb).err(),
+            own.open(kind, &large).err(),
+            own.sign(kind, &large).err(),
+            own.public().seal(kind, &large).err(),
+            own.public().verify(kind, &large).err(),
+            kind.decode::<Value>(&large).err(),
+        ] {
             assert!(error.unwrap().to_string().contains("exceed"), "{}", kind.name);
         }
     }

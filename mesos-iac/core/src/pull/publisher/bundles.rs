@@ -7,10 +7,15 @@ use crate::agent::blobs::{extract_large_texts, may_have_large_text};
 use crate::agent::{Hello, PROTOCOL, SecretValue, kinds_digest};
 use crate::coordinator::Participant;
 use crate::fleet::AgentProgram;
-use crate::mirror::{Mirror, MirrorPackages, directory::{DirectoryError, verify}};
+use crate::mirror::{
+    Mirror, MirrorPackages,
+    directory::{DirectoryError, verify},
+};
 use crate::model::run::updates::HostUpdates;
 use crate::model::{Catalog, Entry, registry};
-use crate::pull::format::{Bundle, BundleBody, BundleHeader, Digest, FORMAT, FormatError, ObjectKind, StoredAgent, StoredText};
+use crate::pull::format::{
+    Bundle, BundleBody, BundleHeader, Digest, FORMAT, FormatError, ObjectKind, StoredAgent, StoredText,
+};
 use crate::pull::store::{OperatorStore, StoreError, in_parallel};
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +34,13 @@ fn pack_agent(program: &AgentProgram) -> Result<(StoredAgent, Arc<[u8]>), StoreE
     let compressed = program.compressed().map_err(StoreError::Other)?;
     ObjectKind::AGENT.check_size(compressed.len())?;
     let digest = program.digest().parse::<Digest>().map_err(StoreError::Other)?;
-    Ok((StoredAgent { digest, object: Digest::of(&compressed) }, compressed))
+    Ok((
+        StoredAgent {
+            digest,
+            object: Digest::of(&compressed),
+        },
+        compressed,
+    ))
 }
 
 /// The objects that the new bundles share.
@@ -48,9 +59,16 @@ pub(super) struct Attachments {
 impl Attachments {
     /// Stores agents and packages. This comes just before the head, so that `store clean` cannot take an old copy.
     pub(super) fn store(&self, store: &OperatorStore, definition: &Definition<'_>) -> Result<(), StoreError> {
-        let files: Vec<_> = self.files.iter().filter(|(digest, _)| self.packages.contains(*digest)).collect();
+        let files: Vec<_> = self
+            .files
+            .iter()
+            .filter(|(digest, _)| self.packages.contains(*digest))
+            .collect();
         in_parallel(&files, |(digest, path)| store.ensure_file(**digest, path))?;
-        let mut agents = definition.agents.iter().filter(|agent| self.agents.contains_key(&agent.elf().arch.0));
+        let mut agents = definition
+            .agents
+            .iter()
+            .filter(|agent| self.agents.contains_key(&agent.elf().arch.0));
         agents.try_for_each(|agent| store_agent(store, agent).map(drop))
     }
 
@@ -74,12 +92,28 @@ impl Attachments {
 
     fn add_packages(&mut self, catalog: &Catalog) -> Result<BTreeSet<Digest>, DirectoryError> {
         let mut digests = BTreeSet::new();
-        for (_, packages) in catalog.all::<MirrorPackages>().filter(|(_, packages)| !packages.files.is_empty()) {
-            digests.extend(packages.files.values().filter_map(|digest| digest.to_string().parse::<Digest>().ok()));
-            if let Some((mirror, _)) = &packages.origin && !self.mirrors.contains(mirror) {
+        for (_, packages) in catalog
+            .all::<MirrorPackages>()
+            .filter(|(_, packages)| !packages.files.is_empty())
+        {
+            digests.extend(
+                packages
+                    .files
+                    .values()
+                    .filter_map(|digest| digest.to_string().parse::<Digest>().ok()),
+            );
+            if let Some((mirror, _)) = &packages.origin
+                && !self.mirrors.contains(mirror)
+            {
                 verify(&mirror.directory, &mirror.lock)?;
                 for package in &mirror.lock.packages {
-                    self.files.extend(package.sha256.to_string().parse::<Digest>().map(|digest| (digest, mirror.directory.join(&package.file))));
+                    self.files.extend(
+                        package
+                            .sha256
+                            .to_string()
+                            .parse::<Digest>()
+                            .map(|digest| (digest, mirror.directory.join(&package.file))),
+                    );
                 }
                 self.mirrors.push(mirror.clone());
             }
@@ -91,28 +125,64 @@ impl Attachments {
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Makes the bundles of the drafts with these sorted indices. A plan only checks that they can be made.
-    pub(super) fn seal_bundles(&mut self, definition: &Definition<'_>, indices: &[usize], tables: &mut Tables) -> Result<(BTreeMap<usize, StoredBundle>, Attachments), F::Error> {
-        let kinds = registry::kinds().iter().map(|(kind, version)| ((*kind).to_owned(), *version)).collect();
-        let (mut bundles, mut shared) = (BTreeMap::new(), Attachments { kinds, ..Attachments::default() });
+    pub(super) fn seal_bundles(
+        &mut self,
+        definition: &Definition<'_>,
+        indices: &[usize],
+        tables: &mut Tables,
+    ) -> Result<(BTreeMap<usize, StoredBundle>, Attachments), F::Error> {
+        let kinds = registry::kinds()
+            .iter()
+            .map(|(kind, version)| ((*kind).to_owned(), *version))
+            .collect();
+        let (mut bundles, mut shared) = (
+            BTreeMap::new(),
+            Attachments {
+                kinds,
+                ..Attachments::default()
+            },
+        );
         let (reader, is_plan, mut seconds) = (self.reader, self.request.is_plan, 0.0);
-        let put = |object: &[u8]| if is_plan { Ok(Digest::of(object)) } else { reader.store.put_object(object) };
+        let put = |object: &[u8]| {
+            if is_plan {
+                Ok(Digest::of(object))
+            } else {
+                reader.store.put_object(object)
+            }
+        };
         for chunk in indices.chunks(HOSTS_IN_CHUNK) {
-            let compiled = timed(&mut self.summary.cpu.compile, || definition.compiler.compile(&chunk.iter().copied().collect()))?;
+            let compiled = timed(&mut self.summary.cpu.compile, || {
+                definition.compiler.compile(&chunk.iter().copied().collect())
+            })?;
             timed(&mut seconds, || -> Result<(), F::Error> {
                 let mut encoded = Vec::new();
                 for (&index, host) in chunk.iter().zip(compiled.hosts_and_pools()) {
-                    let (draft, host) = (&definition.drafts[index], Participant::pulling(&host.catalog, compiled.updates_of(host.name())));
+                    let (draft, host) = (
+                        &definition.drafts[index],
+                        Participant::pulling(&host.catalog, compiled.updates_of(host.name())),
+                    );
                     let Some(key) = draft.key else { continue };
                     let (plain, objects) = self.encode_bundle(definition, draft, &host, &mut shared)?;
-                    let set = mark(Digest::of(&objects.iter().flat_map(|digest| digest.0).collect::<Vec<u8>>()));
+                    let set = mark(Digest::of(
+                        &objects.iter().flat_map(|digest| digest.0).collect::<Vec<u8>>(),
+                    ));
                     tables.objects.insert(set, objects);
                     encoded.push((index, key, plain, set));
                 }
                 in_parallel(&shared.unstored, |object| put(object))?;
                 shared.unstored.clear();
-                bundles.extend(in_parallel(&encoded, |(index, key, plain, objects)| -> Result<_, StoreError> {
-                    Ok((*index, StoredBundle { digest: put(&key.seal(ObjectKind::BUNDLE, plain)?)?, objects: *objects }))
-                })?);
+                bundles.extend(in_parallel(
+                    &encoded,
+                    |(index, key, plain, objects)| -> Result<_, StoreError> {
+                        Ok((
+                            *index,
+                            StoredBundle {
+                                digest: put(&key.seal(ObjectKind::BUNDLE, plain)?)?,
+                                objects: *objects,
+                            },
+                        ))
+                    },
+                )?);
                 Ok(())
             })?;
         }
@@ -122,22 +192,59 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Returns the plain bundle, and the objects that it names.
-    fn encode_bundle(&mut self, definition: &Definition<'_>, draft: &Draft, host: &Participant<'_>, shared: &mut Attachments) -> Result<(Vec<u8>, BTreeSet<Digest>), F::Error> {
+    fn encode_bundle(
+        &mut self,
+        definition: &Definition<'_>,
+        draft: &Draft,
+        host: &Participant<'_>,
+        shared: &mut Attachments,
+    ) -> Result<(Vec<u8>, BTreeSet<Digest>), F::Error> {
         let catalog = &*host.catalog;
-        let too_large = |error: FormatError| Refusal::new(format!("{}: {error}", draft.name), "put large files into a package, or let the host download them");
+        let too_large = |error: FormatError| {
+            Refusal::new(
+                format!("{}: {error}", draft.name),
+                "put large files into a package, or let the host download them",
+            )
+        };
         let auxiliary = || host.extras.turns.iter().flat_map(HostUpdates::auxiliary_entries);
         if !draft.secrets.is_empty() {
             // This reads nothing, but checks that each secret fits its place.
-            let users = draft.secrets.iter().filter_map(|(position, _)| catalog.entries.get(*position));
+            let users = draft
+                .secrets
+                .iter()
+                .filter_map(|(position, _)| catalog.entries.get(*position));
             let users = excerpt(catalog, users.chain(auxiliary()).cloned().collect());
             self.frontend.load_secrets(&[&users])?;
         }
         let sources: BTreeSet<_> = draft.secrets.iter().flat_map(|(_, sources)| sources.iter()).collect();
-        let secrets = sources.into_iter().filter_map(|source| Some(SecretValue { source: source.clone(), base64: BASE64.encode(definition.secrets.get(source)?.expose()) }));
-        let kinds: BTreeSet<&str> = catalog.entries.iter().chain(auxiliary()).map(|entry| entry.id.kind.as_str()).collect();
-        let kinds: BTreeMap<String, u32> = kinds.into_iter().map(|kind| (kind.to_owned(), shared.kinds.get(kind).copied().unwrap_or(0))).collect();
-        let agents: Result<BTreeMap<_, _>, StoreError> = draft.agents(&definition.agents).into_iter().map(|agent| shared.add_agent(agent)).collect();
-        let header = BundleHeader { format: FORMAT, cluster: catalog.cluster.clone(), host: draft.name.clone(), agents: agents?, login: self.host_login.clone() };
+        let secrets = sources.into_iter().filter_map(|source| {
+            Some(SecretValue {
+                source: source.clone(),
+                base64: BASE64.encode(definition.secrets.get(source)?.expose()),
+            })
+        });
+        let kinds: BTreeSet<&str> = catalog
+            .entries
+            .iter()
+            .chain(auxiliary())
+            .map(|entry| entry.id.kind.as_str())
+            .collect();
+        let kinds: BTreeMap<String, u32> = kinds
+            .into_iter()
+            .map(|kind| (kind.to_owned(), shared.kinds.get(kind).copied().unwrap_or(0)))
+            .collect();
+        let agents: Result<BTreeMap<_, _>, StoreError> = draft
+            .agents(&definition.agents)
+            .into_iter()
+            .map(|agent| shared.add_agent(agent))
+            .collect();
+        let header = BundleHeader {
+            format: FORMAT,
+            cluster: catalog.cluster.clone(),
+            host: draft.name.clone(),
+            agents: agents?,
+            login: self.host_login.clone(),
+        };
         let body = BundleBody {
             hello: Hello {
                 protocol: PROTOCOL,
@@ -148,25 +255,60 @@ impl<F: Frontend> Publisher<'_, F> {
             },
             secrets: secrets.collect(),
             extras: host.extras.clone(),
-            values: draft.imports.iter().filter_map(|id| Some((id.clone(), definition.values.get(id)?.clone()))).collect(),
+            values: draft
+                .imports
+                .iter()
+                .filter_map(|id| Some((id.clone(), definition.values.get(id)?.clone())))
+                .collect(),
             controlled_roles: draft.controlled.iter().map(|(role, ..)| role.clone()).collect(),
             texts: Vec::new(),
             packages: shared.add_packages(catalog)?,
             catalog,
         };
-        let mut objects: BTreeSet<Digest> = header.agents.values().map(|agent| agent.object).chain(body.packages.iter().copied()).collect();
+        let mut objects: BTreeSet<Digest> = header
+            .agents
+            .values()
+            .map(|agent| agent.object)
+            .chain(body.packages.iter().copied())
+            .collect();
         let plain = match Bundle::encode(&header, &body) {
             Ok(plain) if !may_have_large_text(&plain) => plain,
             _ => {
-                let BundleBody { hello, secrets, extras, values, controlled_roles, mut texts, packages, catalog } = body;
+                let BundleBody {
+                    hello,
+                    secrets,
+                    extras,
+                    values,
+                    controlled_roles,
+                    mut texts,
+                    packages,
+                    catalog,
+                } = body;
                 let (mut catalog, mut large) = (serde_json::to_value(catalog)?, BTreeMap::new());
                 extract_large_texts(&mut catalog, &mut large);
                 for (digest, text) in large {
                     self.summary.plain_bytes += text.len() as u64;
-                    texts.push(shared.add_text(digest, &text, self.publish_key.derive("texts")).map_err(too_large)?);
+                    texts.push(
+                        shared
+                            .add_text(digest, &text, self.publish_key.derive("texts"))
+                            .map_err(too_large)?,
+                    );
                 }
                 objects.extend(texts.iter().map(|text| text.object));
-                Bundle::encode(&header, &BundleBody { hello, secrets, extras, values, controlled_roles, texts, packages, catalog }).map_err(too_large)?
+                Bundle::encode(
+                    &header,
+                    &BundleBody {
+                        hello,
+                        secrets,
+                        extras,
+                        values,
+                        controlled_roles,
+                        texts,
+                        packages,
+                        catalog,
+                    },
+                )
+                .map_err(too_large)?
             }
         };
         self.summary.plain_bytes += plain.len() as u64;
@@ -176,5 +318,11 @@ impl<F: Frontend> Publisher<'_, F> {
 
 /// Returns a catalog of the same host with only these entries.
 pub(super) fn excerpt(catalog: &Catalog, entries: Vec<Entry>) -> Catalog {
-    Catalog { format: catalog.format, cluster: catalog.cluster.clone(), host: catalog.host.clone(), declared: catalog.declared.clone(), entries }
+    Catalog {
+        format: catalog.format,
+        cluster: catalog.cluster.clone(),
+        host: catalog.host.clone(),
+        declared: catalog.declared.clone(),
+        entries,
+    }
 }

@@ -41,7 +41,9 @@ pub(super) struct Draft {
 impl Draft {
     /// Returns the agents of the bundle. A pool without a declared architecture gets all.
     pub(super) fn agents<'a>(&self, all: &'a AgentPrograms) -> Vec<&'a AgentProgram> {
-        all.iter().filter(|agent| self.arch.as_ref().is_none_or(|arch| *arch == agent.elf().arch)).collect()
+        all.iter()
+            .filter(|agent| self.arch.as_ref().is_none_or(|arch| *arch == agent.elf().arch))
+            .collect()
     }
 }
 
@@ -61,8 +63,13 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn read_definition<'c>(&mut self, cluster: &'c Cluster) -> Result<Definition<'c>, F::Error> {
         let (mut enrolled, pools) = (self.reader.site.hosts()?, &self.reader.settings.pools);
         let times = &mut self.summary.cpu;
-        let compiler = timed(&mut times.compile, || ChunkCompiler::new(cluster, |name| enrolled.contains_key(name)))?;
-        let mut digester = Digester { key: self.publish_key.derive("digests").0, ..Digester::default() };
+        let compiler = timed(&mut times.compile, || {
+            ChunkCompiler::new(cluster, |name| enrolled.contains_key(name))
+        })?;
+        let mut digester = Digester {
+            key: self.publish_key.derive("digests").0,
+            ..Digester::default()
+        };
         let (mut drafts, mut groups, mut digesting) = (Vec::<Draft>::new(), GroupCollector::default(), 0.0);
         let findings = timed(&mut times.compile, || {
             check_in_chunks::<F::Error>(&compiler, CHUNK_HOSTS, |host, updates| {
@@ -75,9 +82,21 @@ impl<F: Frontend> Publisher<'_, F> {
                 let controlled = compiler.controlled_roles(name, updates);
                 let roles = updates.map(|updates| updates.roles.as_slice()).unwrap_or_default();
                 let membership = groups.add(catalog, roles, |role| controlled.contains_key(role));
-                let mut draft = Draft { name: name.clone(), key, pool_limit, membership, fingerprint: Fingerprint::default(), controlled: Vec::new(), imports: catalog.imported_values(), secrets: Vec::new(), arch };
+                let mut draft = Draft {
+                    name: name.clone(),
+                    key,
+                    pool_limit,
+                    membership,
+                    fingerprint: Fingerprint::default(),
+                    controlled: Vec::new(),
+                    imports: catalog.imported_values(),
+                    secrets: Vec::new(),
+                    arch,
+                };
                 if key.is_some() {
-                    timed(&mut digesting, || digester.add_catalog(&mut draft, &Participant::pulling(catalog, updates), &controlled))?;
+                    timed(&mut digesting, || {
+                        digester.add_catalog(&mut draft, &Participant::pulling(catalog, updates), &controlled)
+                    })?;
                 }
                 drafts.push(draft);
                 Ok(())
@@ -87,27 +106,60 @@ impl<F: Frontend> Publisher<'_, F> {
         times.compare += digesting;
         self.frontend.check_lints(findings)?;
         self.check_enrollment(&drafts, enrolled.into_keys().collect())?;
-        let agents = self.frontend.select_agents(&digester.kinds.iter().map(String::as_str).collect())?;
+        let agents = self
+            .frontend
+            .select_agents(&digester.kinds.iter().map(String::as_str).collect())?;
         for draft in drafts.iter_mut().filter(|draft| draft.key.is_some()) {
             draft.membership.groups.extend(groups.servers.get(&draft.name));
-            agents.choose(draft.arch.as_ref()).map_err(|error| Refusal::new(format!("{}: {error}", draft.name), error.hint()))?;
+            agents
+                .choose(draft.arch.as_ref())
+                .map_err(|error| Refusal::new(format!("{}: {error}", draft.name), error.hint()))?;
         }
-        let secrets = self.frontend.load_secrets(&digester.first_users.iter().collect::<Vec<_>>())?.clone();
+        let secrets = self
+            .frontend
+            .load_secrets(&digester.first_users.iter().collect::<Vec<_>>())?
+            .clone();
         let indices = drafts.iter().map(|draft| draft.name.clone()).zip(0..).collect();
-        let mut definition = Definition { compiler, drafts, indices, groups: groups.finish(), names: BTreeMap::new(), secrets, values: BTreeMap::new(), agents };
+        let mut definition = Definition {
+            compiler,
+            drafts,
+            indices,
+            groups: groups.finish(),
+            names: BTreeMap::new(),
+            secrets,
+            values: BTreeMap::new(),
+            agents,
+        };
         definition.values = self.read_values(&definition)?;
-        timed(&mut self.summary.cpu.compare, || digester.finish(&mut definition, &self.host_login))?;
+        timed(&mut self.summary.cpu.compare, || {
+            digester.finish(&mut definition, &self.host_login)
+        })?;
         Ok(definition)
     }
 
     fn check_enrollment(&mut self, drafts: &[Draft], undefined: Vec<HostName>) -> Result<(), Refusal> {
         if drafts.iter().all(|draft| draft.key.is_none()) {
-            return Err(Refusal::new("cannot publish: no host or pool of the definition is enrolled", "run `enroll`, or `enroll --pool NAME -o FILE`"));
+            return Err(Refusal::new(
+                "cannot publish: no host or pool of the definition is enrolled",
+                "run `enroll`, or `enroll --pool NAME -o FILE`",
+            ));
         }
-        let pools: Vec<HostName> = drafts.iter().filter(|draft| draft.pool_limit.is_some() && draft.key.is_none()).map(|draft| draft.name.clone()).collect();
-        for (names, text) in [(undefined, "enrolled hosts outside the definition keep their last bundle"), (pools, "pools get no bundle before `enroll --pool`")] {
+        let pools: Vec<HostName> = drafts
+            .iter()
+            .filter(|draft| draft.pool_limit.is_some() && draft.key.is_none())
+            .map(|draft| draft.name.clone())
+            .collect();
+        for (names, text) in [
+            (
+                undefined,
+                "enrolled hosts outside the definition keep their last bundle",
+            ),
+            (pools, "pools get no bundle before `enroll --pool`"),
+        ] {
             if !names.is_empty() {
-                self.frontend.notify(Event::Warning { message: format!("{text}: {}", abridge_names(&names)) });
+                self.frontend.notify(Event::Warning {
+                    message: format!("{text}: {}", abridge_names(&names)),
+                });
             }
         }
         Ok(())
@@ -137,7 +189,12 @@ impl Digester {
         draft.fingerprint.parts.push((id, content));
     }
 
-    fn add_catalog(&mut self, draft: &mut Draft, host: &Participant<'_>, controlled: &BTreeMap<String, ControllerNeed>) -> serde_json::Result<()> {
+    fn add_catalog(
+        &mut self,
+        draft: &mut Draft,
+        host: &Participant<'_>,
+        controlled: &BTreeMap<String, ControllerNeed>,
+    ) -> serde_json::Result<()> {
         let (catalog, updates) = (&*host.catalog, host.extras.turns.as_ref());
         for entry in &catalog.entries {
             let content = self.digest_entry(draft, catalog, entry)?;
@@ -151,12 +208,23 @@ impl Digester {
         self.add_part(draft, "rules of rolling updates", self.digest(&rules)?);
         self.add_part(draft, "declared facts", self.digest(&catalog.declared)?);
         for update in updates.into_iter().flat_map(|updates| &updates.roles) {
-            let Some(need) = controlled.get(&update.role) else { continue };
+            let Some(need) = controlled.get(&update.role) else {
+                continue;
+            };
             // `resources` lacks the triggers that belong to another rolling role.
-            let own = catalog.entries.iter().filter(|entry| update.resources.contains(&entry.id));
-            let ids: BTreeSet<_> = own.flat_map(|entry| &entry.refresh_on).map(|trigger| &trigger.on).chain(&update.resources).collect();
+            let own = catalog
+                .entries
+                .iter()
+                .filter(|entry| update.resources.contains(&entry.id));
+            let ids: BTreeSet<_> = own
+                .flat_map(|entry| &entry.refresh_on)
+                .map(|trigger| &trigger.on)
+                .chain(&update.resources)
+                .collect();
             let positions = (0..catalog.entries.len()).filter(|position| ids.contains(&catalog.entries[*position].id));
-            draft.controlled.push((update.role.clone(), need.clone(), positions.collect()));
+            draft
+                .controlled
+                .push((update.role.clone(), need.clone(), positions.collect()));
         }
         Ok(())
     }
@@ -176,7 +244,16 @@ impl Digester {
                 if self.cache.len() == MAX_CACHED {
                     self.cache.clear();
                 }
-                let found = (self.digest(&(&entry.id, entry.digest()?, &entry.after, &entry.refresh_on, &entry.retry))?, Rc::new(sources));
+                let found = (
+                    self.digest(&(
+                        &entry.id,
+                        entry.digest()?,
+                        &entry.after,
+                        &entry.refresh_on,
+                        &entry.retry,
+                    ))?,
+                    Rc::new(sources),
+                );
                 self.cache.insert(quick, found.clone());
                 found
             }
@@ -191,19 +268,44 @@ impl Digester {
     fn finish(mut self, definition: &mut Definition<'_>, login: &impl Serialize) -> serde_json::Result<()> {
         for draft in definition.drafts.iter_mut().filter(|draft| draft.key.is_some()) {
             for (position, sources) in &draft.secrets {
-                let values: Vec<_> = sources.iter().map(|source| definition.secrets.get(source).map(SecretText::expose).map(Digest::of)).collect();
+                let values: Vec<_> = sources
+                    .iter()
+                    .map(|source| definition.secrets.get(source).map(SecretText::expose).map(Digest::of))
+                    .collect();
                 let (_, content) = &mut draft.fingerprint.parts[*position];
                 *content = self.digest(&(*content, values))?;
             }
-            let values = self.digest(&draft.imports.iter().map(|id| definition.values.get(id)).collect::<Vec<_>>())?;
-            let agents = self.digest(&draft.agents(&definition.agents).into_iter().map(AgentProgram::digest).collect::<Vec<_>>())?;
-            for (name, content) in [("values of other hosts", values), ("mesos-iac agent", agents), ("key or login", self.digest(&(draft.key, login))?)] {
+            let values = self.digest(
+                &draft
+                    .imports
+                    .iter()
+                    .map(|id| definition.values.get(id))
+                    .collect::<Vec<_>>(),
+            )?;
+            let agents = self.digest(
+                &draft
+                    .agents(&definition.agents)
+                    .into_iter()
+                    .map(AgentProgram::digest)
+                    .collect::<Vec<_>>(),
+            )?;
+            for (name, content) in [
+                ("values of other hosts", values),
+                ("mesos-iac agent", agents),
+                ("key or login", self.digest(&(draft.key, login))?),
+            ] {
                 self.add_part(draft, name, content);
             }
             for (role, _, positions) in &draft.controlled {
-                let parts: BTreeSet<_> = positions.iter().map(|position| draft.fingerprint.parts[*position]).collect();
+                let parts: BTreeSet<_> = positions
+                    .iter()
+                    .map(|position| draft.fingerprint.parts[*position])
+                    .collect();
                 // A new key may belong to a new machine, which lacks the role.
-                draft.fingerprint.controlled.insert(role.clone(), self.digest(&(parts, values, draft.key))?);
+                draft
+                    .fingerprint
+                    .controlled
+                    .insert(role.clone(), self.digest(&(parts, values, draft.key))?);
             }
             draft.fingerprint.parts.shrink_to_fit();
         }

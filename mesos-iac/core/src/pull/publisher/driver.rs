@@ -73,7 +73,11 @@ pub(super) fn note_pauses(head: &Head, manifest: &Manifest, rollout: &mut Rollou
     let now = crate::pull::now();
     let is_paused = |id: Id| head.pauses.get(&id).is_some_and(|pause| pause.until > now);
     for (node, target) in rollout.nodes.iter_mut().zip(&manifest.targets) {
-        node.has_pause = !head.pauses.is_empty() && manifest.records.get(target.owner()).is_some_and(|record| is_paused(record.id));
+        node.has_pause = !head.pauses.is_empty()
+            && manifest
+                .records
+                .get(target.owner())
+                .is_some_and(|record| is_paused(record.id));
     }
 }
 
@@ -93,7 +97,13 @@ impl Manifest {
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Replaces the release of `current`, and returns it as written. A pause or a renewal in between is no conflict.
-    pub(super) fn write_release(&self, current: &mut CurrentHead, number: u64, mut release: Release, calls_roll: bool) -> Result<Release, SiteError> {
+    pub(super) fn write_release(
+        &self,
+        current: &mut CurrentHead,
+        number: u64,
+        mut release: Release,
+        calls_roll: bool,
+    ) -> Result<Release, SiteError> {
         for _ in 0..MAX_CONFLICTS {
             let written = self.reader.write_head(current, &self.publish_key, |head| {
                 if calls_roll {
@@ -134,22 +144,39 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Continues a rollout. Its earlier publisher, if it still runs, sees the new head and ends.
-    pub(super) fn take_over(&mut self, definition: &Definition<'_>, mut stored: Stored, mut rollout: Rollout) -> Result<(), F::Error> {
+    pub(super) fn take_over(
+        &mut self,
+        definition: &Definition<'_>,
+        mut stored: Stored,
+        mut rollout: Rollout,
+    ) -> Result<(), F::Error> {
         self.save(&mut stored, &rollout, true)?;
         rollout.note_roll_call(stored.current.head.version);
         self.roll_out(definition, stored, rollout)
     }
 
-    pub(super) fn roll_out(&mut self, definition: &Definition<'_>, mut stored: Stored, mut rollout: Rollout) -> Result<(), F::Error> {
-        self.frontend.notify(Event::RollCall { hosts: rollout.select(Node::is_watched).len(), timeout: HumanDuration(rollout.roll_call_timeout()) });
-        let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4).clamp(Duration::from_millis(100), Duration::from_secs(15));
+    pub(super) fn roll_out(
+        &mut self,
+        definition: &Definition<'_>,
+        mut stored: Stored,
+        mut rollout: Rollout,
+    ) -> Result<(), F::Error> {
+        self.frontend.notify(Event::RollCall {
+            hosts: rollout.select(Node::is_watched).len(),
+            timeout: HumanDuration(rollout.roll_call_timeout()),
+        });
+        let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4)
+            .clamp(Duration::from_millis(100), Duration::from_secs(15));
         let mut next_notice = NOTICE_INTERVAL;
         loop {
             match rollout.step() {
                 Step::Wait(reason, hosts) => {
                     if rollout.clock >= next_notice {
                         next_notice = rollout.clock + NOTICE_INTERVAL;
-                        self.frontend.notify(Event::Waiting { reason, hosts: rollout.names(&hosts) });
+                        self.frontend.notify(Event::Waiting {
+                            reason,
+                            hosts: rollout.names(&hosts),
+                        });
                     }
                     self.frontend.sleep(interval);
                     // Requests do not advance the clock, so an outage of the store is no silence of a host.
@@ -161,14 +188,18 @@ impl<F: Frontend> Publisher<'_, F> {
                     self.poll(&mut stored, &mut rollout)?;
                 }
                 Step::RollCall => {
-                    stored.release = self.write_release(&mut stored.current, self.summary.release, stored.release.clone(), true)?;
+                    stored.release =
+                        self.write_release(&mut stored.current, self.summary.release, stored.release.clone(), true)?;
                     rollout.note_roll_call(stored.current.head.version);
                 }
                 Step::Open(wave) => {
                     stored.release.waves += 1;
                     self.save(&mut stored, &rollout, false)?;
                     rollout.note_wave(&wave, stored.current.head.version);
-                    self.frontend.notify(Event::WaveOpened { wave: stored.release.waves, hosts: rollout.names(&wave) });
+                    self.frontend.notify(Event::WaveOpened {
+                        wave: stored.release.waves,
+                        hosts: rollout.names(&wave),
+                    });
                     if self.request.opens_one_wave {
                         return Ok(());
                     }
@@ -188,8 +219,16 @@ impl<F: Frontend> Publisher<'_, F> {
         note_pauses(&latest.head, &stored.manifest, rollout);
         stored.current = latest;
         let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
-        let reporters: Vec<_> = hosts.iter().map(|host| Reporter { key: targets[*host].key, pool: targets[*host].pool.as_ref() }).collect();
-        let reports = timed(&mut self.summary.cpu.reports, || self.reader.reports(&self.read_keys, &reporters, valid_report))?;
+        let reporters: Vec<_> = hosts
+            .iter()
+            .map(|host| Reporter {
+                key: targets[*host].key,
+                pool: targets[*host].pool.as_ref(),
+            })
+            .collect();
+        let reports = timed(&mut self.summary.cpu.reports, || {
+            self.reader.reports(&self.read_keys, &reporters, valid_report)
+        })?;
         for (host, report) in hosts.into_iter().zip(reports) {
             let node = &mut rollout.nodes[host];
             if let Some(report) = report {
@@ -209,15 +248,24 @@ impl<F: Frontend> Publisher<'_, F> {
                 (Some(reason), _) => reason.as_str(),
                 (_, Status::Unchanged | Status::Done | Status::Left) => continue,
                 _ if halted.is_some() => continue,
-                (_, Status::Pushed) => "the release would undo a push; add the pushed change to the definition, or use `--replace-pushed`",
+                (_, Status::Pushed) => {
+                    "the release would undo a push; add the pushed change to the definition, or use `--replace-pushed`"
+                }
                 _ if node.place > rollout.open => "silent or paused; run `publish` again when the host is back",
                 _ => "silent or paused; the host catches up by itself",
             };
-            lists.entry((failure.is_some(), reason.to_owned())).or_default().push(node.name.clone());
+            lists
+                .entry((failure.is_some(), reason.to_owned()))
+                .or_default()
+                .push(node.name.clone());
             stored.root.behind.insert(target.key.row_id());
         }
         for ((has_failed, reason), hosts) in lists {
-            self.frontend.notify(if has_failed { Event::HostsFailed { hosts, reason } } else { Event::HostsBehind { hosts, reason } });
+            self.frontend.notify(if has_failed {
+                Event::HostsFailed { hosts, reason }
+            } else {
+                Event::HostsBehind { hosts, reason }
+            });
         }
         (stored.release.is_complete, stored.release.halted) = (halted.is_none(), halted);
         self.save(&mut stored, rollout, false)?;

@@ -25,7 +25,10 @@ pub(super) struct Group {
 
 impl Group {
     pub(super) fn limit(&self, batches: usize, members: usize) -> usize {
-        let limits = self.limits.iter().filter_map(|limits| limits.get(batches).or(limits.last()));
+        let limits = self
+            .limits
+            .iter()
+            .filter_map(|limits| limits.get(batches).or(limits.last()));
         limits.map(|limit| limit.of(members)).min().unwrap_or(usize::MAX)
     }
 }
@@ -45,7 +48,10 @@ impl Membership {
     /// Returns the groups that go first. A host updates its own roles together, so it does not wait for these.
     pub(super) fn predecessors<'m>(&'m self, groups: &'m [Group]) -> impl Iterator<Item = usize> + 'm {
         let earlier = self.turns.iter().flat_map(move |group| &groups[*group].after);
-        earlier.filter(move |group| !self.groups.contains(group)).chain(&self.mirrors).copied()
+        earlier
+            .filter(move |group| !self.groups.contains(group))
+            .chain(&self.mirrors)
+            .copied()
     }
 }
 
@@ -58,13 +64,33 @@ pub(super) struct GroupCollector {
 }
 
 impl GroupCollector {
-    pub(super) fn add(&mut self, catalog: &Catalog, roles: &[RoleUpdate], is_controlled: impl Fn(&str) -> bool) -> Membership {
+    pub(super) fn add(
+        &mut self,
+        catalog: &Catalog,
+        roles: &[RoleUpdate],
+        is_controlled: impl Fn(&str) -> bool,
+    ) -> Membership {
         let mut membership = Membership::default();
-        for RoleUpdate { role, environment, group, after, rules, .. } in roles {
-            let known = self.updates.entry(format!("{role} {environment:?} {group:?}")).or_insert_with_key(|key| {
-                self.groups.push(Group { key: key.clone(), role: role.clone(), ..Group::default() });
-                (self.groups.len() - 1, environment.clone(), after.clone())
-            });
+        for RoleUpdate {
+            role,
+            environment,
+            group,
+            after,
+            rules,
+            ..
+        } in roles
+        {
+            let known = self
+                .updates
+                .entry(format!("{role} {environment:?} {group:?}"))
+                .or_insert_with_key(|key| {
+                    self.groups.push(Group {
+                        key: key.clone(),
+                        role: role.clone(),
+                        ..Group::default()
+                    });
+                    (self.groups.len() - 1, environment.clone(), after.clone())
+                });
             let group = &mut self.groups[known.0];
             if !group.limits.contains(&rules.limits) {
                 group.limits.push(rules.limits.clone());
@@ -77,9 +103,15 @@ impl GroupCollector {
                 membership.turns.push(known.0);
             }
         }
-        for server in catalog.all::<MirrorPackages>().filter_map(|(_, packages)| packages.origin.as_ref()?.1.clone()) {
+        for server in catalog
+            .all::<MirrorPackages>()
+            .filter_map(|(_, packages)| packages.origin.as_ref()?.1.clone())
+        {
             membership.mirrors.push(*self.servers.entry(server).or_insert_with(|| {
-                self.groups.push(Group { role: "mirror-server".to_owned(), ..Group::default() });
+                self.groups.push(Group {
+                    role: "mirror-server".to_owned(),
+                    ..Group::default()
+                });
                 self.groups.len() - 1
             }));
         }
@@ -89,7 +121,9 @@ impl GroupCollector {
     pub(super) fn finish(mut self) -> Vec<Group> {
         for (later, environment, after) in self.updates.values().filter(|(_, _, after)| !after.is_empty()) {
             for (earlier, other, _) in self.updates.values() {
-                if after.contains(&self.groups[*earlier].role) && (environment.is_none() || other.is_none() || environment == other) {
+                if after.contains(&self.groups[*earlier].role)
+                    && (environment.is_none() || other.is_none() || environment == other)
+                {
                     self.groups[*later].after.push(*earlier);
                 }
             }

@@ -37,10 +37,18 @@ impl Obstacles {
             return Ok(());
         }
         let hosts = fold_names(self.0.values().flatten());
-        let limit = if hosts.contains('[') { format!("'{hosts}'") } else { hosts };
+        let limit = if hosts.contains('[') {
+            format!("'{hosts}'")
+        } else {
+            hosts
+        };
         Err(Refusal {
             message: "cannot publish: some hosts need `apply` first".to_owned(),
-            details: self.0.iter().map(|(reason, hosts)| format!("{}: {reason}", abridge_names(hosts))).collect(),
+            details: self
+                .0
+                .iter()
+                .map(|(reason, hosts)| format!("{}: {reason}", abridge_names(hosts)))
+                .collect(),
             hint: format!("run `apply --limit {limit}`, and then `publish` again"),
         })
     }
@@ -48,13 +56,20 @@ impl Obstacles {
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Plans hosts together with all hosts whose values they use. Without hosts, it connects nowhere.
-    fn plan_hosts(&mut self, definition: &Definition<'_>, hosts: &[HostName], values: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, F::Error> {
+    fn plan_hosts(
+        &mut self,
+        definition: &Definition<'_>,
+        hosts: &[HostName],
+        values: &BTreeSet<ValueId>,
+    ) -> Result<BTreeMap<HostName, PlannedHost>, F::Error> {
         let mut planned = BTreeMap::new();
         for chunk in hosts.chunks(HOSTS_IN_PLAN) {
             self.frontend.notify(Event::Planning { hosts: chunk.to_vec() });
             let (mut indices, mut open) = (BTreeSet::new(), chunk.iter().collect::<Vec<_>>());
             while let Some(name) = open.pop() {
-                if let Some(&index) = definition.indices.get(name) && indices.insert(index) {
+                if let Some(&index) = definition.indices.get(name)
+                    && indices.insert(index)
+                {
                     open.extend(definition.drafts[index].imports.iter().map(|id| &id.host));
                 }
             }
@@ -72,9 +87,15 @@ impl<F: Frontend> Publisher<'_, F> {
         let (mut values, mut obstacles) = (BTreeMap::new(), Obstacles::default());
         for id in wanted {
             let host = planned.entry(id.host.clone()).or_default();
-            match host.values.remove(&id.key).or_else(|| host.error.clone().map(Reading::Failed)) {
+            match host
+                .values
+                .remove(&id.key)
+                .or_else(|| host.error.clone().map(Reading::Failed))
+            {
                 Some(reading @ Reading::Value(_)) => drop(values.insert(id, reading)),
-                Some(Reading::Failed(error)) => obstacles.add(&id.host, format!("cannot read the value {}: {error}", id.key)),
+                Some(Reading::Failed(error)) => {
+                    obstacles.add(&id.host, format!("cannot read the value {}: {error}", id.key))
+                }
                 _ => obstacles.add(&id.host, format!("the value {} is known only after apply", id.key)),
             }
         }
@@ -83,11 +104,18 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Finds the roles that need a controller, and that differ both from the last release and from their hosts.
-    pub(super) fn check_controlled_roles(&mut self, definition: &Definition<'_>, last: &Manifest) -> Result<Obstacles, F::Error> {
+    pub(super) fn check_controlled_roles(
+        &mut self,
+        definition: &Definition<'_>,
+        last: &Manifest,
+    ) -> Result<Obstacles, F::Error> {
         let mut changed = Vec::new();
         for draft in &definition.drafts {
             for (role, need, _) in &draft.controlled {
-                let published = last.records.get(&draft.name).and_then(|record| record.fingerprint.controlled.get(role));
+                let published = last
+                    .records
+                    .get(&draft.name)
+                    .and_then(|record| record.fingerprint.controlled.get(role));
                 if published != draft.fingerprint.controlled.get(role) {
                     changed.push((&draft.name, role, need));
                 }
@@ -95,39 +123,82 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let mut hosts: Vec<HostName> = changed.iter().map(|&(name, ..)| name.clone()).collect();
         hosts.dedup();
-        let (mut planned, mut obstacles) = (self.plan_hosts(definition, &hosts, &BTreeSet::new())?, Obstacles::default());
+        let (mut planned, mut obstacles) = (
+            self.plan_hosts(definition, &hosts, &BTreeSet::new())?,
+            Obstacles::default(),
+        );
         for (name, role, need) in changed {
             let host = planned.entry(name.clone()).or_default();
-            if host.roles.get(role).is_none_or(|status| status.progress != RoleProgress::Done) {
-                let error = host.error.as_ref().map(|error| format!("; cannot plan the host: {error}")).unwrap_or_default();
-                obstacles.add(name, format!("a change of {} needs a controller, because {need}{error}", short_role_name(role)));
+            if host
+                .roles
+                .get(role)
+                .is_none_or(|status| status.progress != RoleProgress::Done)
+            {
+                let error = host
+                    .error
+                    .as_ref()
+                    .map(|error| format!("; cannot plan the host: {error}"))
+                    .unwrap_or_default();
+                obstacles.add(
+                    name,
+                    format!(
+                        "a change of {} needs a controller, because {need}{error}",
+                        short_role_name(role)
+                    ),
+                );
             }
         }
         Ok(obstacles)
     }
 
     /// Plans the hosts that do not pull, if a host with a closed place shares their limit or must follow them.
-    pub(super) fn plan_peers(&mut self, definition: &Definition<'_>, rollout: &mut Rollout, obstacles: &mut Obstacles) -> Result<(), F::Error> {
+    pub(super) fn plan_peers(
+        &mut self,
+        definition: &Definition<'_>,
+        rollout: &mut Rollout,
+        obstacles: &mut Obstacles,
+    ) -> Result<(), F::Error> {
         let (mut limited, mut earlier) = (BTreeSet::<usize>::new(), BTreeSet::<usize>::new());
         for node in rollout.nodes.iter().filter(|node| node.place > rollout.open) {
             limited.extend(&node.membership.turns);
             earlier.extend(node.membership.predecessors(&rollout.groups));
         }
         // A peer that only goes first needs no second plan.
-        let peers = rollout.select(|node| node.bundle.is_none() && node.membership.groups.iter().any(|group| limited.contains(group) || earlier.contains(group) && node.report.is_none()));
+        let peers = rollout.select(|node| {
+            node.bundle.is_none()
+                && node
+                    .membership
+                    .groups
+                    .iter()
+                    .any(|group| limited.contains(group) || earlier.contains(group) && node.report.is_none())
+        });
         let mut planned = self.plan_hosts(definition, &rollout.names(&peers), &BTreeSet::new())?;
         for peer in peers {
             let node = &mut rollout.nodes[peer];
             let PlannedHost { error, roles, .. } = planned.remove(&node.name).unwrap_or_default();
             for group in node.membership.groups.iter().filter(|group| earlier.contains(*group)) {
                 let role = &rollout.groups[*group].role;
-                if roles.get(role).is_some_and(|status| status.progress != RoleProgress::Done) {
-                    obstacles.add(&node.name, format!("the update of {} goes first, and the host is not enrolled", short_role_name(role)));
+                if roles
+                    .get(role)
+                    .is_some_and(|status| status.progress != RoleProgress::Done)
+                {
+                    obstacles.add(
+                        &node.name,
+                        format!(
+                            "the update of {} goes first, and the host is not enrolled",
+                            short_role_name(role)
+                        ),
+                    );
                 }
             }
-            node.report = (!roles.is_empty()).then(|| Report { roles, ..Report::default() });
+            node.report = (!roles.is_empty()).then(|| Report {
+                roles,
+                ..Report::default()
+            });
             if let Some(error) = error {
-                self.frontend.notify(Event::Warning { message: format!("{} counts as unavailable: {error}", node.name) });
+                self.frontend.notify(Event::Warning {
+                    message: format!("{} counts as unavailable: {error}", node.name),
+                });
             }
         }
         Ok(())

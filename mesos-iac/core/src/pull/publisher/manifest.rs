@@ -152,22 +152,34 @@ impl Manifest {
     pub(super) fn load(reader: &Reader, keys: &ReadKeys, release: &Release) -> Result<Loaded, StoreError> {
         let root: Root = open(reader, keys, release.manifest)?;
         let index: Index = reader.decode(release.index, ObjectKind::INDEX)?;
-        let records = in_parallel(&root.records, |part| open::<Vec<(HostName, Record)>>(reader, keys, *part))?;
+        let records = in_parallel(&root.records, |part| {
+            open::<Vec<(HostName, Record)>>(reader, keys, *part)
+        })?;
         let targets = in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part))?;
         let manifest = Self {
             tables: open(reader, keys, root.tables)?,
             records: records.into_iter().flatten().collect(),
             targets: targets.into_iter().flatten().collect(),
             rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect(),
-            failed: if release.halted.is_some() { root.behind.clone() } else { BTreeSet::new() },
+            failed: if release.halted.is_some() {
+                root.behind.clone()
+            } else {
+                BTreeSet::new()
+            },
         };
         Ok((manifest, (root, index)))
     }
 
     /// Stores the parts. Returns the root and an index without shards, which the caller completes and stores.
     pub(super) fn store_parts(&mut self, reader: &Reader) -> Result<(Root, Index), StoreError> {
-        let bundles = self.records.values().flat_map(|record| record.proven.into_iter().chain([record.bundle]));
-        let used: BTreeSet<Mark> = bundles.map(|bundle| bundle.objects).chain(self.records.values().map(|record| record.change)).collect();
+        let bundles = self
+            .records
+            .values()
+            .flat_map(|record| record.proven.into_iter().chain([record.bundle]));
+        let used: BTreeSet<Mark> = bundles
+            .map(|bundle| bundle.objects)
+            .chain(self.records.values().map(|record| record.change))
+            .collect();
         self.tables.objects.retain(|key, _| used.contains(key));
         self.tables.changes.retain(|key, _| used.contains(key));
         let root = Root {
@@ -185,7 +197,13 @@ impl Manifest {
         for list in objects.chunks(OBJECTS_IN_LIST) {
             contents.push(reader.store.put_object(&CONTENTS.encode(&list)?)?);
         }
-        Ok((root, Index { shards: Vec::new(), contents }))
+        Ok((
+            root,
+            Index {
+                shards: Vec::new(),
+                contents,
+            },
+        ))
     }
 }
 
@@ -199,13 +217,19 @@ pub(super) fn store_index(reader: &Reader, index: &mut Index, rows: &BTreeMap<Id
     index.shards = in_parallel(&shards, |shard| -> Result<Digest, StoreError> {
         let json = ObjectKind::SHARD.encode(shard)?;
         let digest = Digest::of(&json);
-        if index.shards.contains(&digest) { Ok(digest) } else { reader.store.put_object(&json) }
+        if index.shards.contains(&digest) {
+            Ok(digest)
+        } else {
+            reader.store.put_object(&json)
+        }
     })?;
     reader.store.put_object(&ObjectKind::INDEX.encode(&*index)?)
 }
 
 fn seal(reader: &Reader, value: &impl Serialize) -> Result<Digest, StoreError> {
-    reader.store.put_object(&reader.keys().read.seal(MANIFEST, &MANIFEST.encode(value)?)?)
+    reader
+        .store
+        .put_object(&reader.keys().read.seal(MANIFEST, &MANIFEST.encode(value)?)?)
 }
 
 fn seal_in_parts<T: Serialize + Sync>(reader: &Reader, items: &[T]) -> Result<Vec<Digest>, StoreError> {

@@ -37,7 +37,13 @@ type Secrets = BTreeMap<SecretSource, SecretText>;
 
 /// The services of the command line.
 pub(crate) trait Frontend {
-    type Error: From<SiteError> + From<StoreError> + From<FormatError> + From<Problems> + From<Refusal> + From<DirectoryError> + From<serde_json::Error>;
+    type Error: From<SiteError>
+        + From<StoreError>
+        + From<FormatError>
+        + From<Problems>
+        + From<Refusal>
+        + From<DirectoryError>
+        + From<serde_json::Error>;
 
     fn check_lints(&mut self, findings: Findings) -> Result<(), Self::Error>;
 
@@ -47,7 +53,11 @@ pub(crate) trait Frontend {
     fn select_agents(&mut self, kinds: &BTreeSet<&str>) -> Result<AgentPrograms, Self::Error>;
 
     /// Plans all hosts of `compiled` over SSH, and reads those of `values` that they observe.
-    fn plan(&mut self, compiled: Compiled, values: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, Self::Error>;
+    fn plan(
+        &mut self,
+        compiled: Compiled,
+        values: &BTreeSet<ValueId>,
+    ) -> Result<BTreeMap<HostName, PlannedHost>, Self::Error>;
 
     fn origin(&self) -> RunOrigin;
 
@@ -67,7 +77,11 @@ pub(crate) struct Refusal {
 
 impl Refusal {
     fn new(message: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self { message: message.into(), details: Vec::new(), hint: hint.into() }
+        Self {
+            message: message.into(),
+            details: Vec::new(),
+            hint: hint.into(),
+        }
     }
 }
 
@@ -84,17 +98,46 @@ pub(crate) struct Request {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(crate) enum Event {
-    Warning { message: String },
-    Planning { hosts: Vec<HostName> },
-    Change { hosts: Vec<HostName>, resources: Vec<String> },
-    WavePlanned { wave: usize, hosts: Vec<HostName> },
-    ReleaseStored { release: u64 },
-    ReleaseContinued { release: u64 },
-    RollCall { hosts: usize, timeout: HumanDuration },
-    WaveOpened { wave: u32, hosts: Vec<HostName> },
-    Waiting { reason: &'static str, hosts: Vec<HostName> },
-    HostsFailed { hosts: Vec<HostName>, reason: String },
-    HostsBehind { hosts: Vec<HostName>, reason: String },
+    Warning {
+        message: String,
+    },
+    Planning {
+        hosts: Vec<HostName>,
+    },
+    Change {
+        hosts: Vec<HostName>,
+        resources: Vec<String>,
+    },
+    WavePlanned {
+        wave: usize,
+        hosts: Vec<HostName>,
+    },
+    ReleaseStored {
+        release: u64,
+    },
+    ReleaseContinued {
+        release: u64,
+    },
+    RollCall {
+        hosts: usize,
+        timeout: HumanDuration,
+    },
+    WaveOpened {
+        wave: u32,
+        hosts: Vec<HostName>,
+    },
+    Waiting {
+        reason: &'static str,
+        hosts: Vec<HostName>,
+    },
+    HostsFailed {
+        hosts: Vec<HostName>,
+        reason: String,
+    },
+    HostsBehind {
+        hosts: Vec<HostName>,
+        reason: String,
+    },
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
@@ -137,7 +180,8 @@ pub(crate) struct Publisher<'p, F> {
 
 /// Adds the processor time that all threads use during `work` to `seconds`.
 fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
-    let read = || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime)).unwrap_or_default();
+    let read =
+        || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime)).unwrap_or_default();
     let (before, result) = (read(), work());
     *seconds += read().saturating_sub(before).as_secs_f64();
     result

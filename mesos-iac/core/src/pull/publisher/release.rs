@@ -29,14 +29,35 @@ impl<F: Frontend> Publisher<'_, F> {
         let (last, parts) = self.load_manifest(&current)?.unzip();
         let last = last.unwrap_or_default();
         let mut enrolled = definition.drafts.iter().filter(|draft| draft.key.is_some());
-        let is_same = enrolled.clone().count() == last.records.len() && enrolled.all(|draft| last.records.get(&draft.name).is_some_and(|record| record.fingerprint == draft.fingerprint));
-        if is_same && let Some((root, index)) = parts && let Some(release) = current.head.release.clone().filter(|release| release.halted.is_none()) {
+        let is_same = enrolled.clone().count() == last.records.len()
+            && enrolled.all(|draft| {
+                last.records
+                    .get(&draft.name)
+                    .is_some_and(|record| record.fingerprint == draft.fingerprint)
+            });
+        if is_same
+            && let Some((root, index)) = parts
+            && let Some(release) = current.head.release.clone().filter(|release| release.halted.is_none())
+        {
             let only = (release.is_complete && !self.request.replaces_pushes).then_some(&root.behind);
             let sightings = self.find_targets(&definition, &last, only)?;
-            if !sightings.iter().any(|sighting| self.needs_new_place(sighting, &last, &release)) {
+            if !sightings
+                .iter()
+                .any(|sighting| self.needs_new_place(sighting, &last, &release))
+            {
                 return match release.is_complete {
                     true => self.keep_release(&current, &last, &sightings),
-                    false => self.continue_release(&definition, Stored { current, release, root, index, manifest: last }, sightings),
+                    false => self.continue_release(
+                        &definition,
+                        Stored {
+                            current,
+                            release,
+                            root,
+                            index,
+                            manifest: last,
+                        },
+                        sightings,
+                    ),
                 };
             }
         }
@@ -44,37 +65,73 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     fn load_manifest(&mut self, current: &CurrentHead) -> Result<Option<Loaded>, StoreError> {
-        let Some(release) = &current.head.release else { return Ok(None) };
-        let loaded = if_intact(timed(&mut self.summary.cpu.compare, || Manifest::load(self.reader, &self.read_keys, release)))?;
+        let Some(release) = &current.head.release else {
+            return Ok(None);
+        };
+        let loaded = if_intact(timed(&mut self.summary.cpu.compare, || {
+            Manifest::load(self.reader, &self.read_keys, release)
+        }))?;
         if loaded.is_none() {
-            self.frontend.notify(Event::Warning { message: "the last release is damaged or sealed to a replaced read key, so all hosts get a new bundle".to_owned() });
+            self.frontend.notify(Event::Warning {
+                message: "the last release is damaged or sealed to a replaced read key, so all hosts get a new bundle"
+                    .to_owned(),
+            });
         }
         Ok(loaded)
     }
 
     /// Reads the reports of the named hosts, or of those in `only`, and finds the members of all pools.
-    fn find_targets(&mut self, definition: &Definition<'_>, last: &Manifest, only: Option<&BTreeSet<Id>>) -> Result<Vec<Sighting>, StoreError> {
+    fn find_targets(
+        &mut self,
+        definition: &Definition<'_>,
+        last: &Manifest,
+        only: Option<&BTreeSet<Id>>,
+    ) -> Result<Vec<Sighting>, StoreError> {
         let (reader, keys, seconds) = (self.reader, &self.read_keys, &mut self.summary.cpu.reports);
         let (mut named, mut members) = (Vec::<Target>::new(), Vec::new());
         for draft in &definition.drafts {
             let Some(key) = draft.key else { continue };
-            let target = Target { name: draft.name.clone(), pool: None, key, class: 0, is_suspect: false };
+            let target = Target {
+                name: draft.name.clone(),
+                pool: None,
+                key,
+                class: 0,
+                is_suspect: false,
+            };
             let Some(limit) = draft.pool_limit else {
                 named.extend(only.is_none_or(|only| only.contains(&key.row_id())).then_some(target));
                 continue;
             };
             let pool = &draft.name;
-            let known: Vec<_> = last.targets.iter().filter(|target| target.pool.as_ref() == Some(pool)).map(|target| target.key).collect();
+            let known: Vec<_> = last
+                .targets
+                .iter()
+                .filter(|target| target.pool.as_ref() == Some(pool))
+                .map(|target| target.key)
+                .collect();
             let found = timed(seconds, || reader.members(keys, pool, limit as usize, &known, condense))?;
             if found.is_overfull {
                 self.frontend.notify(Event::Warning { message: format!("the pool {pool} has more than {limit} members, and the others get no change; raise `at_most`, or run `store rotate {pool}`") });
             }
             if !found.invalid.is_empty() {
-                self.frontend.notify(Event::Warning { message: format!("members of {pool} with an invalid report get no change: {}", found.invalid.len()) });
+                self.frontend.notify(Event::Warning {
+                    message: format!(
+                        "members of {pool} with an invalid report get no change: {}",
+                        found.invalid.len()
+                    ),
+                });
             }
             for (key, report) in found.present {
                 let name = member_name(pool, report.machine_name.as_ref(), key);
-                members.push((Target { name, pool: Some(pool.clone()), key, ..target }, Some(report)));
+                members.push((
+                    Target {
+                        name,
+                        pool: Some(pool.clone()),
+                        key,
+                        ..target
+                    },
+                    Some(report),
+                ));
             }
         }
         if !members.is_empty() {
@@ -82,7 +139,13 @@ impl<F: Frontend> Publisher<'_, F> {
             let mut taken: BTreeSet<_> = definition.drafts.iter().filter_map(|draft| draft.key).collect();
             members.retain(|(member, _)| taken.insert(member.key));
         }
-        let reporters: Vec<_> = named.iter().map(|target| Reporter { key: target.key, pool: None }).collect();
+        let reporters: Vec<_> = named
+            .iter()
+            .map(|target| Reporter {
+                key: target.key,
+                pool: None,
+            })
+            .collect();
         let reports = timed(seconds, || reader.reports(keys, &reporters, valid_report))?;
         Ok(named.into_iter().zip(reports).chain(members).collect())
     }
@@ -90,20 +153,28 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Returns whether the release, which has the right bundles, will never be applied on a host as it stands.
     fn needs_new_place(&self, (target, report): &Sighting, last: &Manifest, release: &Release) -> bool {
         let row = last.rows.get(&target.key.row_id());
-        if self.request.replaces_pushes && let Some(push) = push_id(report.as_ref()) {
+        if self.request.replaces_pushes
+            && let Some(push) = push_id(report.as_ref())
+        {
             return release.is_complete || row.is_none_or(|row| row.replaces_push.as_ref() != Some(push));
         }
-        release.is_complete && match result_of(last, target, report.as_ref()) {
-            Some(progress) => matches!(progress, Progress::Failed(_) | Progress::Reverted(_)),
-            None => row.is_none_or(|row| !(1..=release.open).contains(&row.place)),
-        }
+        release.is_complete
+            && match result_of(last, target, report.as_ref()) {
+                Some(progress) => matches!(progress, Progress::Failed(_) | Progress::Reverted(_)),
+                None => row.is_none_or(|row| !(1..=release.open).contains(&row.place)),
+            }
     }
 
     fn keep_release(&mut self, current: &CurrentHead, last: &Manifest, sightings: &[Sighting]) -> Result<(), F::Error> {
-        let behind = sightings.iter().filter(|(target, report)| result_of(last, target, report.as_ref()) != Some(&Progress::Applied));
+        let behind = sightings
+            .iter()
+            .filter(|(target, report)| result_of(last, target, report.as_ref()) != Some(&Progress::Applied));
         let hosts: Vec<HostName> = behind.map(|(target, _)| target.name.clone()).collect();
         if !hosts.is_empty() {
-            self.frontend.notify(Event::HostsBehind { hosts, reason: "see `status --from store`".to_owned() });
+            self.frontend.notify(Event::HostsBehind {
+                hosts,
+                reason: "see `status --from store`".to_owned(),
+            });
         }
         if !self.request.is_plan && current.head.expires < crate::pull::now() + HEAD_LIFETIME / 2 {
             amend_head(self.reader, &self.publish_key, |_| {})?;
@@ -112,20 +183,49 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(())
     }
 
-    fn continue_release(&mut self, definition: &Definition<'_>, stored: Stored, sightings: Vec<Sighting>) -> Result<(), F::Error> {
-        let mut reports: BTreeMap<_, _> = sightings.into_iter().map(|(target, report)| (target.key, report)).collect();
-        let nodes = build_nodes(definition, &stored.manifest, stored.manifest.targets.iter().map(|target| reports.remove(&target.key).flatten()));
+    fn continue_release(
+        &mut self,
+        definition: &Definition<'_>,
+        stored: Stored,
+        sightings: Vec<Sighting>,
+    ) -> Result<(), F::Error> {
+        let mut reports: BTreeMap<_, _> = sightings
+            .into_iter()
+            .map(|(target, report)| (target.key, report))
+            .collect();
+        let nodes = build_nodes(
+            definition,
+            &stored.manifest,
+            stored
+                .manifest
+                .targets
+                .iter()
+                .map(|target| reports.remove(&target.key).flatten()),
+        );
         let mut checkpoint = stored.root.checkpoint.clone();
         checkpoint.rules = self.request.rules.clone().or(checkpoint.rules);
         let rollout = Rollout::new(nodes, definition.groups.clone(), checkpoint, stored.release.open);
-        self.frontend.notify(Event::ReleaseContinued { release: self.summary.release });
-        match self.review(definition, &stored.current, &stored.manifest, rollout, Obstacles::default())? {
+        self.frontend.notify(Event::ReleaseContinued {
+            release: self.summary.release,
+        });
+        match self.review(
+            definition,
+            &stored.current,
+            &stored.manifest,
+            rollout,
+            Obstacles::default(),
+        )? {
             Some(rollout) => self.take_over(definition, stored, rollout),
             None => Ok(()),
         }
     }
 
-    fn make_release(&mut self, definition: &mut Definition<'_>, mut current: CurrentHead, last: Manifest) -> Result<(), F::Error> {
+    fn make_release(
+        &mut self,
+        definition: &mut Definition<'_>,
+        mut current: CurrentHead,
+        last: Manifest,
+    ) -> Result<(), F::Error> {
         let obstacles = self.check_controlled_roles(definition, &last)?;
         if !self.request.is_plan {
             obstacles.check()?;
@@ -137,9 +237,14 @@ impl<F: Frontend> Publisher<'_, F> {
         let reports = self.make_rows(&mut manifest, &current, last, sightings)?;
         let mut nodes = build_nodes(definition, &manifest, reports.into_iter());
         assign_places(&mut nodes, &definition.groups);
-        let checkpoint = Checkpoint { rules: self.request.rules.clone(), ..Checkpoint::default() };
+        let checkpoint = Checkpoint {
+            rules: self.request.rules.clone(),
+            ..Checkpoint::default()
+        };
         let rollout = Rollout::new(nodes, definition.groups.clone(), checkpoint.clone(), 0);
-        let Some(mut rollout) = self.review(definition, &current, &manifest, rollout, obstacles)? else { return Ok(()) };
+        let Some(mut rollout) = self.review(definition, &current, &manifest, rollout, obstacles)? else {
+            return Ok(());
+        };
 
         let origin = self.frontend.origin();
         let (release, root, index) = timed(&mut self.summary.cpu.store, || -> Result<_, StoreError> {
@@ -168,17 +273,39 @@ impl<F: Frontend> Publisher<'_, F> {
         if release.is_complete {
             return Ok(());
         }
-        self.roll_out(definition, Stored { current, release, root, index, manifest }, rollout)
+        self.roll_out(
+            definition,
+            Stored {
+                current,
+                release,
+                root,
+                index,
+                manifest,
+            },
+            rollout,
+        )
     }
 
     /// Seals the bundles that have changed, and keeps the others. Moves the fingerprints out of the definition.
-    fn make_records(&mut self, definition: &mut Definition<'_>, current: &CurrentHead, last: &Manifest, sightings: &[Sighting]) -> Result<(Manifest, Attachments), F::Error> {
+    fn make_records(
+        &mut self,
+        definition: &mut Definition<'_>,
+        current: &CurrentHead,
+        last: &Manifest,
+        sightings: &[Sighting],
+    ) -> Result<(Manifest, Attachments), F::Error> {
         // A host never runs a reverted bundle again, so another try needs another seal.
-        let reverted = sightings.iter().filter(|(target, report)| matches!(result_of(last, target, report.as_ref()), Some(Progress::Reverted(_))));
+        let reverted = sightings
+            .iter()
+            .filter(|(target, report)| matches!(result_of(last, target, report.as_ref()), Some(Progress::Reverted(_))));
         let reverted: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).collect();
         let is_stale = |index: &usize| {
             let draft = &definition.drafts[*index];
-            draft.key.is_some() && last.records.get(&draft.name).is_none_or(|old| old.fingerprint != draft.fingerprint || reverted.contains(&draft.name))
+            draft.key.is_some()
+                && last
+                    .records
+                    .get(&draft.name)
+                    .is_none_or(|old| old.fingerprint != draft.fingerprint || reverted.contains(&draft.name))
         };
         let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
         let mut manifest = Manifest::default();
@@ -189,36 +316,77 @@ impl<F: Frontend> Publisher<'_, F> {
         let (sealed, attachments) = self.seal_bundles(definition, &stale, tables)?;
         let was_complete = current.head.release.as_ref().is_some_and(|release| release.is_complete);
         for (index, draft) in definition.drafts.iter_mut().enumerate() {
-            let Some(id) = draft.key.map(|key| key.row_id()) else { continue };
+            let Some(id) = draft.key.map(|key| key.row_id()) else {
+                continue;
+            };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
-            let Some(bundle) = sealed.get(&index).copied().or(old.map(|old| old.bundle)) else { continue };
+            let Some(bundle) = sealed.get(&index).copied().or(old.map(|old| old.bundle)) else {
+                continue;
+            };
             let fingerprint = std::mem::take(&mut draft.fingerprint);
             let change = match old {
                 Some(old) if old.fingerprint == fingerprint => old.change,
                 _ => {
                     let parts = compare(old.map(|old| &old.fingerprint), &fingerprint);
                     let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
-                    let describe = |(id, sign): (&Mark, &char)| Some(format!("{sign} {}", tables.names.get(id).or(last.tables.names.get(id))?));
-                    tables.changes.entry(change).or_insert_with(|| parts.iter().filter_map(describe).collect());
+                    let describe = |(id, sign): (&Mark, &char)| {
+                        Some(format!(
+                            "{sign} {}",
+                            tables.names.get(id).or(last.tables.names.get(id))?
+                        ))
+                    };
+                    tables
+                        .changes
+                        .entry(change)
+                        .or_insert_with(|| parts.iter().filter_map(describe).collect());
                     change
                 }
             };
-            let proven = old.filter(|_| draft.pool_limit.is_some()).and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
+            let proven = old
+                .filter(|_| draft.pool_limit.is_some())
+                .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
             if draft.pool_limit.is_some() {
-                manifest.rows.insert(id, Row { id, bundle: bundle.digest, place: 0, is_watched: false, proven: proven.map(|proven| proven.digest), replaces_push: None });
+                manifest.rows.insert(
+                    id,
+                    Row {
+                        id,
+                        bundle: bundle.digest,
+                        place: 0,
+                        is_watched: false,
+                        proven: proven.map(|proven| proven.digest),
+                        replaces_push: None,
+                    },
+                );
             }
-            manifest.records.insert(draft.name.clone(), Record { id, bundle, proven, fingerprint, change });
+            manifest.records.insert(
+                draft.name.clone(),
+                Record {
+                    id,
+                    bundle,
+                    proven,
+                    fingerprint,
+                    change,
+                },
+            );
         }
         Ok((manifest, attachments))
     }
 
     /// Adds the targets and their rows, in which a place is 0 or 1 for now. Returns their reports.
-    fn make_rows(&self, manifest: &mut Manifest, current: &CurrentHead, last: Manifest, sightings: Vec<Sighting>) -> serde_json::Result<Vec<Option<Report>>> {
+    fn make_rows(
+        &self,
+        manifest: &mut Manifest,
+        current: &CurrentHead,
+        last: Manifest,
+        sightings: Vec<Sighting>,
+    ) -> serde_json::Result<Vec<Option<Report>>> {
         let unfinished = current.head.release.as_ref().filter(|release| !release.is_complete);
         let known: BTreeMap<_, _> = last.targets.iter().map(|target| (target.key, target)).collect();
         let mut reports = Vec::with_capacity(sightings.len());
         for (mut target, latest) in sightings {
-            let Some(record) = manifest.records.get(target.owner()) else { continue };
+            let Some(record) = manifest.records.get(target.owner()) else {
+                continue;
+            };
             let (id, bundle, report) = (target.key.row_id(), record.bundle.digest, latest.as_ref());
             let (old, old_row) = (known.get(&target.key), last.rows.get(&id));
             let result = result_of(&last, &target, report);
@@ -227,21 +395,43 @@ impl<F: Frontend> Publisher<'_, F> {
                 Some(progress) => matches!(progress, Progress::Pushed(_)),
                 None => report.is_some_and(|report| report.pause.is_some()) && old.is_none_or(|old| !old.is_suspect),
             };
-            let was_started = unfinished.zip(old_row).is_some_and(|(release, row)| (1..=release.open).contains(&row.place) || old.is_some_and(|old| old.is_suspect));
+            let was_started = unfinished.zip(old_row).is_some_and(|(release, row)| {
+                (1..=release.open).contains(&row.place) || old.is_some_and(|old| old.is_suspect)
+            });
             target.is_suspect = was_started && !is_settled || last.failed.contains(&id);
             target.class = match old {
                 Some(old) if old_row.is_some_and(|row| row.bundle == bundle) => old.class,
                 _ => {
                     // A host that lacks an unfinished release gets both changes.
-                    let missed = old.filter(|_| unfinished.is_some() && result != Some(&Progress::Applied)).map(|old| old.class);
+                    let missed = old
+                        .filter(|_| unfinished.is_some() && result != Some(&Progress::Applied))
+                        .map(|old| old.class);
                     let system = report.map(|report| (&report.system, &report.arch));
-                    mark(Digest::of(&serde_json::to_vec(&(current.head.version, record.change, system, missed))?))
+                    mark(Digest::of(&serde_json::to_vec(&(
+                        current.head.version,
+                        record.change,
+                        system,
+                        missed,
+                    ))?))
                 }
             };
             let has_bundle = result_of(manifest, &target, report) == Some(&Progress::Applied);
             let permitted = old_row.and_then(|row| row.replaces_push.as_ref());
-            let replaces_push = push_id(report).filter(|_| self.request.replaces_pushes).or(permitted.filter(|_| result != Some(&Progress::Applied))).cloned();
-            manifest.rows.insert(id, Row { id, bundle, place: u32::from(!has_bundle || target.is_suspect), is_watched: false, proven: None, replaces_push });
+            let replaces_push = push_id(report)
+                .filter(|_| self.request.replaces_pushes)
+                .or(permitted.filter(|_| result != Some(&Progress::Applied)))
+                .cloned();
+            manifest.rows.insert(
+                id,
+                Row {
+                    id,
+                    bundle,
+                    place: u32::from(!has_bundle || target.is_suspect),
+                    is_watched: false,
+                    proven: None,
+                    replaces_push,
+                },
+            );
             manifest.targets.push(target);
             reports.push(latest);
         }
@@ -249,14 +439,24 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Shows the changes, and makes the last refusals. A plan also shows the waves, and leaves no rollout.
-    fn review(&mut self, definition: &Definition<'_>, current: &CurrentHead, manifest: &Manifest, mut rollout: Rollout, mut obstacles: Obstacles) -> Result<Option<Rollout>, F::Error> {
+    fn review(
+        &mut self,
+        definition: &Definition<'_>,
+        current: &CurrentHead,
+        manifest: &Manifest,
+        mut rollout: Rollout,
+        mut obstacles: Obstacles,
+    ) -> Result<Option<Rollout>, F::Error> {
         let placed = rollout.select(|node| node.place > 0);
         self.summary.changed = placed.len();
         let owners: BTreeSet<&HostName> = placed.iter().map(|host| manifest.targets[*host].owner()).collect();
         let mut changes = BTreeMap::<Mark, Vec<HostName>>::new();
         for draft in &definition.drafts {
-            let Some(record) = manifest.records.get(&draft.name) else { continue };
-            let is_changed_pool = draft.pool_limit.is_some() && record.proven.is_none_or(|proven| proven.digest != record.bundle.digest);
+            let Some(record) = manifest.records.get(&draft.name) else {
+                continue;
+            };
+            let is_changed_pool =
+                draft.pool_limit.is_some() && record.proven.is_none_or(|proven| proven.digest != record.bundle.digest);
             if is_changed_pool || owners.contains(&draft.name) {
                 changes.entry(record.change).or_default().push(draft.name.clone());
             }
@@ -287,7 +487,9 @@ impl<F: Frontend> Publisher<'_, F> {
 /// Returns what has become of the bundle that `manifest` has for a host.
 fn result_of<'r>(manifest: &Manifest, target: &Target, report: Option<&'r Report>) -> Option<&'r Progress> {
     let bundle = manifest.records.get(target.owner())?.bundle.digest;
-    report.filter(|report| report.bundle == Some(bundle)).map(|report| &report.progress)
+    report
+        .filter(|report| report.bundle == Some(bundle))
+        .map(|report| &report.progress)
 }
 
 fn push_id(report: Option<&Report>) -> Option<&String> {
@@ -310,17 +512,31 @@ fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char>
 }
 
 /// Returns a node for each target in their order, followed by the peers that are not enrolled.
-fn build_nodes(definition: &Definition<'_>, manifest: &Manifest, reports: impl Iterator<Item = Option<Report>>) -> Vec<Node> {
+fn build_nodes(
+    definition: &Definition<'_>,
+    manifest: &Manifest,
+    reports: impl Iterator<Item = Option<Report>>,
+) -> Vec<Node> {
     let mut nodes = Vec::with_capacity(manifest.targets.len());
     for (target, report) in manifest.targets.iter().zip(reports) {
-        let membership = definition.indices.get(target.owner()).map(|index| definition.drafts[*index].membership.clone());
+        let membership = definition
+            .indices
+            .get(target.owner())
+            .map(|index| definition.drafts[*index].membership.clone());
         let row = manifest.rows.get(&target.key.row_id());
-        let mut node = Node::new(target.name.clone(), membership.unwrap_or_default(), row.map(|row| row.bundle));
+        let mut node = Node::new(
+            target.name.clone(),
+            membership.unwrap_or_default(),
+            row.map(|row| row.bundle),
+        );
         node.place = row.map_or(0, |row| row.place);
         (node.class, node.is_suspect, node.report) = (target.class, target.is_suspect, report);
         nodes.push(node);
     }
-    let peers = definition.drafts.iter().filter(|draft| draft.key.is_none() && draft.pool_limit.is_none() && !draft.membership.groups.is_empty());
+    let peers = definition
+        .drafts
+        .iter()
+        .filter(|draft| draft.key.is_none() && draft.pool_limit.is_none() && !draft.membership.groups.is_empty());
     nodes.extend(peers.map(|draft| Node::new(draft.name.clone(), draft.membership.clone(), None)));
     nodes
 }

@@ -44,12 +44,31 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn new(name: HostName, membership: Membership, bundle: Option<Digest>) -> Self {
-        Self { name, membership, bundle, place: 0, class: 0, is_suspect: false, report: None, has_pause: false, has_left: false, is_counted: false, is_expected: true, opened: Version::default(), timer: None, polled: None }
+        Self {
+            name,
+            membership,
+            bundle,
+            place: 0,
+            class: 0,
+            is_suspect: false,
+            report: None,
+            has_pause: false,
+            has_left: false,
+            is_counted: false,
+            is_expected: true,
+            opened: Version::default(),
+            timer: None,
+            polled: None,
+        }
     }
 
     /// Keeps a report unless the store has replayed an older one.
     pub(super) fn receive(&mut self, report: Report) {
-        if self.report.as_ref().is_none_or(|known| (report.seen, report.number) >= (known.seen, known.number)) {
+        if self
+            .report
+            .as_ref()
+            .is_none_or(|known| (report.seen, report.number) >= (known.seen, known.number))
+        {
             self.report = Some(report);
         }
     }
@@ -72,7 +91,10 @@ impl Node {
 }
 
 pub(super) fn is_healthy(report: &Report) -> bool {
-    report.roles.values().all(|role| role.health == Health::Healthy && !role.is_open)
+    report
+        .roles
+        .values()
+        .all(|role| role.health == Health::Healthy && !role.is_open)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,15 +157,39 @@ pub(super) struct Rollout {
 
 impl Rollout {
     pub(super) fn new(mut nodes: Vec<Node>, groups: Vec<Group>, checkpoint: Checkpoint, open: u32) -> Self {
-        let limited: BTreeSet<usize> = nodes.iter().filter(|node| node.place > 0).flat_map(|node| &node.membership.turns).copied().collect();
+        let limited: BTreeSet<usize> = nodes
+            .iter()
+            .filter(|node| node.place > 0)
+            .flat_map(|node| &node.membership.turns)
+            .copied()
+            .collect();
         for node in &mut nodes {
             node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group));
         }
-        let ticks = nodes.iter().filter(|node| node.is_watched()).filter_map(|node| Some(node.report.as_ref()?.every));
+        let ticks = nodes
+            .iter()
+            .filter(|node| node.is_watched())
+            .filter_map(|node| Some(node.report.as_ref()?.every));
         let every = Duration::from_secs(ticks.max().unwrap_or(60).clamp(1, 3600));
-        let longest_check = limited.iter().map(|group| groups[*group].timeout).max().unwrap_or_default();
+        let longest_check = limited
+            .iter()
+            .map(|group| groups[*group].timeout)
+            .max()
+            .unwrap_or_default();
         let phase = if open > 0 { Phase::Takeover } else { Phase::RollCall };
-        Self { nodes, groups, checkpoint, open, clock: Duration::ZERO, every, longest_check, first_call: Version::default(), latest_call: Version::default(), phase, phase_start: Duration::ZERO }
+        Self {
+            nodes,
+            groups,
+            checkpoint,
+            open,
+            clock: Duration::ZERO,
+            every,
+            longest_check,
+            first_call: Version::default(),
+            latest_call: Version::default(),
+            phase,
+            phase_start: Duration::ZERO,
+        }
     }
 
     /// Notes the head that asks for a roll call.
@@ -160,26 +206,53 @@ impl Rollout {
     }
 
     pub(super) fn roll_call_timeout(&self) -> Duration {
-        self.checkpoint.rules.roll_call.map_or(3 * self.every + Duration::from_secs(30), |time| time.0)
+        self.checkpoint
+            .rules
+            .roll_call
+            .map_or(3 * self.every + Duration::from_secs(30), |time| time.0)
     }
 
     fn wave_timeout(&self) -> Duration {
         let rules = &self.checkpoint.rules;
-        rules.wave_timeout.map_or((5 * self.every + RUN_TIME + rules.confirm_within().0).saturating_add(self.longest_check), |time| time.0)
+        rules.wave_timeout.map_or(
+            (5 * self.every + RUN_TIME + rules.confirm_within().0).saturating_add(self.longest_check),
+            |time| time.0,
+        )
     }
 
     pub(super) fn answers(&self, node: &Node) -> bool {
-        let call = if node.is_counted { self.latest_call } else { self.first_call };
-        node.report.as_ref().is_some_and(|report| node.bundle.is_none() || report.seen >= call && !report.is_farewell)
+        let call = if node.is_counted {
+            self.latest_call
+        } else {
+            self.first_call
+        };
+        node.report
+            .as_ref()
+            .is_some_and(|report| node.bundle.is_none() || report.seen >= call && !report.is_farewell)
     }
 
     pub(super) fn status(&self, node: &Node) -> Status {
-        let (is_open, start) = (node.place <= self.open, Version { step: 0, ..self.first_call });
-        let report = node.report.as_ref().filter(|report| report.bundle == node.bundle && report.seen >= start);
+        let (is_open, start) = (
+            node.place <= self.open,
+            Version {
+                step: 0,
+                ..self.first_call
+            },
+        );
+        let report = node
+            .report
+            .as_ref()
+            .filter(|report| report.bundle == node.bundle && report.seen >= start);
         let has_tried = is_open && report.is_some_and(|report| report.seen >= node.opened.max(self.first_call));
         // A host whose checks cannot run reports no roles.
-        let has_roles = |report: &Report| node.membership.turns.iter().all(|group| report.roles.contains_key(&self.groups[*group].role));
-        let is_well = report.is_some_and(|report| is_healthy(report) && has_roles(report)) && (!node.is_counted || self.answers(node));
+        let has_roles = |report: &Report| {
+            node.membership
+                .turns
+                .iter()
+                .all(|group| report.roles.contains_key(&self.groups[*group].role))
+        };
+        let is_well = report.is_some_and(|report| is_healthy(report) && has_roles(report))
+            && (!node.is_counted || self.answers(node));
         match report.map(|report| &report.progress) {
             _ if node.place == 0 && !node.has_left => Status::Unchanged,
             Some(Progress::Reverted(_)) => Status::Failed,
@@ -189,7 +262,9 @@ impl Rollout {
             Some(Progress::Applied) if !node.is_paused() => Status::Unhealthy,
             Some(Progress::Pushed(_)) if has_tried => Status::Pushed,
             // A run that began before the pause still has a result.
-            Some(Progress::Running) if is_open && report.is_some_and(|report| report.pause.is_none()) => Status::Working,
+            Some(Progress::Running) if is_open && report.is_some_and(|report| report.pause.is_none()) => {
+                Status::Working
+            }
             _ if is_open && node.is_paused() => Status::Deferred,
             _ if is_open => Status::Working,
             _ if self.answers(node) && !node.is_paused() => Status::Waiting,
@@ -199,13 +274,23 @@ impl Rollout {
 
     /// Returns why a host counts against `--max-failures`.
     pub(super) fn failure(&self, node: &Node) -> Option<String> {
-        let has_waited = |limit: Duration| node.timer.is_some_and(|(_, since)| self.clock.saturating_sub(since) >= limit);
+        let has_waited = |limit: Duration| {
+            node.timer
+                .is_some_and(|(_, since)| self.clock.saturating_sub(since) >= limit)
+        };
         let reason = match (self.status(node), node.progress()) {
             (Status::Failed, Some(Progress::Failed(reason))) => reason.clone(),
             (Status::Failed, Some(Progress::Reverted(reason))) => format!("reverted: {reason}"),
-            (Status::Working, _) if has_waited(self.wave_timeout()) => format!("no result within {}", HumanDuration(self.wave_timeout())),
-            (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => format!("{} after the change", if self.answers(node) { "unhealthy" } else { "silent" }),
-            (Status::Absent, _) if node.is_suspect && self.phase == Phase::Choice => "silent or paused after an unfinished release".to_owned(),
+            (Status::Working, _) if has_waited(self.wave_timeout()) => {
+                format!("no result within {}", HumanDuration(self.wave_timeout()))
+            }
+            (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => format!(
+                "{} after the change",
+                if self.answers(node) { "unhealthy" } else { "silent" }
+            ),
+            (Status::Absent, _) if node.is_suspect && self.phase == Phase::Choice => {
+                "silent or paused after an unfinished release".to_owned()
+            }
             _ => return None,
         };
         let problem = node.report.as_ref().and_then(|report| report.problem.as_ref());
@@ -213,7 +298,9 @@ impl Rollout {
     }
 
     pub(super) fn select(&self, is_selected: impl Fn(&Node) -> bool) -> Vec<usize> {
-        (0..self.nodes.len()).filter(|host| is_selected(&self.nodes[*host])).collect()
+        (0..self.nodes.len())
+            .filter(|host| is_selected(&self.nodes[*host]))
+            .collect()
     }
 
     pub(super) fn names(&self, hosts: &[usize]) -> Vec<HostName> {
@@ -229,18 +316,29 @@ impl Rollout {
             (phase, _) => phase == Phase::Choice,
         };
         let hosts = self.select(|node| node.is_watched() && node.polled != Some(self.clock) && is_needed(node));
-        hosts.iter().for_each(|host| self.nodes[*host].polled = Some(self.clock));
+        hosts
+            .iter()
+            .for_each(|host| self.nodes[*host].polled = Some(self.clock));
         hosts
     }
 
     pub(super) fn step(&mut self) -> Step {
         let statuses: Vec<Status> = self.nodes.iter().map(|node| self.status(node)).collect();
         for (node, status) in self.nodes.iter_mut().zip(statuses) {
-            let since = node.timer.filter(|(earlier, _)| *earlier == status).map_or(self.clock, |(_, since)| since);
+            let since = node
+                .timer
+                .filter(|(earlier, _)| *earlier == status)
+                .map_or(self.clock, |(_, since)| since);
             node.timer = matches!(status, Status::Working | Status::Unhealthy).then_some((status, since));
         }
         let failed = self.select(|node| self.failure(node).is_some());
-        let Some(tolerance) = self.checkpoint.rules.max_failures.unwrap_or(0).checked_sub(failed.len()) else {
+        let Some(tolerance) = self
+            .checkpoint
+            .rules
+            .max_failures
+            .unwrap_or(0)
+            .checked_sub(failed.len())
+        else {
             return Step::Halt(format!("the release failed on {}", abridge_names(&self.names(&failed))));
         };
         let busy = self.select(|node| node.timer.is_some() && self.failure(node).is_none());
@@ -248,7 +346,8 @@ impl Rollout {
             let elapsed = self.clock.saturating_sub(self.phase_start);
             match self.phase {
                 Phase::Takeover | Phase::RollCall => {
-                    let missing = self.select(|node| node.is_watched() && node.is_expected && !node.has_left && !self.answers(node));
+                    let missing = self
+                        .select(|node| node.is_watched() && node.is_expected && !node.has_left && !self.answers(node));
                     if !missing.is_empty() && elapsed < self.roll_call_timeout() {
                         return Step::Wait("the roll call", missing);
                     }
@@ -275,12 +374,24 @@ impl Rollout {
     }
 
     pub(super) fn latest_wave(&self) -> impl Iterator<Item = &Node> {
-        self.nodes.iter().filter(move |node| self.checkpoint.closed < node.place && node.place <= self.open)
+        self.nodes
+            .iter()
+            .filter(move |node| self.checkpoint.closed < node.place && node.place <= self.open)
     }
 
     fn end_wave(&mut self, elapsed: Duration) -> Step {
-        let unfinished: BTreeSet<usize> = self.nodes.iter().filter(|node| node.place > self.open).flat_map(|node| &node.membership.turns).copied().collect();
-        if self.latest_wave().flat_map(|node| &node.membership.turns).any(|group| unfinished.contains(group) && elapsed < self.groups[*group].pause) {
+        let unfinished: BTreeSet<usize> = self
+            .nodes
+            .iter()
+            .filter(|node| node.place > self.open)
+            .flat_map(|node| &node.membership.turns)
+            .copied()
+            .collect();
+        if self
+            .latest_wave()
+            .flat_map(|node| &node.membership.turns)
+            .any(|group| unfinished.contains(group) && elapsed < self.groups[*group].pause)
+        {
             return Step::Wait("the pause between two batches", Vec::new());
         }
         if unfinished.is_empty() {
@@ -310,8 +421,16 @@ impl Rollout {
         if wave.is_empty() {
             let (reason, obstacles) = census.describe_obstacle();
             let is_running = obstacles.iter().any(|host| self.nodes[*host].is_running());
-            let patience = if is_running { self.wave_timeout() } else { self.roll_call_timeout() };
-            return if elapsed < patience { Step::Wait("hosts that block the next wave", obstacles) } else { Step::Halt(reason) };
+            let patience = if is_running {
+                self.wave_timeout()
+            } else {
+                self.roll_call_timeout()
+            };
+            return if elapsed < patience {
+                Step::Wait("hosts that block the next wave", obstacles)
+            } else {
+                Step::Halt(reason)
+            };
         }
         // The answers have aged while the wave was blocked.
         if !elapsed.is_zero() {
@@ -330,7 +449,12 @@ impl Rollout {
             let first: BTreeSet<usize> = wave.iter().chain(next).copied().collect();
             let mut rest = self.select(|node| node.place > self.open);
             rest.retain(|host| !first.contains(host));
-            rest.sort_by_cached_key(|host| (self.status(&self.nodes[*host]) != Status::Waiting, self.nodes[*host].place));
+            rest.sort_by_cached_key(|host| {
+                (
+                    self.status(&self.nodes[*host]) != Status::Waiting,
+                    self.nodes[*host].place,
+                )
+            });
             for (host, place) in wave.iter().chain(next).chain(&rest).zip(self.open + 1..) {
                 self.nodes[*host].place = place;
             }

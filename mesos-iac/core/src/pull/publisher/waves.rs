@@ -92,7 +92,9 @@ impl<'r> Census<'r> {
             let rank = self.rank(node, group);
             let is_lagging = match node.bundle {
                 Some(_) => matches!(status, Status::Absent | Status::Deferred | Status::Pushed),
-                None => self.role(node, group).is_none_or(|role| role.progress != RoleProgress::Done),
+                None => self
+                    .role(node, group)
+                    .is_none_or(|role| role.progress != RoleProgress::Done),
             };
             let tally = &mut self.tallies[group];
             tally.members += 1;
@@ -102,13 +104,20 @@ impl<'r> Census<'r> {
             tally.lagging.extend(is_lagging.then_some(host));
             if rank < Rank::Healthy {
                 let can_be_repaired = is_waiting && node.membership.turns.contains(&group);
-                *tally.unavailable.entry(if can_be_repaired { rank } else { Rank::Away }).or_default() += 1;
+                *tally
+                    .unavailable
+                    .entry(if can_be_repaired { rank } else { Rank::Away })
+                    .or_default() += 1;
             }
         }
     }
 
     fn role(&self, node: &Node, group: usize) -> Option<RoleStatus> {
-        node.report.as_ref()?.roles.get(&self.rollout.groups[group].role).copied()
+        node.report
+            .as_ref()?
+            .roles
+            .get(&self.rollout.groups[group].role)
+            .copied()
     }
 
     fn rank(&self, node: &Node, group: usize) -> Rank {
@@ -132,24 +141,39 @@ impl<'r> Census<'r> {
     }
 
     fn worst_rank(&self, node: &Node) -> Rank {
-        node.membership.turns.iter().map(|group| self.rank(node, *group)).fold(Rank::Healthy, Rank::min)
+        node.membership
+            .turns
+            .iter()
+            .map(|group| self.rank(node, *group))
+            .fold(Rank::Healthy, Rank::min)
     }
 
     fn count_worse(&self, group: usize, rank: Rank) -> usize {
-        self.tallies[group].unavailable.range(..rank).map(|(_, count)| count).sum::<usize>().saturating_sub(self.allowed_down)
+        self.tallies[group]
+            .unavailable
+            .range(..rank)
+            .map(|(_, count)| count)
+            .sum::<usize>()
+            .saturating_sub(self.allowed_down)
     }
 
     /// Returns a group without room for the host. `taken` counts the turns of the wave so far.
     fn full_group(&self, node: &Node, taken: &[usize]) -> Option<usize> {
-        node.membership.turns.iter().copied().find(|&group| match self.rank(node, group) {
-            Rank::Away => true,
-            Rank::Down | Rank::New => false,
-            rank => self.count_worse(group, rank) + taken[group] >= self.tallies[group].limit,
-        })
+        node.membership
+            .turns
+            .iter()
+            .copied()
+            .find(|&group| match self.rank(node, group) {
+                Rank::Away => true,
+                Rank::Down | Rank::New => false,
+                rank => self.count_worse(group, rank) + taken[group] >= self.tallies[group].limit,
+            })
     }
 
     fn lagging_predecessor(&self, node: &Node) -> Option<usize> {
-        node.membership.predecessors(&self.rollout.groups).find(|group| self.tallies[*group].lagging.len() > self.allowed_down)
+        node.membership
+            .predecessors(&self.rollout.groups)
+            .find(|group| self.tallies[*group].lagging.len() > self.allowed_down)
     }
 
     /// Returns the waiting hosts that need not let another waiting host go first.
@@ -158,7 +182,11 @@ impl<'r> Census<'r> {
         let is_finished = |group: usize| self.tallies[group].waiting == 0;
         let (due, mut early): (Vec<usize>, Vec<usize>) = self.waiting.iter().copied().partition(|host| {
             let node = &nodes[*host];
-            let joins_later = |&group: &usize| groups[group].new_hosts_go_last && self.tallies[group].has_waiting_veteran && self.rank(node, group) >= Rank::Unknown;
+            let joins_later = |&group: &usize| {
+                groups[group].new_hosts_go_last
+                    && self.tallies[group].has_waiting_veteran
+                    && self.rank(node, group) >= Rank::Unknown
+            };
             node.membership.predecessors(groups).all(is_finished) && !node.membership.turns.iter().any(joins_later)
         });
         if !due.is_empty() {
@@ -166,7 +194,14 @@ impl<'r> Census<'r> {
         }
         // Hosts with several roles wait for each other. Those with the earliest role go first.
         early.retain(|host| nodes[*host].membership.mirrors.iter().copied().all(is_finished));
-        let depth = |host: &usize| nodes[*host].membership.groups.iter().map(|group| groups[*group].after.len()).min();
+        let depth = |host: &usize| {
+            nodes[*host]
+                .membership
+                .groups
+                .iter()
+                .map(|group| groups[*group].after.len())
+                .min()
+        };
         let least = early.iter().map(depth).min();
         early.retain(|host| Some(depth(host)) == least);
         early
@@ -177,14 +212,29 @@ impl<'r> Census<'r> {
     fn interrupted_peers(&self, due: &[usize]) -> Vec<usize> {
         let nodes = &self.rollout.nodes;
         let groups: BTreeSet<&usize> = due.iter().flat_map(|host| &nodes[*host].membership.turns).collect();
-        let is_interrupted = |node: &Node| node.membership.turns.iter().any(|group| groups.contains(group) && self.role(node, *group).is_some_and(|role| role.is_open));
-        self.waiting.iter().copied().filter(|host| is_interrupted(&nodes[*host])).collect()
+        let is_interrupted = |node: &Node| {
+            node.membership
+                .turns
+                .iter()
+                .any(|group| groups.contains(group) && self.role(node, *group).is_some_and(|role| role.is_open))
+        };
+        self.waiting
+            .iter()
+            .copied()
+            .filter(|host| is_interrupted(&nodes[*host]))
+            .collect()
     }
 
     fn wave_size(&self) -> usize {
-        let (total, open) = (self.rollout.select(|node| node.place > 0).len(), self.rollout.open as usize);
+        let (total, open) = (
+            self.rollout.select(|node| node.place > 0).len(),
+            self.rollout.open as usize,
+        );
         let shares = self.rollout.checkpoint.rules.waves.as_deref().unwrap_or(DEFAULT_WAVES);
-        let end = shares.iter().map(|share| (total * usize::from(*share)).div_ceil(100)).find(|end| *end > open);
+        let end = shares
+            .iter()
+            .map(|share| (total * usize::from(*share)).div_ceil(100))
+            .find(|end| *end > open);
         end.unwrap_or(total).saturating_sub(open)
     }
 
@@ -193,7 +243,9 @@ impl<'r> Census<'r> {
         let (nodes, mut taken) = (&self.rollout.nodes, vec![0; self.tallies.len()]);
         let mut hosts = self.due_hosts();
         let suspects = hosts.iter().filter(|host| nodes[**host].is_suspect).count();
-        let can_start = |host: &usize| self.lagging_predecessor(&nodes[*host]).is_none() && self.full_group(&nodes[*host], &taken).is_none();
+        let can_start = |host: &usize| {
+            self.lagging_predecessor(&nodes[*host]).is_none() && self.full_group(&nodes[*host], &taken).is_none()
+        };
         if !hosts.iter().any(can_start) {
             hosts = self.interrupted_peers(&hosts);
         }
@@ -233,11 +285,23 @@ impl<'r> Census<'r> {
         let obstacle = self.due_hosts().into_iter().find_map(|host| {
             let node = &rollout.nodes[host];
             if let Some(group) = self.lagging_predecessor(node) {
-                return Some((format!("the update of {} goes first, but is incomplete on", role(group)), self.tallies[group].lagging.clone()));
+                return Some((
+                    format!("the update of {} goes first, but is incomplete on", role(group)),
+                    self.tallies[group].lagging.clone(),
+                ));
             }
             let group = self.full_group(node, &taken)?;
-            let down = rollout.select(|peer| !peer.has_left && peer.membership.groups.contains(&group) && self.rank(peer, group) < Rank::Healthy);
-            Some((format!("{} has reached its limit of {} unavailable with", role(group), self.tallies[group].limit), down))
+            let down = rollout.select(|peer| {
+                !peer.has_left && peer.membership.groups.contains(&group) && self.rank(peer, group) < Rank::Healthy
+            });
+            Some((
+                format!(
+                    "{} has reached its limit of {} unavailable with",
+                    role(group),
+                    self.tallies[group].limit
+                ),
+                down,
+            ))
         });
         let (reason, hosts) = obstacle.unwrap_or_else(|| ("no order is possible for".to_owned(), self.waiting.clone()));
         (format!("{reason} {}", abridge_names(&rollout.names(&hosts))), hosts)
@@ -250,16 +314,25 @@ impl<'r> Census<'r> {
         for node in nodes.iter().filter(|node| node.place > 0 && !node.has_left) {
             *sizes.entry(node.class).or_default() += 1;
         }
-        let needs_no_canary = |host: &usize| self.proven.contains(&nodes[*host].class) || sizes[&nodes[*host].class] == 1;
-        let (mut hosts, untested): (Vec<usize>, Vec<usize>) = rollout.select(|node| rollout.status(node) == Status::Absent).into_iter().partition(needs_no_canary);
+        let needs_no_canary =
+            |host: &usize| self.proven.contains(&nodes[*host].class) || sizes[&nodes[*host].class] == 1;
+        let (mut hosts, untested): (Vec<usize>, Vec<usize>) = rollout
+            .select(|node| rollout.status(node) == Status::Absent)
+            .into_iter()
+            .partition(needs_no_canary);
         let done = rollout.select(|node| rollout.status(node) == Status::Done);
         if done.is_empty() && !untested.is_empty() {
-            return Err(format!("no host can try the release first: {} are silent or paused", abridge_names(&rollout.names(&untested))));
+            return Err(format!(
+                "no host can try the release first: {} are silent or paused",
+                abridge_names(&rollout.names(&untested))
+            ));
         }
         let mut taken: Vec<usize> = self.tallies.iter().map(|tally| tally.deferred).collect();
         hosts.retain(|host| {
             let turns = &nodes[*host].membership.turns;
-            let has_room = |&group: &usize| self.count_worse(group, Rank::Healthy).max(taken[group] + 1) <= self.tallies[group].limit;
+            let has_room = |&group: &usize| {
+                self.count_worse(group, Rank::Healthy).max(taken[group] + 1) <= self.tallies[group].limit
+            };
             let fits = turns.iter().all(has_room) && self.lagging_predecessor(&nodes[*host]).is_none();
             turns.iter().for_each(|group| taken[*group] += usize::from(fits));
             fits
@@ -276,7 +349,10 @@ fn has_failed(node: &Node) -> bool {
 /// Numbers the hosts whose place is not 0 in the expected order, so that a wave rarely changes the index.
 pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
     let (mut members, mut counts) = (vec![0; groups.len()], vec![0; groups.len()]);
-    nodes.iter().flat_map(|node| &node.membership.groups).for_each(|group| members[*group] += 1);
+    nodes
+        .iter()
+        .flat_map(|node| &node.membership.groups)
+        .for_each(|group| members[*group] += 1);
     let stage = |node: &Node| (node.membership.predecessors(groups).count(), !has_failed(node));
     let mut hosts: Vec<usize> = (0..nodes.len()).filter(|host| nodes[*host].place > 0).collect();
     hosts.sort_by_cached_key(|host| stage(&nodes[*host]));
@@ -298,24 +374,50 @@ pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
 
 /// Returns up to `limit` waves, if all hosts answer as in their last reports and succeed, and a remark on the rest.
 pub(super) fn forecast(mut rollout: Rollout, limit: usize) -> (Vec<Vec<HostName>>, Option<String>) {
-    let healthy = RoleStatus { health: Health::Healthy, ..RoleStatus::default() };
+    let healthy = RoleStatus {
+        health: Health::Healthy,
+        ..RoleStatus::default()
+    };
     for node in rollout.nodes.iter_mut().filter(|node| node.bundle.is_some()) {
         node.report.get_or_insert_default();
     }
-    let (mut waves, mut wave) = (Vec::new(), rollout.select(|node| rollout.status(node) == Status::Working));
+    let (mut waves, mut wave) = (
+        Vec::new(),
+        rollout.select(|node| rollout.status(node) == Status::Working),
+    );
     loop {
         for host in wave {
             let node = &mut rollout.nodes[host];
-            let roles = node.membership.groups.iter().map(|group| (rollout.groups[*group].role.clone(), healthy)).collect();
-            node.report = Some(Report { bundle: node.bundle, progress: Progress::Applied, roles, ..Report::default() });
+            let roles = node
+                .membership
+                .groups
+                .iter()
+                .map(|group| (rollout.groups[*group].role.clone(), healthy))
+                .collect();
+            node.report = Some(Report {
+                bundle: node.bundle,
+                progress: Progress::Applied,
+                roles,
+                ..Report::default()
+            });
         }
         let census = Census::new(&rollout);
         let next;
         (wave, next) = census.next_wave(rollout.checkpoint.rules.max_failures.unwrap_or(0));
         match census.waiting.len() {
             0 => return (waves, None),
-            _ if wave.is_empty() => return (waves, Some(format!("the rollout would halt: {}", census.describe_obstacle().0))),
-            rest if waves.len() == limit => return (waves, Some(format!("hosts in further waves, which are not shown: {rest}"))),
+            _ if wave.is_empty() => {
+                return (
+                    waves,
+                    Some(format!("the rollout would halt: {}", census.describe_obstacle().0)),
+                );
+            }
+            rest if waves.len() == limit => {
+                return (
+                    waves,
+                    Some(format!("hosts in further waves, which are not shown: {rest}")),
+                );
+            }
             _ => waves.push(rollout.names(&wave)),
         }
         rollout.checkpoint.batches = census.batches;

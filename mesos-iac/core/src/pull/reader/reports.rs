@@ -1,7 +1,9 @@
 //! Reads the reports of named hosts, and finds the members of pools.
 
 use super::Reader;
-use crate::pull::format::{FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names};
+use crate::pull::format::{
+    FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names,
+};
 use crate::pull::store::{Store as _, StoreError, in_parallel};
 use crate::words::HostName;
 use serde::de::DeserializeOwned;
@@ -18,7 +20,12 @@ pub(crate) struct ReadKeys {
 impl ReadKeys {
     pub(crate) fn open(&self, kind: ObjectKind, sealed: &[u8]) -> Result<Vec<u8>, FormatError> {
         let opened = self.current.open(kind, sealed);
-        opened.or_else(|error| self.earlier.iter().find_map(|key| key.open(kind, sealed).ok()).ok_or(error))
+        opened.or_else(|error| {
+            self.earlier
+                .iter()
+                .find_map(|key| key.open(kind, sealed).ok())
+                .ok_or(error)
+        })
     }
 }
 
@@ -50,7 +57,13 @@ pub(crate) struct Members<T> {
 
 impl Reader {
     /// Reads a report or a run, which one of `senders` must have signed.
-    pub(crate) fn receive<T: DeserializeOwned>(&self, keys: &ReadKeys, name: &str, kind: ObjectKind, senders: &[Sender]) -> Result<Received<T>, StoreError> {
+    pub(crate) fn receive<T: DeserializeOwned>(
+        &self,
+        keys: &ReadKeys,
+        name: &str,
+        kind: ObjectKind,
+        senders: &[Sender],
+    ) -> Result<Received<T>, StoreError> {
         let read = || -> Result<_, StoreError> {
             let opened = keys.open(kind, &self.store.get(name, kind)?)?;
             let mut verified = Err(kind.error("its sender is unknown"));
@@ -71,22 +84,47 @@ impl Reader {
         let id = host.key.report_id();
         match host.pool {
             Some(pool) => self.member_report(keys, pool, id),
-            None => self.receive(keys, &names::report(None, id), ObjectKind::REPORT, &[Sender::Host(host.key)]),
+            None => self.receive(
+                keys,
+                &names::report(None, id),
+                ObjectKind::REPORT,
+                &[Sender::Host(host.key)],
+            ),
         }
     }
 
     /// Reads many reports, in the order of `hosts`. `condense` can drop the plans, which would fill the memory.
-    pub(crate) fn reports<T: Send>(&self, keys: &ReadKeys, hosts: &[Reporter<'_>], condense: impl Fn(Received<Report>) -> T + Sync) -> Result<Vec<T>, StoreError> {
+    pub(crate) fn reports<T: Send>(
+        &self,
+        keys: &ReadKeys,
+        hosts: &[Reporter<'_>],
+        condense: impl Fn(Received<Report>) -> T + Sync,
+    ) -> Result<Vec<T>, StoreError> {
         in_parallel(hosts, |host| self.report(keys, *host).map(&condense))
     }
 
     fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
-        let sender = self.settings.pools.get(pool).map(|pool| Sender::Member { pool: pool.key, report_id });
-        self.receive(keys, &names::report(Some(pool), report_id), ObjectKind::REPORT, sender.as_slice())
+        let sender = self.settings.pools.get(pool).map(|pool| Sender::Member {
+            pool: pool.key,
+            report_id,
+        });
+        self.receive(
+            keys,
+            &names::report(Some(pool), report_id),
+            ObjectKind::REPORT,
+            sender.as_slice(),
+        )
     }
 
     /// Returns up to `at_most` members. A flood of reports costs bounded work, and displaces none of `known`.
-    pub(crate) fn members<T: Send>(&self, keys: &ReadKeys, pool: &HostName, at_most: usize, known: &[PublicKey], condense: impl Fn(Report) -> T + Sync) -> Result<Members<T>, StoreError> {
+    pub(crate) fn members<T: Send>(
+        &self,
+        keys: &ReadKeys,
+        pool: &HostName,
+        at_most: usize,
+        known: &[PublicKey],
+        condense: impl Fn(Report) -> T + Sync,
+    ) -> Result<Members<T>, StoreError> {
         // Members that have left keep their reports until `store clean`.
         let max_listed = at_most.saturating_mul(20).saturating_add(100_000);
         let max_unknown = at_most.saturating_mul(2).saturating_add(1000);
@@ -96,7 +134,11 @@ impl Reader {
             let id = entry.name.strip_prefix(&prefix).and_then(|id| id.parse::<Id>().ok());
             times.extend(id.map(|id| (id, entry.time)));
             listed += 1;
-            if listed > max_listed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if listed > max_listed {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
         })?;
 
         let mut known: BTreeSet<Id> = known.iter().map(PublicKey::report_id).collect();
@@ -111,7 +153,11 @@ impl Reader {
                 _ => None,
             })
         })?;
-        let mut members = Members { present: Vec::new(), invalid: Vec::new(), is_overfull };
+        let mut members = Members {
+            present: Vec::new(),
+            invalid: Vec::new(),
+            is_overfull,
+        };
         for report in reports.into_iter().flatten() {
             match report {
                 Ok(member) if members.present.len() < at_most => members.present.push(member),

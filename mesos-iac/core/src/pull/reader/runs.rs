@@ -30,7 +30,11 @@ impl RunName {
     fn parse(name: &str) -> Option<Self> {
         let (day, rest) = name.strip_prefix(names::RUNS)?.split_once('/')?;
         let (id, number) = rest.split_once('-')?;
-        let run = Self { day: day.parse::<u32>().ok()?.into(), id: id.parse().ok()?, number: number.parse().ok()? };
+        let run = Self {
+            day: day.parse::<u32>().ok()?.into(),
+            id: id.parse().ok()?,
+            number: number.parse().ok()?,
+        };
         (run.object() == name).then_some(run)
     }
 
@@ -59,7 +63,13 @@ struct Sequence<'s> {
 
 impl<'s> Sequence<'s> {
     fn new(host: HostName, reporter: Reporter<'s>) -> Self {
-        Self { host, reporter, first: u64::MAX, last: 0, found: BTreeSet::new() }
+        Self {
+            host,
+            reporter,
+            first: u64::MAX,
+            last: 0,
+            found: BTreeSet::new(),
+        }
     }
 
     fn lacks(&self, number: u64) -> bool {
@@ -69,7 +79,11 @@ impl<'s> Sequence<'s> {
     /// Returns the missing numbers as texts such as `3` and `5-9`.
     fn gaps(&self) -> Vec<String> {
         let (mut next, mut gaps) = (self.first, Vec::new());
-        let found = self.found.range(self.first..).copied().take_while(|number| *number <= self.last);
+        let found = self
+            .found
+            .range(self.first..)
+            .copied()
+            .take_while(|number| *number <= self.last);
         for number in found.chain([self.last.saturating_add(1)]) {
             match number.saturating_sub(next) {
                 0 => {}
@@ -86,7 +100,13 @@ impl<'s> Sequence<'s> {
 type RunVisitor<'v> = &'v mut dyn FnMut(&HostName, RunRecord) -> bool;
 
 /// Passes the matching runs to `visit`. Returns a message for each host with invalid or lost runs.
-pub(crate) fn read_runs(reader: &Reader, keys: &ReadKeys, scope: &Scope, filter: &RunFilter, visit: RunVisitor<'_>) -> Result<Vec<(HostName, String)>, SiteError> {
+pub(crate) fn read_runs(
+    reader: &Reader,
+    keys: &ReadKeys,
+    scope: &Scope,
+    filter: &RunFilter,
+    visit: RunVisitor<'_>,
+) -> Result<Vec<(HostName, String)>, SiteError> {
     let mut search = Search {
         reader,
         keys,
@@ -101,7 +121,10 @@ pub(crate) fn read_runs(reader: &Reader, keys: &ReadKeys, scope: &Scope, filter:
     let mut problems = search.find_losses(has_ended_early)?;
     problems.extend(search.invalid);
     if search.strangers > 0 && scope.is_whole {
-        reader.store.warn(&format!("runs of removed or unknown hosts cannot be verified, and are not listed: {}", search.strangers));
+        reader.store.warn(&format!(
+            "runs of removed or unknown hosts cannot be verified, and are not listed: {}",
+            search.strangers
+        ));
     }
     Ok(problems)
 }
@@ -110,7 +133,10 @@ fn find_owners<'s>(reader: &Reader, scope: &'s Scope) -> Result<HashMap<Id, Owne
     let mut owners = HashMap::new();
     if !scope.pools.is_empty() {
         for pool in reader.settings.pools.keys() {
-            let (prefix, selected) = (names::reports(Some(pool)), scope.pools.iter().find(|(name, _)| name == pool));
+            let (prefix, selected) = (
+                names::reports(Some(pool)),
+                scope.pools.iter().find(|(name, _)| name == pool),
+            );
             reader.store.list(&prefix, |entry| {
                 if let Some(id) = entry.name.strip_prefix(&prefix).and_then(|id| id.parse::<Id>().ok()) {
                     let owner = owners.entry(id).or_insert(Owner::Unselected);
@@ -120,14 +146,29 @@ fn find_owners<'s>(reader: &Reader, scope: &'s Scope) -> Result<HashMap<Id, Owne
                 stop_if(owners.len() > MAX_NAMES / 16)
             })?;
         }
-        owners.extend(reader.site.hosts()?.values().map(|host| (host.key.report_id(), Owner::Unselected)));
+        owners.extend(
+            reader
+                .site
+                .hosts()?
+                .values()
+                .map(|host| (host.key.report_id(), Owner::Unselected)),
+        );
     }
-    owners.extend(scope.hosts.iter().map(|(name, key)| (key.report_id(), Owner::Host(name, *key))));
+    owners.extend(
+        scope
+            .hosts
+            .iter()
+            .map(|(name, key)| (key.report_id(), Owner::Host(name, *key))),
+    );
     Ok(owners)
 }
 
 fn stop_if(is_done: bool) -> ControlFlow<()> {
-    if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    if is_done {
+        ControlFlow::Break(())
+    } else {
+        ControlFlow::Continue(())
+    }
 }
 
 struct Search<'s> {
@@ -145,7 +186,8 @@ struct Search<'s> {
 impl<'s> Search<'s> {
     /// Returns whether `visit` has ended the search.
     fn read_days(&mut self, visit: RunVisitor<'_>) -> Result<bool, SiteError> {
-        let [first, last] = [self.filter.since.unwrap_or(0), self.filter.until.unwrap_or(u64::MAX)].map(|time| time / 1000 / DAY);
+        let [first, last] =
+            [self.filter.since.unwrap_or(0), self.filter.until.unwrap_or(u64::MAX)].map(|time| time / 1000 / DAY);
         // The clock of another machine may be ahead.
         let mut days = first..=last.min(crate::pull::now() / DAY + 1);
         for day in days.by_ref().rev().take(SINGLE_DAYS) {
@@ -177,7 +219,10 @@ impl<'s> Search<'s> {
             stop_if(runs.len() > MAX_NAMES)
         })?;
         if runs.len() > MAX_NAMES {
-            return Err(SiteError::failed(format!("cannot list more than {MAX_NAMES} runs"), "select fewer hosts, use `--since`, or run `store clean`"));
+            return Err(SiteError::failed(
+                format!("cannot list more than {MAX_NAMES} runs"),
+                "select fewer hosts, use `--since`, or run `store clean`",
+            ));
         }
         runs.sort_unstable();
         runs.dedup();
@@ -240,7 +285,10 @@ impl<'s> Search<'s> {
     }
 
     fn add_run(&mut self, owner: &HostName, reporter: Reporter<'s>, mut run: StoredRun, visit: RunVisitor<'_>) -> bool {
-        let host = reporter.pool.map_or_else(|| owner.clone(), |pool| member_name(pool, run.machine_name.as_ref(), reporter.key));
+        let host = reporter.pool.map_or_else(
+            || owner.clone(),
+            |pool| member_name(pool, run.machine_name.as_ref(), reporter.key),
+        );
         if !self.scope.includes_member(&host) {
             return false;
         }
@@ -248,16 +296,24 @@ impl<'s> Search<'s> {
         if run.record.host == *owner {
             run.record.host.clone_from(&host);
         }
-        let sequence = self.sequences.entry(reporter.key.report_id()).or_insert_with(|| Sequence::new(host.clone(), reporter));
+        let sequence = self
+            .sequences
+            .entry(reporter.key.report_id())
+            .or_insert_with(|| Sequence::new(host.clone(), reporter));
         (sequence.first, sequence.last) = (sequence.first.min(run.number), sequence.last.max(run.number));
         sequence.found.insert(run.number);
-        self.filter.select([run.record]).pop().is_some_and(|record| visit(&host, record))
+        self.filter
+            .select([run.record])
+            .pop()
+            .is_some_and(|record| visit(&host, record))
     }
 
     fn add_error(&mut self, name: RunName, error: &FormatError) {
         match self.owners.get(&name.id).copied() {
             Some(Owner::Host(owner, _) | Owner::Pool(owner)) => {
-                self.invalid.entry(owner.clone()).or_insert_with(|| format!("run number {}: {error}", name.number));
+                self.invalid
+                    .entry(owner.clone())
+                    .or_insert_with(|| format!("run number {}: {error}", name.number));
             }
             _ => self.strangers += 1,
         }
@@ -265,15 +321,23 @@ impl<'s> Search<'s> {
 
     /// Returns whether the period reaches back to the creation of the store, and no run can have been cleaned.
     fn covers_first_runs(&self) -> Result<bool, StoreError> {
-        let start = crate::pull::now().saturating_sub(HISTORY_RETENTION).max(self.filter.since.unwrap_or(0) / 1000);
-        Ok(self.reader.store.stat(&names::key_list(1))?.is_some_and(|entry| entry.time > start))
+        let start = crate::pull::now()
+            .saturating_sub(HISTORY_RETENTION)
+            .max(self.filter.since.unwrap_or(0) / 1000);
+        Ok(self
+            .reader
+            .store
+            .stat(&names::key_list(1))?
+            .is_some_and(|entry| entry.time > start))
     }
 
     fn find_losses(&mut self, has_ended_early: bool) -> Result<Vec<(HostName, String)>, SiteError> {
         let mut sequences = std::mem::take(&mut self.sequences);
         if !has_ended_early && self.covers_first_runs()? {
             for (host, key) in &self.scope.hosts {
-                sequences.entry(key.report_id()).or_insert_with(|| Sequence::new(host.clone(), Reporter { key: *key, pool: None }));
+                sequences
+                    .entry(key.report_id())
+                    .or_insert_with(|| Sequence::new(host.clone(), Reporter { key: *key, pool: None }));
             }
             sequences.values_mut().for_each(|sequence| sequence.first = 1);
         }
@@ -285,20 +349,35 @@ impl<'s> Search<'s> {
                 Received::Valid(_, report) => report.runs,
                 _ => 0,
             })?;
-            all.into_iter().zip(counts).for_each(|(sequence, count)| sequence.last = sequence.last.max(count));
+            all.into_iter()
+                .zip(counts)
+                .for_each(|(sequence, count)| sequence.last = sequence.last.max(count));
         }
         sequences.retain(|_, sequence| !sequence.gaps().is_empty());
         // A run may have arrived meanwhile, or lie in a day that was not read: a release keeps the day of `publish`.
         if !sequences.is_empty() {
-            let runs = self.list(names::RUNS, |run| sequences.get(&run.id).is_some_and(|sequence| sequence.lacks(run.number)))?;
-            let verified = in_parallel(&runs, |run| if_intact(self.read_run(*run)).map(|found| found.map(|_| *run)))?;
+            let runs = self.list(names::RUNS, |run| {
+                sequences
+                    .get(&run.id)
+                    .is_some_and(|sequence| sequence.lacks(run.number))
+            })?;
+            let verified = in_parallel(&runs, |run| {
+                if_intact(self.read_run(*run)).map(|found| found.map(|_| *run))
+            })?;
             for run in verified.into_iter().flatten() {
-                sequences.entry(run.id).and_modify(|sequence| sequence.found.extend([run.number]));
+                sequences
+                    .entry(run.id)
+                    .and_modify(|sequence| sequence.found.extend([run.number]));
             }
         }
         let losses = sequences.into_values().filter_map(|sequence| {
             let gaps = sequence.gaps();
-            (!gaps.is_empty()).then(|| (sequence.host, format!("lost runs: the store lacks number {}", join_list(gaps))))
+            (!gaps.is_empty()).then(|| {
+                (
+                    sequence.host,
+                    format!("lost runs: the store lacks number {}", join_list(gaps)),
+                )
+            })
         });
         Ok(losses.collect())
     }

@@ -25,6 +25,8 @@ impl Scope {
 /// Returns `POOL.MACHINE.ID`. The member chooses only the middle part, so it cannot pass for another host. The ID is
 /// that of its row, because the report ID must stay unknown to other hosts.
 pub(crate) fn member_name(pool: &HostName, machine: Option<&HostName>, key: PublicKey) -> HostName {
-    let machine = machine.and_then(|name| name.as_str().split('.').next()).unwrap_or("member");
+    let machine = machine
+        .and_then(|name| name.as_str().split('.').next())
+        .unwrap_or("member");
     HostName::new(&format!("{pool:.170}.{machine:.63}.{:.16}", key.row_id())).unwrap_or_else(|_| pool.clone())
 }

@@ -25,7 +25,8 @@ impl Site {
         let mut keys = HashSet::new();
         for (name, host) in &hosts {
             // The values come from the host, which must not add a line for another one.
-            check(name, host, &mut keys).map_err(|error| SiteError::failed(error, "run `enroll --remove` for the host, and enroll it again"))?;
+            check(name, host, &mut keys)
+                .map_err(|error| SiteError::failed(error, "run `enroll --remove` for the host, and enroll it again"))?;
             let _infallible = writeln!(text, "{name} {} {}", host.arch, host.key.0);
         }
         self.write(&self.directory.join(HOSTS_FILE), &text, 0o666)
@@ -39,7 +40,10 @@ fn parse(text: &str) -> Result<Hosts, String> {
             return Err("expected a name, an architecture and a public key".to_owned());
         };
         let name = HostName::new(name).map_err(|error| error.to_string())?;
-        let host = Enrolled { key: PublicKey(key.parse()?), arch: arch.to_owned() };
+        let host = Enrolled {
+            key: PublicKey(key.parse()?),
+            arch: arch.to_owned(),
+        };
         match hosts.get(&name) {
             // A merge can repeat a line.
             Some(earlier) if *earlier == host => Ok(()),
@@ -56,9 +60,14 @@ fn parse(text: &str) -> Result<Hosts, String> {
 }
 
 fn check(name: &HostName, host: &Enrolled, keys: &mut HashSet<PublicKey>) -> Result<(), String> {
-    let is_word = host.arch.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    let is_word = host
+        .arch
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     if !is_word || !(1..=32).contains(&host.arch.len()) {
-        return Err(format!("invalid architecture of {name}: expected a word such as x86_64"));
+        return Err(format!(
+            "invalid architecture of {name}: expected a word such as x86_64"
+        ));
     }
     match keys.insert(host.key) {
         true => Ok(()),

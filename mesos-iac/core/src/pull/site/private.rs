@@ -62,25 +62,31 @@ impl Site {
 
     /// Records a version if possible. A read-only checkout can still use the store.
     pub(in crate::pull) fn record_seen(&self, chain: &KeyChain, version: Version) {
-        if version > self.seen(chain) && let Ok(json) = serde_json::to_string(&version) {
+        if version > self.seen(chain)
+            && let Ok(json) = serde_json::to_string(&version)
+        {
             self.write(&self.seen_path(chain), &json, 0o600).ok();
         }
     }
 
     /// Returns a path for each store, because another Git branch can name another one.
     fn seen_path(&self, chain: &KeyChain) -> PathBuf {
-        self.private_directory().join(format!("seen-{:.16}.json", chain.first().keys.root.0))
+        self.private_directory()
+            .join(format!("seen-{:.16}.json", chain.first().keys.root.0))
     }
 
     pub(in crate::pull) fn lock(&self) -> Result<FileLock, SiteError> {
         let path = self.private_directory().join("lock");
         let file = self.prepare().and_then(|()| File::create(&path));
-        file.and_then(FileLock::wait).map_err(|error| file_error("lock", &path, &error))
+        file.and_then(FileLock::wait)
+            .map_err(|error| file_error("lock", &path, &error))
     }
 
     /// Replaces a file of the site atomically, and flushes it.
     pub(super) fn write(&self, path: &Path, text: &str, mode: u32) -> Result<(), SiteError> {
-        self.prepare().and_then(|()| self.replace(path, text, mode)).map_err(|error| file_error("write", path, &error))
+        self.prepare()
+            .and_then(|()| self.replace(path, text, mode))
+            .map_err(|error| file_error("write", path, &error))
     }
 
     /// Creates the directories, and hides the private one and the default store from Git.
@@ -89,7 +95,10 @@ impl Site {
         fs::create_dir_all(&self.directory)?;
         DirBuilder::new().recursive(true).mode(0o700).create(&private)?;
         // The inner file is not committed, so it stays on a branch that lacks the outer one.
-        for (directory, text) in [(&private, "*\n"), (&self.directory, &format!("/private/\n/{DEFAULT_STORE}/\n"))] {
+        for (directory, text) in [
+            (&private, "*\n"),
+            (&self.directory, &format!("/private/\n/{DEFAULT_STORE}/\n")),
+        ] {
             let path = directory.join(".gitignore");
             if !path.exists() {
                 self.replace(&path, text, 0o666)?;
@@ -101,8 +110,15 @@ impl Site {
     fn replace(&self, path: &Path, text: &str, mode: u32) -> io::Result<()> {
         let directory = path.parent().unwrap_or(&self.directory);
         let temporary = directory.join(temporary_name()?);
-        let mut file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
-        let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).and_then(|()| fs::rename(&temporary, path));
+        let mut file = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(mode)
+            .open(&temporary)?;
+        let written = file
+            .write_all(text.as_bytes())
+            .and_then(|()| file.sync_all())
+            .and_then(|()| fs::rename(&temporary, path));
         written.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
         File::open(directory)?.sync_all()
     }

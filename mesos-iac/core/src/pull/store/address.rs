@@ -24,8 +24,15 @@ impl fmt::Debug for Login {
 /// Returns whether a URL names this machine, which a proxy could not reach.
 pub(super) fn is_loopback(url: &str) -> bool {
     let server = Url::parse(url).map_or("", |url| url.server);
-    let host = server.rsplit_once(':').filter(|_| !server.ends_with(']')).map_or(server, |(host, _)| host);
-    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    let host = server
+        .rsplit_once(':')
+        .filter(|_| !server.ends_with(']'))
+        .map_or(server, |(host, _)| host);
+    host == "localhost"
+        || host
+            .trim_matches(['[', ']'])
+            .parse::<IpAddr>()
+            .is_ok_and(|address| address.is_loopback())
 }
 
 #[cfg(feature = "controller")]
@@ -34,7 +41,10 @@ impl Login {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (user, password) = text.split_once(':')?;
         let is_valid = !user.is_empty() && !password.is_empty() && !text.contains(char::is_control);
-        is_valid.then(|| Self { user: user.to_owned(), password: password.to_owned() })
+        is_valid.then(|| Self {
+            user: user.to_owned(),
+            password: password.to_owned(),
+        })
     }
 }
 
@@ -46,11 +56,23 @@ impl Address {
         let (url, ca, allows_path) = match self {
             Self::Directory(_) => return Ok(()),
             Self::Web { url, ca } => (url, ca, true),
-            Self::S3 { endpoint, region, bucket, prefix, ca } => {
+            Self::S3 {
+                endpoint,
+                region,
+                bucket,
+                prefix,
+                ca,
+            } => {
                 let is_word = |text: &str| is_plain_name(text) && !text.contains('/');
-                let parts = [("bucket", is_word(bucket)), ("region", is_word(region)), ("prefix", prefix.is_empty() || is_plain_name(prefix))];
+                let parts = [
+                    ("bucket", is_word(bucket)),
+                    ("region", is_word(region)),
+                    ("prefix", prefix.is_empty() || is_plain_name(prefix)),
+                ];
                 if let Some((part, _)) = parts.iter().find(|(_, is_valid)| !is_valid) {
-                    return Err(format!("invalid {part} of the store: expected letters, digits, `-`, `_` and `.`"));
+                    return Err(format!(
+                        "invalid {part} of the store: expected letters, digits, `-`, `_` and `.`"
+                    ));
                 }
                 (endpoint, ca, false)
             }
@@ -58,12 +80,20 @@ impl Address {
         let is_valid = Url::parse_http(url).is_some_and(|url| {
             url.login.is_none()
                 && !url.server.is_empty()
-                && url.server.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte))
-                && url.path.strip_prefix('/').is_none_or(|path| allows_path && is_plain_name(path))
+                && url
+                    .server
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte))
+                && url
+                    .path
+                    .strip_prefix('/')
+                    .is_none_or(|path| allows_path && is_plain_name(path))
         });
         if !is_valid {
             let path = if allows_path { "[/PATH]" } else { "" };
-            return Err(format!("invalid URL of the store: expected `http[s]://HOST[:PORT]{path}` without a login"));
+            return Err(format!(
+                "invalid URL of the store: expected `http[s]://HOST[:PORT]{path}` without a login"
+            ));
         }
         match ca {
             Some(pem) if pem.contains("PRIVATE KEY") || super::s3::certificates(pem.as_bytes()).is_empty() => {

@@ -36,7 +36,9 @@ impl Store for Curl {
 
     fn put(&self, name: &str, content: &[u8]) -> Result<(), StoreError> {
         let mut config = self.configure("PUT", name, content)?;
-        let upload = self.write_scratch_file(content).map_err(|error| self.scratch_error(&error))?;
+        let upload = self
+            .write_scratch_file(content)
+            .map_err(|error| self.scratch_error(&error))?;
         config.set("upload-file", upload.0.display());
         config.set("header", "Expect:");
         self.send("write", name, config, ANSWER, &mut io::sink())
@@ -74,9 +76,20 @@ impl Curl {
         Ok(config)
     }
 
-    fn send(&self, action: &str, name: &str, mut config: Config, kind: ObjectKind, target: &mut dyn Write) -> Result<(), StoreError> {
+    fn send(
+        &self,
+        action: &str,
+        name: &str,
+        mut config: Config,
+        kind: ObjectKind,
+        target: &mut dyn Write,
+    ) -> Result<(), StoreError> {
         let stall = self.timeout.clamp(Duration::from_secs(1), LARGE_OBJECT_TIME);
-        let total = if kind.max_bytes <= SMALL_BYTES { 2 * stall } else { LARGE_OBJECT_TIME };
+        let total = if kind.max_bytes <= SMALL_BYTES {
+            2 * stall
+        } else {
+            LARGE_OBJECT_TIME
+        };
         config.set("connect-timeout", stall.as_secs());
         config.set("speed-time", stall.as_secs());
         config.set("speed-limit", MIN_SPEED);
@@ -130,7 +143,12 @@ struct Config(String);
 
 impl Config {
     fn set(&mut self, option: &str, value: impl Display) {
-        let value = value.to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").replace('\r', r"\r");
+        let value = value
+            .to_string()
+            .replace('\\', r"\\")
+            .replace('"', "\\\"")
+            .replace('\n', r"\n")
+            .replace('\r', r"\r");
         let _infallible = writeln!(self.0, "{option} = \"{value}\"");
     }
 }

@@ -31,7 +31,9 @@ impl Store for Directory {
 
     fn put(&self, name: &str, mut content: &[u8]) -> Result<(), StoreError> {
         check_name(name)?;
-        let written = self.open_parent(name, true).and_then(|(parent, last)| replace(&parent, last, &mut content, true));
+        let written = self
+            .open_parent(name, true)
+            .and_then(|(parent, last)| replace(&parent, last, &mut content, true));
         written.map_err(|error| self.error("write", name, &error))
     }
 }
@@ -42,7 +44,11 @@ impl Directory {
         if is_write && self.is_absent() {
             return Err(ErrorKind::NotFound.into());
         }
-        let mut directory = File::from(rustix::fs::open(&self.0, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?);
+        let mut directory = File::from(rustix::fs::open(
+            &self.0,
+            OFlags::DIRECTORY | OFlags::CLOEXEC,
+            Mode::empty(),
+        )?);
         let mut parts = name.split('/');
         let last = parts.next_back().unwrap_or_default();
         for part in parts {
@@ -56,17 +62,24 @@ impl Directory {
 
     /// Returns whether the top is missing, or is empty like a mount point without its file system.
     fn is_absent(&self) -> bool {
-        std::fs::read_dir(&self.0).map_or_else(|error| error.kind() == ErrorKind::NotFound, |mut entries| entries.next().is_none())
+        std::fs::read_dir(&self.0).map_or_else(
+            |error| error.kind() == ErrorKind::NotFound,
+            |mut entries| entries.next().is_none(),
+        )
     }
 
     pub(super) fn error(&self, action: &str, name: &str, error: &io::Error) -> StoreError {
         let message = format!("cannot {action} {}: {error}", self.0.join(name).display());
         match error.kind() {
-            ErrorKind::NotFound if self.is_absent() => StoreError::Unavailable(format!("the store {} is missing or not mounted", self.0.display())),
+            ErrorKind::NotFound if self.is_absent() => {
+                StoreError::Unavailable(format!("the store {} is missing or not mounted", self.0.display()))
+            }
             ErrorKind::NotFound => StoreError::Missing(name.to_owned()),
             ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => StoreError::Denied(message),
             _ => match Errno::from_io_error(error) {
-                Some(Errno::IO | Errno::STALE | Errno::TIMEDOUT | Errno::NOTCONN | Errno::HOSTDOWN) => StoreError::Unavailable(message),
+                Some(Errno::IO | Errno::STALE | Errno::TIMEDOUT | Errno::NOTCONN | Errno::HOSTDOWN) => {
+                    StoreError::Unavailable(message)
+                }
                 _ => StoreError::Other(message),
             },
         }
@@ -82,7 +95,9 @@ pub(super) fn open_in(parent: &File, name: &str, flags: OFlags) -> io::Result<Fi
 /// Copies the owner, the group and the bits `mask` of the mode, as far as the user and the file system allow it.
 pub(super) fn inherit(file: &File, parent: &File, mask: u32) -> io::Result<()> {
     let parent = parent.metadata()?;
-    fchown(file, Some(parent.uid()), Some(parent.gid())).or_else(|_| fchown(file, None, Some(parent.gid()))).ok();
+    fchown(file, Some(parent.uid()), Some(parent.gid()))
+        .or_else(|_| fchown(file, None, Some(parent.gid())))
+        .ok();
     file.set_permissions(Permissions::from_mode(parent.mode() & mask)).ok();
     Ok(())
 }

@@ -41,7 +41,10 @@ pub(super) struct DirectoryBackend {
 
 impl DirectoryBackend {
     pub(super) const fn new(root: PathBuf) -> Self {
-        Self { directory: Directory(root), new_objects: AtomicUsize::new(0) }
+        Self {
+            directory: Directory(root),
+            new_objects: AtomicUsize::new(0),
+        }
     }
 
     /// Flushes the deferred writes, and takes the lock for a conditional write.
@@ -52,12 +55,16 @@ impl DirectoryBackend {
                 // The error must not lead to a retry, which would succeed although data is lost.
                 rustix::fs::syncfs(&root).map_err(io::Error::other)?;
             }
-            FileLock::try_take(match open_in(&root, name, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL) {
-                Ok(file) => inherit(&file, &root, 0o666).map(|()| file)?,
-                // Only NFS needs write access for a lock.
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => open_in(&root, name, OFlags::RDWR).or_else(|_| open_in(&root, name, OFlags::RDONLY))?,
-                Err(error) => return Err(error),
-            })
+            FileLock::try_take(
+                match open_in(&root, name, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL) {
+                    Ok(file) => inherit(&file, &root, 0o666).map(|()| file)?,
+                    // Only NFS needs write access for a lock.
+                    Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                        open_in(&root, name, OFlags::RDWR).or_else(|_| open_in(&root, name, OFlags::RDONLY))?
+                    }
+                    Err(error) => return Err(error),
+                },
+            )
         };
         let lock = lock().map_err(|error| self.directory.error("lock", LOCK_FILE, &error))?;
         lock.map_err(|_| StoreError::Unavailable("the store is locked by another run".into()))
@@ -78,7 +85,9 @@ impl Backend for DirectoryBackend {
                 match (self.get(name, ObjectKind::HEAD), expected) {
                     (Ok((_, found)), Some(expected)) if found == *expected => Some(lock),
                     (Err(StoreError::Missing(_)), None) => Some(lock),
-                    (Ok(_) | Err(StoreError::Missing(_) | StoreError::Invalid(_)), _) => return Err(StoreError::Conflict(name.to_owned())),
+                    (Ok(_) | Err(StoreError::Missing(_) | StoreError::Invalid(_)), _) => {
+                        return Err(StoreError::Conflict(name.to_owned()));
+                    }
                     (Err(error), _) => return Err(error),
                 }
             }
@@ -99,7 +108,10 @@ impl Backend for DirectoryBackend {
     }
 
     fn stat(&self, name: &str) -> Result<Entry, StoreError> {
-        let found = self.directory.open_parent(name, false).and_then(|(parent, last)| metadata_in(&parent, last));
+        let found = self
+            .directory
+            .open_parent(name, false)
+            .and_then(|(parent, last)| metadata_in(&parent, last));
         let found = found.map_err(|error| self.directory.error("read", name, &error))?;
         Ok(entry(name.to_owned(), &found))
     }
@@ -118,7 +130,10 @@ impl Backend for DirectoryBackend {
     }
 
     fn list_page(&self, prefix: &str, _: Option<&str>, visit: Visitor<'_>) -> Result<Option<String>, StoreError> {
-        let walked = self.directory.open_parent(prefix, false).and_then(|(top, _)| walk(&top, prefix, visit));
+        let walked = self
+            .directory
+            .open_parent(prefix, false)
+            .and_then(|(top, _)| walk(&top, prefix, visit));
         match walked.map_err(|error| self.directory.error("list", prefix, &error)) {
             Ok(_) | Err(StoreError::Missing(_)) => Ok(None),
             Err(error) => Err(error),
@@ -133,7 +148,11 @@ fn walk(directory: &File, prefix: &str, visit: Visitor<'_>) -> io::Result<Contro
         let flow = metadata_in(directory, &last).and_then(|found| match found.is_dir() {
             false if name != LOCK_FILE => Ok(visit(entry(name, &found))),
             true if is_plain_name(&last) && !super::is_temporary(&last) && prefix.matches('/').count() < MAX_DEPTH => {
-                walk(&open_in(directory, &last, OFlags::DIRECTORY)?, &format!("{name}/"), visit)
+                walk(
+                    &open_in(directory, &last, OFlags::DIRECTORY)?,
+                    &format!("{name}/"),
+                    visit,
+                )
             }
             _ => Ok(ControlFlow::Continue(())),
         });
@@ -152,7 +171,11 @@ fn metadata_in(parent: &File, name: &str) -> io::Result<Metadata> {
 }
 
 fn entry(name: String, found: &Metadata) -> Entry {
-    Entry { name, time: found.mtime().try_into().unwrap_or(0), bytes: found.len() }
+    Entry {
+        name,
+        time: found.mtime().try_into().unwrap_or(0),
+        bytes: found.len(),
+    }
 }
 
 fn tag_of(content: &[u8]) -> Tag {

@@ -35,8 +35,17 @@ const ERROR_PAGE_BYTES: u64 = 4096;
 pub(crate) enum Address {
     Directory(PathBuf),
     /// A web server with GET and PUT. Only hosts use it.
-    Web { url: String, ca: Option<String> },
-    S3 { endpoint: String, region: String, bucket: String, prefix: String, ca: Option<String> },
+    Web {
+        url: String,
+        ca: Option<String>,
+    },
+    S3 {
+        endpoint: String,
+        region: String,
+        bucket: String,
+        prefix: String,
+        ca: Option<String>,
+    },
 }
 
 /// An access key and its secret for S3, or a user and a password for a web server.
@@ -80,7 +89,9 @@ pub(crate) trait Store: Sync {
         let content = self.get(&names::object(digest), kind)?;
         match Digest::of(&content) == digest {
             true => Ok(content),
-            false => Err(kind.error(format!("the content does not match the digest {digest}")).into()),
+            false => Err(kind
+                .error(format!("the content does not match the digest {digest}"))
+                .into()),
         }
     }
 }
@@ -89,11 +100,22 @@ pub(crate) trait Store: Sync {
 ///
 /// `scratch` is a private directory. `timeout` limits connecting and each stall. A request for an object of up to
 /// 1 MiB ends after twice that time. A failed download may have written to its target.
-pub(crate) fn connect_host(address: &Address, login: Option<&Login>, scratch: &Path, timeout: Duration) -> Box<dyn Store> {
+pub(crate) fn connect_host(
+    address: &Address,
+    login: Option<&Login>,
+    scratch: &Path,
+    timeout: Duration,
+) -> Box<dyn Store> {
     let (url, region, ca) = match address {
         Address::Directory(root) => return Box::new(directory::Directory(root.clone())),
         Address::Web { url, ca } => (url.clone(), None, ca),
-        Address::S3 { endpoint, region, bucket, prefix, ca } => (format!("{endpoint}/{bucket}/{prefix}"), Some(region.clone()), ca),
+        Address::S3 {
+            endpoint,
+            region,
+            bucket,
+            prefix,
+            ca,
+        } => (format!("{endpoint}/{bucket}/{prefix}"), Some(region.clone()), ca),
     };
     Box::new(curl::Curl {
         url: url.trim_end_matches('/').to_owned(),
@@ -107,7 +129,8 @@ pub(crate) fn connect_host(address: &Address, login: Option<&Login>, scratch: &P
 
 /// Returns whether a name means the same in a path and in a URL. A stolen host can store `reports/../head` in S3.
 pub(crate) fn is_plain_name(name: &str) -> bool {
-    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte))
+    name.bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte))
         && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
 }
 
@@ -124,7 +147,10 @@ pub(super) fn temporary_name() -> io::Result<String> {
 
 /// Returns whether the last part of `name` comes from [`temporary_name`].
 pub(super) fn is_temporary(name: &str) -> bool {
-    let digits = name.rsplit('/').next().and_then(|last| last.strip_prefix(TEMPORARY_PREFIX));
+    let digits = name
+        .rsplit('/')
+        .next()
+        .and_then(|last| last.strip_prefix(TEMPORARY_PREFIX));
     digits.is_some_and(|digits| digits.parse::<Bytes<16>>().is_ok())
 }
 
@@ -133,7 +159,9 @@ fn copy_limited(mut source: impl Read, kind: ObjectKind, target: &mut dyn Write)
     io::copy(&mut source.by_ref().take(kind.max_bytes as u64), target)?;
     Ok(match source.read(&mut [0])? {
         0 => Ok(()),
-        _ => Err(kind.error(format!("it exceeds the limit of {} bytes", kind.max_bytes)).into()),
+        _ => Err(kind
+            .error(format!("it exceeds the limit of {} bytes", kind.max_bytes))
+            .into()),
     })
 }
 
@@ -143,10 +171,14 @@ fn status_error(action: &str, name: &str, status: u16, page: &[u8]) -> StoreErro
     let code = page.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<'));
     let code = code.filter(|(code, _)| code.len() < 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
     let code = code.map_or("", |(code, _)| code);
-    let message = format!("cannot {action} {name} in the store: HTTP status {status} {code}").trim_end().to_owned();
+    let message = format!("cannot {action} {name} in the store: HTTP status {status} {code}")
+        .trim_end()
+        .to_owned();
     match (status, code) {
         (_, "NoSuchBucket" | "RequestTimeTooSkewed") | (501, _) => StoreError::Other(message),
-        (_, "RequestTimeout" | "ConditionalRequestConflict" | "OperationAborted") | (408 | 429 | 500.., _) => StoreError::Unavailable(message),
+        (_, "RequestTimeout" | "ConditionalRequestConflict" | "OperationAborted") | (408 | 429 | 500.., _) => {
+            StoreError::Unavailable(message)
+        }
         (401 | 403 | 405, _) => StoreError::Denied(message),
         (404, _) => StoreError::Missing(name.to_owned()),
         (412, _) => StoreError::Conflict(name.to_owned()),

@@ -104,7 +104,12 @@ impl OperatorStore {
             Address::Directory(root) => Box::new(DirectoryBackend::new(root.clone())),
             _ => Box::new(S3::new(address, &options).map_err(StoreError::Other)?),
         };
-        Ok(Self { backend, options, traffic: Mutex::default(), last_notice: Mutex::default() })
+        Ok(Self {
+            backend,
+            options,
+            traffic: Mutex::default(),
+            last_notice: Mutex::default(),
+        })
     }
 
     pub(crate) fn traffic(&self) -> Traffic {
@@ -130,7 +135,8 @@ impl OperatorStore {
             self.put_once(name, content, WriteMode::If(expected))
         });
         // An earlier attempt may have succeeded although its answer was lost.
-        if attempts > 1 && matches!(written, Err(StoreError::Conflict(_)))
+        if attempts > 1
+            && matches!(written, Err(StoreError::Conflict(_)))
             && let Some((found, tag)) = if_intact(self.get_tagged(name, ObjectKind::HEAD))?
             && found == content
         {
@@ -174,7 +180,8 @@ impl OperatorStore {
         self.retry(|| {
             file.rewind().map_err(failed)?;
             self.count().puts += 1;
-            self.backend.put(&names::object(digest), Body::File(&file), WriteMode::Durable)
+            self.backend
+                .put(&names::object(digest), Body::File(&file), WriteMode::Durable)
         })?;
         self.count().bytes_written += bytes;
         Ok(())
@@ -182,7 +189,9 @@ impl OperatorStore {
 
     fn has_recent_copy(&self, digest: Digest, bytes: u64) -> Result<bool, StoreError> {
         let oldest = crate::pull::now().saturating_sub(RETENTION / 2);
-        Ok(self.stat(&names::object(digest))?.is_some_and(|entry| entry.bytes == bytes && entry.time > oldest))
+        Ok(self
+            .stat(&names::object(digest))?
+            .is_some_and(|entry| entry.bytes == bytes && entry.time > oldest))
     }
 
     pub(crate) fn stat(&self, name: &str) -> Result<Option<Entry>, StoreError> {
@@ -215,7 +224,9 @@ impl OperatorStore {
                 next => token = next,
             }
         }
-        Err(StoreError::Other(format!("cannot list {prefix} in the store: the listing does not end")))
+        Err(StoreError::Other(format!(
+            "cannot list {prefix} in the store: the listing does not end"
+        )))
     }
 
     pub(in crate::pull) fn warn(&self, text: &str) {
@@ -276,7 +287,10 @@ impl OperatorStore {
         let mut last = self.last_notice.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_none_or(|last| last.elapsed() > NOTICE_INTERVAL) {
             *last = Some(Instant::now());
-            self.warn(&format!("{reason}; retrying for up to {}", HumanDuration(self.options.patience)));
+            self.warn(&format!(
+                "{reason}; retrying for up to {}",
+                HumanDuration(self.options.patience)
+            ));
         }
     }
 }
@@ -288,7 +302,8 @@ impl Store for OperatorStore {
     }
 
     fn put(&self, name: &str, content: &[u8]) -> Result<(), StoreError> {
-        self.retry(|| self.put_once(name, content, WriteMode::Durable)).map(drop)
+        self.retry(|| self.put_once(name, content, WriteMode::Durable))
+            .map(drop)
     }
 
     fn get(&self, name: &str, kind: ObjectKind) -> Result<Vec<u8>, StoreError> {

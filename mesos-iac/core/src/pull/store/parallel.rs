@@ -5,7 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 pub(super) const THREADS: usize = 32;
 
 /// Returns the results of `work` in the order of `items`. After an error, no further item starts.
-pub(crate) fn in_parallel<'i, I: Sync, T: Send, E: Send>(items: &'i [I], work: impl Fn(&'i I) -> Result<T, E> + Sync) -> Result<Vec<T>, E> {
+pub(crate) fn in_parallel<'i, I: Sync, T: Send, E: Send>(
+    items: &'i [I],
+    work: impl Fn(&'i I) -> Result<T, E> + Sync,
+) -> Result<Vec<T>, E> {
     let next = AtomicUsize::new(0);
     let run = || {
         let mut results = Vec::new();

@@ -2,7 +2,10 @@
 
 use super::address::is_loopback;
 use super::parallel::THREADS;
-use super::{Address, Backend, Body, ERROR_PAGE_BYTES, Entry, StoreError, StoreOptions, Tag, Visitor, WriteMode, copy_limited, status_error};
+use super::{
+    Address, Backend, Body, ERROR_PAGE_BYTES, Entry, StoreError, StoreOptions, Tag, Visitor, WriteMode, copy_limited,
+    status_error,
+};
 use crate::pull::format::ObjectKind;
 use crate::system::local::resolver::resolve_host;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
@@ -47,15 +50,28 @@ pub(super) struct S3 {
 impl S3 {
     pub(super) fn new(address: &Address, options: &StoreOptions) -> Result<Self, String> {
         address.check()?;
-        let Address::S3 { endpoint, region, bucket, prefix, ca } = address else {
+        let Address::S3 {
+            endpoint,
+            region,
+            bucket,
+            prefix,
+            ca,
+        } = address
+        else {
             return Err(format!("invalid store {address}: only hosts can use a web server"));
         };
         let pem = match ca {
             Some(pem) => pem.clone().into_bytes(),
             None if endpoint.starts_with("http:") => Vec::new(),
-            None => SYSTEM_BUNDLES.iter().find_map(|path| std::fs::read(path).ok()).ok_or("missing certificate authorities: install `ca-certificates`, or run `store init --ca FILE`")?,
+            None => SYSTEM_BUNDLES
+                .iter()
+                .find_map(|path| std::fs::read(path).ok())
+                .ok_or("missing certificate authorities: install `ca-certificates`, or run `store init --ca FILE`")?,
         };
-        #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but it builds much faster than AWS-LC")]
+        #[expect(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but it builds much faster than AWS-LC"
+        )]
         let tls = TlsConfig::builder()
             .root_certs(RootCerts::new_with_certs(&certificates(&pem)))
             .unversioned_rustls_crypto_provider(rustls::crypto::ring::default_provider().into());
@@ -71,11 +87,18 @@ impl S3 {
             .timeout_per_write(Some(STALL_TIME))
             .timeout_recv_response(Some(2 * STALL_TIME))
             .timeout_recv_body(Some(RESPONSE_TIME));
-        let url = endpoint.parse().map_err(|error| format!("invalid endpoint {endpoint}: {error}"))?;
+        let url = endpoint
+            .parse()
+            .map_err(|error| format!("invalid endpoint {endpoint}: {error}"))?;
         Ok(Self {
             agent: Agent::with_parts(config.build(), DefaultConnector::new(), CachingResolver::default()),
-            bucket: Bucket::new(url, UrlStyle::Path, bucket.clone(), region.clone()).map_err(|error| error.to_string())?,
-            prefix: if prefix.is_empty() { String::new() } else { format!("{prefix}/") },
+            bucket: Bucket::new(url, UrlStyle::Path, bucket.clone(), region.clone())
+                .map_err(|error| error.to_string())?,
+            prefix: if prefix.is_empty() {
+                String::new()
+            } else {
+                format!("{prefix}/")
+            },
             credentials: options.login.clone().map(|login| match &options.session_token {
                 Some(token) => Credentials::new_with_token(login.user, login.password, token),
                 None => Credentials::new(login.user, login.password),
@@ -90,7 +113,10 @@ impl S3 {
 
 impl Backend for S3 {
     fn get(&self, name: &str, kind: ObjectKind) -> Result<(Vec<u8>, Tag), StoreError> {
-        let url = self.bucket.get_object(self.credentials.as_ref(), &self.key(name)).sign(URL_LIFETIME);
+        let url = self
+            .bucket
+            .get_object(self.credentials.as_ref(), &self.key(name))
+            .sign(URL_LIFETIME);
         let response = require_success("read", name, self.agent.get(url.as_str()).call())?;
         let tag = Tag(header(&response, "etag").to_owned());
         Ok((read_body(name, response, kind)?, tag))
@@ -99,7 +125,9 @@ impl Backend for S3 {
     fn put(&self, name: &str, body: Body<'_>, mode: WriteMode<'_>) -> Result<Tag, StoreError> {
         let condition = match mode {
             // A server could take an empty condition for none.
-            WriteMode::If(Some(tag)) if tag.0.is_empty() => return Err(StoreError::Other(format!("missing ETag of {name} in the store"))),
+            WriteMode::If(Some(tag)) if tag.0.is_empty() => {
+                return Err(StoreError::Other(format!("missing ETag of {name} in the store")));
+            }
             WriteMode::If(Some(tag)) => Some(("if-match", tag.0.as_str())),
             WriteMode::If(None) => Some(("if-none-match", "*")),
             WriteMode::Durable | WriteMode::Deferred => None,
@@ -124,17 +152,27 @@ impl Backend for S3 {
     }
 
     fn stat(&self, name: &str) -> Result<Entry, StoreError> {
-        let url = self.bucket.head_object(self.credentials.as_ref(), &self.key(name)).sign(URL_LIFETIME);
+        let url = self
+            .bucket
+            .head_object(self.credentials.as_ref(), &self.key(name))
+            .sign(URL_LIFETIME);
         let response = require_success("read", name, self.agent.head(url.as_str()).call())?;
         Ok(Entry {
             name: name.to_owned(),
-            time: seconds(DateTimeParser::new().parse_timestamp(header(&response, "last-modified")).ok())?,
+            time: seconds(
+                DateTimeParser::new()
+                    .parse_timestamp(header(&response, "last-modified"))
+                    .ok(),
+            )?,
             bytes: header(&response, "content-length").parse().unwrap_or(0),
         })
     }
 
     fn delete(&self, name: &str) -> Result<(), StoreError> {
-        let url = self.bucket.delete_object(self.credentials.as_ref(), &self.key(name)).sign(URL_LIFETIME);
+        let url = self
+            .bucket
+            .delete_object(self.credentials.as_ref(), &self.key(name))
+            .sign(URL_LIFETIME);
         require_success("delete", name, self.agent.delete(url.as_str()).call()).map(drop)
     }
 
@@ -145,13 +183,24 @@ impl Backend for S3 {
         if let Some(token) = token {
             action.with_continuation_token(token);
         }
-        let response = require_success("list", &label, self.agent.get(action.sign(URL_LIFETIME).as_str()).call())?;
+        let response = require_success(
+            "list",
+            &label,
+            self.agent.get(action.sign(URL_LIFETIME).as_str()).call(),
+        )?;
         let xml = read_body(&label, response, LISTING)?;
-        let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(&xml)).map_err(|_| LISTING.error("unexpected XML"))?;
+        let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(&xml))
+            .map_err(|_| LISTING.error("unexpected XML"))?;
         for object in page.contents {
             // Web consoles store a folder as an empty object whose key ends with `/`.
-            let Some(rest) = object.key.strip_prefix(&key).filter(|rest| !rest.is_empty()) else { continue };
-            let entry = Entry { name: format!("{prefix}{rest}"), time: seconds(object.last_modified.parse().ok())?, bytes: object.size };
+            let Some(rest) = object.key.strip_prefix(&key).filter(|rest| !rest.is_empty()) else {
+                continue;
+            };
+            let entry = Entry {
+                name: format!("{prefix}{rest}"),
+                time: seconds(object.last_modified.parse().ok())?,
+                bytes: object.size,
+            };
             if visit(entry).is_break() {
                 return Ok(None);
             }
@@ -169,7 +218,11 @@ pub(super) fn certificates(pem: &[u8]) -> Vec<Certificate<'static>> {
 }
 
 fn header<'r>(response: &'r Response, name: &str) -> &'r str {
-    response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    response
+        .headers()
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }
 
 fn seconds(time: Option<Timestamp>) -> Result<u64, StoreError> {
@@ -183,14 +236,21 @@ fn require_success(action: &str, name: &str, sent: Result<Response, Error>) -> R
     if status.is_success() {
         return Ok(response);
     }
-    response.into_body().into_reader().take(ERROR_PAGE_BYTES).read_to_end(&mut page).ok();
+    response
+        .into_body()
+        .into_reader()
+        .take(ERROR_PAGE_BYTES)
+        .read_to_end(&mut page)
+        .ok();
     Err(status_error(action, name, status.as_u16(), &page))
 }
 
 fn read_body(name: &str, response: Response, kind: ObjectKind) -> Result<Vec<u8>, StoreError> {
     let mut content = Vec::new();
     let copied = copy_limited(response.into_body().into_reader(), kind, &mut content);
-    copied.map_err(|error| transport_error("read", name, error.into()))?.map(|()| content)
+    copied
+        .map_err(|error| transport_error("read", name, error.into()))?
+        .map(|()| content)
 }
 
 fn transport_error(action: &str, name: &str, error: Error) -> StoreError {
@@ -201,7 +261,9 @@ fn transport_error(action: &str, name: &str, error: Error) -> StoreError {
         Error::Rustls(_) | Error::Tls(_) => StoreError::Other(describe(&error)),
         Error::Io(error) => StoreError::Unavailable(describe(&error)),
         Error::Timeout(_) => StoreError::Unavailable(describe(&"timed out")),
-        Error::HostNotFound | Error::ConnectionFailed | Error::ConnectProxyFailed(_) => StoreError::Unavailable(describe(&error)),
+        Error::HostNotFound | Error::ConnectionFailed | Error::ConnectProxyFailed(_) => {
+            StoreError::Unavailable(describe(&error))
+        }
         // The other errors can quote the URL.
         _ => StoreError::Unavailable(describe(&"invalid HTTP response")),
     }
@@ -216,7 +278,9 @@ impl Resolver for CachingResolver {
         /// Capacity of the result.
         const MAX_ADDRESSES: usize = 16;
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
+        let port = uri
+            .port_u16()
+            .unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
         let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         cache.retain(|_, (time, _)| time.elapsed() < ADDRESS_LIFETIME);
         let (_, addresses) = cache.entry(format!("{host}:{port}")).or_insert_with(|| {
@@ -224,7 +288,14 @@ impl Resolver for CachingResolver {
             (Instant::now(), addresses)
         });
         let mut result = self.empty();
-        addresses.iter().take(MAX_ADDRESSES).for_each(|address| result.push(*address));
-        if result.is_empty() { Err(Error::HostNotFound) } else { Ok(result) }
+        addresses
+            .iter()
+            .take(MAX_ADDRESSES)
+            .for_each(|address| result.push(*address));
+        if result.is_empty() {
+            Err(Error::HostNotFound)
+        } else {
+            Ok(result)
+        }
     }
 }

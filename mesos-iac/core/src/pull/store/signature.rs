@@ -5,7 +5,14 @@ use crate::pull::format::{DAY, Digest};
 use crate::words::url::Url;
 
 /// Returns the headers of a request whose URL has no query and needs no escaping.
-pub(super) fn signed_headers(method: &str, url: Url<'_>, body: &[u8], login: &Login, region: &str, now: u64) -> [String; 4] {
+pub(super) fn signed_headers(
+    method: &str,
+    url: Url<'_>,
+    body: &[u8],
+    login: &Login,
+    region: &str,
+    now: u64,
+) -> [String; 4] {
     const NAMES: &str = "host;x-amz-content-sha256;x-amz-date";
     let (Url { server, path, .. }, digest, date) = (url, Digest::of(body), format_date(now));
     let time = format!("{date}T{:02}{:02}{:02}Z", now / 3600 % 24, now / 60 % 60, now % 60);
@@ -13,7 +20,9 @@ pub(super) fn signed_headers(method: &str, url: Url<'_>, body: &[u8], login: &Lo
     let headers = format!("host:{server}\nx-amz-content-sha256:{digest}\nx-amz-date:{time}\n");
     let request = Digest::of(format!("{method}\n{path}\n\n{headers}\n{NAMES}\n{digest}").as_bytes());
     let secret = format!("AWS4{}", login.password).into_bytes();
-    let key = scope.split('/').fold(secret, |key, part| Digest::keyed(&key, part.as_bytes()).0.to_vec());
+    let key = scope
+        .split('/')
+        .fold(secret, |key, part| Digest::keyed(&key, part.as_bytes()).0.to_vec());
     let signature = Digest::keyed(&key, format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{request}").as_bytes());
     let credential = format!("{}/{scope}", login.user);
     [
@@ -21,7 +30,9 @@ pub(super) fn signed_headers(method: &str, url: Url<'_>, body: &[u8], login: &Lo
         format!("Host: {server}"),
         format!("x-amz-content-sha256: {digest}"),
         format!("x-amz-date: {time}"),
-        format!("Authorization: AWS4-HMAC-SHA256 Credential={credential}, SignedHeaders={NAMES}, Signature={signature}"),
+        format!(
+            "Authorization: AWS4-HMAC-SHA256 Credential={credential}, SignedHeaders={NAMES}, Signature={signature}"
+        ),
     ]
 }
 

@@ -16,7 +16,15 @@ fn login() -> Login {
 }
 
 fn operator(address: &Address, patience: Duration) -> OperatorStore {
-    OperatorStore::connect(address, StoreOptions { login: Some(login()), patience, ..StoreOptions::default() }).unwrap()
+    OperatorStore::connect(
+        address,
+        StoreOptions {
+            login: Some(login()),
+            patience,
+            ..StoreOptions::default()
+        },
+    )
+    .unwrap()
 }
 
 fn directory_store(root: &Path) -> (Box<dyn Store>, OperatorStore) {
@@ -32,8 +40,15 @@ fn fake_server(answers: Vec<String>) -> (String, Receiver<String>) {
         for answer in answers {
             let (mut stream, mut request) = (BufReader::new(listener.accept().unwrap().0), String::new());
             while stream.read_line(&mut request).unwrap() > 2 {}
-            let length = request.to_lowercase().lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-            stream.by_ref().take(length.unwrap_or(0)).read_to_string(&mut request).unwrap();
+            let length = request
+                .to_lowercase()
+                .lines()
+                .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+            stream
+                .by_ref()
+                .take(length.unwrap_or(0))
+                .read_to_string(&mut request)
+                .unwrap();
             sender.send(request).ok();
             stream.get_mut().write_all(answer.as_bytes()).ok();
         }
@@ -46,12 +61,21 @@ fn answer(status: u16, body: &str) -> String {
 }
 
 fn fake_s3(answers: Vec<String>) -> Address {
-    Address::S3 { endpoint: fake_server(answers).0, region: "r".into(), bucket: "b".into(), prefix: "p".into(), ca: None }
+    Address::S3 {
+        endpoint: fake_server(answers).0,
+        region: "r".into(),
+        bucket: "b".into(),
+        prefix: "p".into(),
+        ca: None,
+    }
 }
 
 fn has_curl() -> bool {
     let is_installed = Path::new("/usr/bin/curl").exists();
-    assert!(is_installed || std::env::var_os("CI").is_none(), "curl is not installed");
+    assert!(
+        is_installed || std::env::var_os("CI").is_none(),
+        "curl is not installed"
+    );
     is_installed
 }
 
@@ -61,7 +85,10 @@ fn host_leaves_an_unmounted_directory_alone() {
     for root in [top.path(), &top.path().join("missing")] {
         let (host, _) = directory_store(root);
         assert!(matches!(host.get("head", SMALL), Err(StoreError::Unavailable(_))));
-        assert!(matches!(host.put("reports/now/a", b""), Err(StoreError::Unavailable(_))));
+        assert!(matches!(
+            host.put("reports/now/a", b""),
+            Err(StoreError::Unavailable(_))
+        ));
     }
     assert_eq!(fs::read_dir(top).unwrap().count(), 0);
 }
@@ -81,7 +108,10 @@ fn directory_follows_no_link_and_reads_no_fifo() {
         host.put(name, &[0; 10]).unwrap();
         assert_eq!(host.get(name, SMALL).unwrap(), [0; 10]);
     }
-    for name in ["reports/file", &format!("../{}/file", outside.path().file_name().unwrap().display())] {
+    for name in [
+        "reports/file",
+        &format!("../{}/file", outside.path().file_name().unwrap().display()),
+    ] {
         assert!(host.get(name, SMALL).is_err() && host.put(name, b"").is_err() && operator.delete(name).is_err());
     }
     assert_eq!(fs::read_to_string(file).unwrap(), "private");
@@ -109,9 +139,11 @@ fn one_of_many_conditional_writes_wins() {
     create_directory_store(root.path()).unwrap();
     let (_, store) = directory_store(root.path());
     let tag = store.put_if("head", b"", None).unwrap();
-    let won = in_parallel(&[0, 1, 2, 3, 4, 5], |number| match store.put_if("head", &[*number], Some(&tag)) {
-        Err(StoreError::Conflict(_)) => Ok(vec![]),
-        result => result.map(|_| vec![*number]),
+    let won = in_parallel(&[0, 1, 2, 3, 4, 5], |number| {
+        match store.put_if("head", &[*number], Some(&tag)) {
+            Err(StoreError::Conflict(_)) => Ok(vec![]),
+            result => result.map(|_| vec![*number]),
+        }
     });
     assert_eq!(won.unwrap().concat(), store.get("head", SMALL).unwrap());
 }
@@ -119,24 +151,55 @@ fn one_of_many_conditional_writes_wins() {
 #[test]
 fn old_or_truncated_object_is_uploaded_again() {
     let root = tempfile::tempdir().unwrap();
-    let (source, digest, (_, store)) = (root.path().join("source"), Digest::of(b"package"), directory_store(root.path()));
+    let (source, digest, (_, store)) = (
+        root.path().join("source"),
+        Digest::of(b"package"),
+        directory_store(root.path()),
+    );
     fs::write(&source, "package").unwrap();
-    let puts = || store.ensure_file(digest, &source).map(|()| store.traffic().puts).unwrap();
-    let stored = || fs::File::options().write(true).open(root.path().join(names::object(digest))).unwrap();
+    let puts = || {
+        store
+            .ensure_file(digest, &source)
+            .map(|()| store.traffic().puts)
+            .unwrap()
+    };
+    let stored = || {
+        fs::File::options()
+            .write(true)
+            .open(root.path().join(names::object(digest)))
+            .unwrap()
+    };
     assert_eq!((puts(), store.ensure_object(b"package"), puts()), (1, Ok(digest), 1));
     stored().set_modified(std::time::UNIX_EPOCH).unwrap();
     assert_eq!(puts(), 2);
-    assert_eq!(store.delete_if_older(&names::object(digest), crate::pull::now() - RETENTION), Ok(false));
+    assert_eq!(
+        store.delete_if_older(&names::object(digest), crate::pull::now() - RETENTION),
+        Ok(false)
+    );
     stored().set_len(0).unwrap();
     assert!(matches!(store.get_object(digest, SMALL), Err(StoreError::Invalid(_))));
-    assert_eq!((puts(), store.get_object(digest, SMALL).unwrap()), (3, b"package".to_vec()));
+    assert_eq!(
+        (puts(), store.get_object(digest, SMALL).unwrap()),
+        (3, b"package".to_vec())
+    );
     assert!(store.ensure_file(Digest::of(b"other"), &source).is_err());
 }
 
 #[test]
 fn lost_answer_of_a_conditional_write_is_recognized() {
-    for (stored, expected) in [("mine", Ok(Tag("\"t\"".into()))), ("other", Err(StoreError::Conflict("head".into())))] {
-        let store = operator(&fake_s3(vec![String::new(), answer(503, ""), answer(412, ""), answer(200, stored)]), TIMEOUT);
+    for (stored, expected) in [
+        ("mine", Ok(Tag("\"t\"".into()))),
+        ("other", Err(StoreError::Conflict("head".into()))),
+    ] {
+        let store = operator(
+            &fake_s3(vec![
+                String::new(),
+                answer(503, ""),
+                answer(412, ""),
+                answer(200, stored),
+            ]),
+            TIMEOUT,
+        );
         assert_eq!(store.put_if("head", b"mine", None), expected);
         assert_eq!((store.traffic().puts, store.traffic().retries), (3, 2));
     }
@@ -149,19 +212,30 @@ fn both_clients_classify_answers_and_show_no_signature() {
         (answer(200, "\0"), "Ok([0])"),
         (answer(200, &"x".repeat(1 << 20)), "Err(Invalid"),
         (answer(302, ""), "redirects are not followed"),
-        (answer(403, "<Code>AccessDenied</Code> X-Amz-Signature"), "403 AccessDenied"),
+        (
+            answer(403, "<Code>AccessDenied</Code> X-Amz-Signature"),
+            "403 AccessDenied",
+        ),
         (answer(403, "<Code>X-Amz\u{1b}</Code>"), "Err(Denied"),
         (answer(404, "a long page without a code"), "Err(Missing"),
         (answer(404, "<Code>NoSuchBucket</Code>"), "Err(Other"),
         (answer(503, ""), "Err(Unavailable"),
-        ("HTTP/1.1 200 X\r\nContent-Length: 9\r\n\r\ncut".into(), "Err(Unavailable"),
+        (
+            "HTTP/1.1 200 X\r\nContent-Length: 9\r\n\r\ncut".into(),
+            "Err(Unavailable",
+        ),
         ("nonsense\r\n".into(), "Err(Unavailable"),
     ] {
         let address = fake_s3(vec![answer; 2]);
         let mut results = vec![operator(&address, Duration::ZERO).get("head", SMALL)];
-        results.extend(has_curl().then(|| connect_host(&address, Some(&login()), scratch.path(), TIMEOUT).get("head", SMALL)));
+        results.extend(
+            has_curl().then(|| connect_host(&address, Some(&login()), scratch.path(), TIMEOUT).get("head", SMALL)),
+        );
         for result in results.iter().map(|result| format!("{result:?}")) {
-            assert!(result.contains(expected) && !result.contains("X-Amz"), "{expected}: {result}");
+            assert!(
+                result.contains(expected) && !result.contains("X-Amz"),
+                "{expected}: {result}"
+            );
         }
     }
 }
@@ -172,14 +246,23 @@ fn host_uploads_with_its_login_and_ends_a_stall() {
         return;
     }
     let scratch = tempfile::tempdir().unwrap();
-    let put = |url, timeout| connect_host(&Address::Web { url, ca: None }, Some(&login()), scratch.path(), timeout).put("reports/now/a", b"\0report");
+    let put = |url, timeout| {
+        connect_host(&Address::Web { url, ca: None }, Some(&login()), scratch.path(), timeout)
+            .put("reports/now/a", b"\0report")
+    };
     let (url, requests) = fake_server(vec![answer(201, "")]);
     put(url + "/shop", TIMEOUT).unwrap();
     let request = requests.recv().unwrap();
-    assert!(request.starts_with("PUT /shop/reports/now/a ") && request.ends_with("\n\0report"), "{request}");
+    assert!(
+        request.starts_with("PUT /shop/reports/now/a ") && request.ends_with("\n\0report"),
+        "{request}"
+    );
     assert!(request.contains("Basic dXNlcjphImJcYw=="), "{request}");
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let stalled = put(format!("http://{}", silent.local_addr().unwrap()), Duration::from_secs(1));
+    let stalled = put(
+        format!("http://{}", silent.local_addr().unwrap()),
+        Duration::from_secs(1),
+    );
     assert!(matches!(stalled, Err(StoreError::Unavailable(_))));
     assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
@@ -187,20 +270,30 @@ fn host_uploads_with_its_login_and_ends_a_stall() {
 #[test]
 fn listing_follows_pages_until_they_repeat() {
     let page = |key: &str, token: &str| {
-        answer(200, &format!(
-            "<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Contents><Key>{key}</Key>\
+        answer(
+            200,
+            &format!(
+                "<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Contents><Key>{key}</Key>\
              <ETag>t</ETag><Size>1</Size><LastModified>1970-01-01T00:01:00.000Z</LastModified></Contents>\
              <NextContinuationToken>{token}</NextContinuationToken></ListBucketResult>"
-        ))
+            ),
+        )
     };
     for (last_token, ends) in [("", true), ("2", false)] {
-        let address = fake_s3(vec![page("p/log/a", "1"), page("p/head", "2"), page("p/log/b", last_token)]);
+        let address = fake_s3(vec![
+            page("p/log/a", "1"),
+            page("p/head", "2"),
+            page("p/log/b", last_token),
+        ]);
         let mut found = Vec::new();
         let listed = operator(&address, Duration::ZERO).list("log/", |entry| {
             found.push(format!("{} {}", entry.name, entry.time));
             std::ops::ControlFlow::Continue(())
         });
-        assert_eq!((listed.is_ok(), found.join(", ").as_str()), (ends, "log/a 60, log/b 60"));
+        assert_eq!(
+            (listed.is_ok(), found.join(", ").as_str()),
+            (ends, "log/a 60, log/b 60")
+        );
     }
 }
 

@@ -6,7 +6,9 @@
 use crate::pull::format::{Digest, Index, ObjectKind, Release, names};
 use crate::pull::reader::{CONTENTS, Reader, runs::HISTORY_RETENTION};
 use crate::pull::site::SiteError;
-use crate::pull::store::{Entry, OperatorStore, RETENTION, Store as _, StoreError, if_intact, in_parallel, is_plain_name, is_temporary};
+use crate::pull::store::{
+    Entry, OperatorStore, RETENTION, Store as _, StoreError, if_intact, in_parallel, is_plain_name, is_temporary,
+};
 use serde::Serialize;
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -26,15 +28,23 @@ pub(crate) struct Cleaned {
 
 pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError> {
     let [recent, history] = [RETENTION, HISTORY_RETENTION].map(|age| crate::pull::now().saturating_sub(age));
-    let enrolled: HashSet<String> = reader.site.hosts()?.values().map(|host| names::report(None, host.key.report_id())).collect();
+    let enrolled: HashSet<String> = reader
+        .site
+        .hosts()?
+        .values()
+        .map(|host| names::report(None, host.key.report_id()))
+        .collect();
     let mut reached = Reached::default();
-    reached.objects.extend(reader.settings.pools.values().flat_map(|pool| &pool.join_objects));
+    reached
+        .objects
+        .extend(reader.settings.pools.values().flat_map(|pool| &pool.join_objects));
     if let Some(release) = &reader.head()?.head.release {
         reached.add(reader, release)?;
     }
     let copies = recent_heads(&reader.store, recent)?;
     let releases = in_parallel(&copies, |name| {
-        if_intact(reader.store.get(name, ObjectKind::HEAD)).map(|signed| reader.verify_with_any_list(&signed?)?.1.release)
+        if_intact(reader.store.get(name, ObjectKind::HEAD))
+            .map(|signed| reader.verify_with_any_list(&signed?)?.1.release)
     })?;
     for release in releases.iter().flatten() {
         // An earlier release that is already damaged must not prevent cleaning.
@@ -45,7 +55,9 @@ pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError
         if is_temporary(name) {
             true
         } else if let Some(digest) = name.strip_prefix(names::OBJECTS) {
-            digest.parse::<Digest>().is_ok_and(|digest| !reached.objects.contains(&digest))
+            digest
+                .parse::<Digest>()
+                .is_ok_and(|digest| !reached.objects.contains(&digest))
         } else if is_history(name) {
             *time < history && copies.binary_search(name).is_err()
         } else {
@@ -56,7 +68,10 @@ pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError
     let mut delete = |batch: Vec<Entry>| -> Result<(), StoreError> {
         let deleted = in_parallel(&batch, |entry| match is_plan {
             true => Ok(Some(entry)),
-            false => reader.store.delete_if_older(&entry.name, recent).map(|is_gone| is_gone.then_some(entry)),
+            false => reader
+                .store
+                .delete_if_older(&entry.name, recent)
+                .map(|is_gone| is_gone.then_some(entry)),
         })?;
         deleted.into_iter().flatten().for_each(|entry| cleaned.count(entry));
         Ok(())
@@ -71,11 +86,17 @@ pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError
         if batch.len() == BATCH {
             result = delete(std::mem::take(&mut batch));
         }
-        if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if result.is_ok() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     })?;
     result.and_then(|()| delete(batch))?;
     if odd_names > 0 {
-        reader.store.warn(&format!("objects with invalid names stay in the store: {odd_names}"));
+        reader
+            .store
+            .warn(&format!("objects with invalid names stay in the store: {odd_names}"));
     }
     Ok(cleaned)
 }

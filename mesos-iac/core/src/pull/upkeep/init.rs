@@ -6,7 +6,9 @@ use super::probe::{probe_conditional_writes, probe_host_login};
 use crate::pull::format::{FORMAT, Head, KeyList, ObjectKind, PrivateKey, Version, names};
 use crate::pull::reader::Reader;
 use crate::pull::site::{Addresses, KeyChain, KeyRole, Settings, SignedList, Site, SiteError, Sources};
-use crate::pull::store::{Address, Login, OperatorStore, Store as _, StoreOptions, create_directory_store, if_intact, is_temporary};
+use crate::pull::store::{
+    Address, Login, OperatorStore, Store as _, StoreOptions, create_directory_store, if_intact, is_temporary,
+};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -21,7 +23,10 @@ pub(crate) struct InitRequest {
 
 impl InitRequest {
     fn keys_of(&self, role: KeyRole) -> impl Iterator<Item = &PrivateKey> {
-        self.keys.iter().filter(move |(other, _)| *other == role).map(|(_, key)| key)
+        self.keys
+            .iter()
+            .filter(move |(other, _)| *other == role)
+            .map(|(_, key)| key)
     }
 }
 
@@ -35,7 +40,10 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
     }
     let store = OperatorStore::connect(&address, request.options.clone())?;
     let first_list = if_intact(store.get(&names::key_list(1), ObjectKind::KEY_LIST))?;
-    let own_list = existing.as_ref().map(|settings| settings.key_lists.first().object()).transpose()?;
+    let own_list = existing
+        .as_ref()
+        .map(|settings| settings.key_lists.first().object())
+        .transpose()?;
     let is_new = !is_ready && (own_list.is_none() || own_list != first_list);
     if is_new {
         require_empty(&store, &address)?;
@@ -47,13 +55,23 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
         Some(settings) => (settings.key_lists, settings.pools),
         None => (create_keys(site, request)?, BTreeMap::new()),
     };
-    let settings = Settings { format: FORMAT, is_ready, addresses: request.addresses.clone(), sources: request.sources.clone(), key_lists, pools };
+    let settings = Settings {
+        format: FORMAT,
+        is_ready,
+        addresses: request.addresses.clone(),
+        sources: request.sources.clone(),
+        key_lists,
+        pools,
+    };
     let mut reader = Reader::open(site.clone(), settings, store)?;
     check_given_keys(reader.keys(), request)?;
     if is_ready {
         // Only the head shows that a new address leads to the same store.
         reader.head().map_err(|error| match error {
-            SiteError::Failed { message, .. } if own_list != first_list => SiteError::usage(message, "to move a store, copy all its objects to the new address first"),
+            SiteError::Failed { message, .. } if own_list != first_list => SiteError::usage(
+                message,
+                "to move a store, copy all its objects to the new address first",
+            ),
             error => error,
         })?;
         probe_conditional_writes(&reader.store)?;
@@ -61,7 +79,9 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
     } else {
         site.save_settings(&reader.settings)?;
         if is_new {
-            reader.store.put_if(&names::key_list(1), &reader.chain.first().object()?, None)?;
+            reader
+                .store
+                .put_if(&names::key_list(1), &reader.chain.first().object()?, None)?;
         }
         write_first_head(&reader, request)?;
     }
@@ -79,7 +99,10 @@ fn require_empty(store: &OperatorStore, address: &Address) -> Result<(), SiteErr
             return ControlFlow::Continue(());
         }
         result = Err(SiteError::usage(
-            format!("cannot set up {address}: it is not empty, and contains {:?}", entry.name),
+            format!(
+                "cannot set up {address}: it is not empty, and contains {:?}",
+                entry.name
+            ),
             "use an empty directory or prefix; if the store belongs to this cluster, get its site.json from Git",
         ));
         ControlFlow::Break(())
@@ -88,7 +111,13 @@ fn require_empty(store: &OperatorStore, address: &Address) -> Result<(), SiteErr
 }
 
 fn create_keys(site: &Site, request: &InitRequest) -> Result<KeyChain, SiteError> {
-    let key = |role| request.keys_of(role).next().cloned().map_or_else(|| site.create_key(role), Ok);
+    let key = |role| {
+        request
+            .keys_of(role)
+            .next()
+            .cloned()
+            .map_or_else(|| site.create_key(role), Ok)
+    };
     let root = key(KeyRole::Root)?;
     let keys = KeyList {
         format: FORMAT,
@@ -99,17 +128,30 @@ fn create_keys(site: &Site, request: &InitRequest) -> Result<KeyChain, SiteError
         read: key(KeyRole::Read)?.public(),
     };
     if keys.root == keys.publish || keys.root == keys.read || keys.publish == keys.read {
-        return Err(SiteError::usage("invalid keys: the root, publish and read keys must differ", "omit the options, so that `store init` makes the keys"));
+        return Err(SiteError::usage(
+            "invalid keys: the root, publish and read keys must differ",
+            "omit the options, so that `store init` makes the keys",
+        ));
     }
     let object = keys.sign(&root, &root)?;
-    Ok(KeyChain { earlier: Vec::new(), current: SignedList::new(keys, &object) })
+    Ok(KeyChain {
+        earlier: Vec::new(),
+        current: SignedList::new(keys, &object),
+    })
 }
 
 /// Refuses to record a wrong source, because the user may delete the file of the key next.
 fn check_given_keys(keys: &KeyList, request: &InitRequest) -> Result<(), SiteError> {
-    for (role, public) in [(KeyRole::Root, keys.root), (KeyRole::Publish, keys.publish), (KeyRole::Read, keys.read)] {
+    for (role, public) in [
+        (KeyRole::Root, keys.root),
+        (KeyRole::Publish, keys.publish),
+        (KeyRole::Read, keys.read),
+    ] {
         if request.keys_of(role).next().is_some() && request.keys_of(role).all(|key| key.public() != public) {
-            return Err(SiteError::usage(format!("the source in `--{role}-key` lacks the current {role} key"), "copy the key to that source; `store rotate` replaces a key"));
+            return Err(SiteError::usage(
+                format!("the source in `--{role}-key` lacks the current {role} key"),
+                "copy the key to that source; `store rotate` replaces a key",
+            ));
         }
     }
     Ok(())
@@ -120,14 +162,27 @@ fn write_first_head(reader: &Reader, request: &InitRequest) -> Result<(), SiteEr
         return reader.head().map(drop);
     }
     let public = reader.keys().publish;
-    let given = request.keys_of(KeyRole::Publish).find(|key| key.public() == public).cloned();
+    let given = request
+        .keys_of(KeyRole::Publish)
+        .find(|key| key.public() == public)
+        .cloned();
     let key = given.or(reader.site.find_key(KeyRole::Publish, public)?);
     let key = key.ok_or_else(|| SiteError::usage("missing publish key", "name its source with `--publish-key`"))?;
-    reader.store_head(&reader.advance(empty_head(reader)), &key, |signed| reader.store.put_if(names::HEAD, signed, None).map(drop))
+    reader.store_head(&reader.advance(empty_head(reader)), &key, |signed| {
+        reader.store.put_if(names::HEAD, signed, None).map(drop)
+    })
 }
 
 pub(super) fn empty_head(reader: &Reader) -> Head {
-    Head { format: FORMAT, cluster: reader.site.cluster.clone(), version: Version::default(), written: 0, expires: 0, release: None, pauses: BTreeMap::new() }
+    Head {
+        format: FORMAT,
+        cluster: reader.site.cluster.clone(),
+        version: Version::default(),
+        written: 0,
+        expires: 0,
+        release: None,
+        pauses: BTreeMap::new(),
+    }
 }
 
 /// Writes the key lists that are missing or damaged in the store.

@@ -3,7 +3,9 @@
 use crate::pull::format::{ObjectKind, names};
 use crate::pull::reader::Reader;
 use crate::pull::site::SiteError;
-use crate::pull::store::{Address, Login, OperatorStore, Store, StoreError, StoreOptions, connect_host, temporary_name};
+use crate::pull::store::{
+    Address, Login, OperatorStore, Store, StoreError, StoreOptions, connect_host, temporary_name,
+};
 use serde_json::{Value, json};
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -66,17 +68,28 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
     if matches!(addresses.hosts, Address::Directory(_)) {
         return Ok(());
     }
-    let mut probe = Probe { store, name: probe_name()?, faults: Vec::new() };
+    let mut probe = Probe {
+        store,
+        name: probe_name()?,
+        faults: Vec::new(),
+    };
     let result = if matches!(addresses.hosts, Address::Web { .. }) {
         let host = connect_host(&addresses.hosts, login, &reader.site.private_directory(), WEB_TIMEOUT);
         if let Err(StoreError::Unavailable(reason)) = host.get(names::HEAD, PROBE) {
-            store.warn(&format!("the rights of hosts at {} are untested: {reason}", addresses.hosts));
+            store.warn(&format!(
+                "the rights of hosts at {} are untested: {reason}",
+                addresses.hosts
+            ));
             return Ok(());
         }
         probe.try_web_server(host.as_ref())
     } else {
         // This machine may be unable to reach the endpoint of the hosts.
-        let options = StoreOptions { login: login.cloned(), session_token: None, ..store.options.clone() };
+        let options = StoreOptions {
+            login: login.cloned(),
+            session_token: None,
+            ..store.options.clone()
+        };
         probe.try_s3(&OperatorStore::connect(&addresses.operators, options)?)
     };
     if !matches!(result, Err(StoreError::Unavailable(_))) {
@@ -109,7 +122,8 @@ impl Probe<'_> {
             Err(error) => return Err(error),
         };
         if is_granted != is_needed {
-            self.faults.push(format!("{} {right}", if is_granted { "can" } else { "cannot" }));
+            self.faults
+                .push(format!("{} {right}", if is_granted { "can" } else { "cannot" }));
         }
         Ok(())
     }
@@ -121,7 +135,11 @@ impl Probe<'_> {
         self.expect(true, "read keys/", host.get(&names::key_list(1), PROBE))?;
         self.expect(true, "read objects/", host.get(&object, PROBE))?;
         for prefix in PROTECTED_PREFIXES {
-            self.expect(false, &format!("write {prefix}"), host.put(&format!("{prefix}{}", self.name), b"host"))?;
+            self.expect(
+                false,
+                &format!("write {prefix}"),
+                host.put(&format!("{prefix}{}", self.name), b"host"),
+            )?;
         }
         for prefix in REPORT_PREFIXES {
             let name = format!("{prefix}{}", self.name);
@@ -139,15 +157,27 @@ impl Probe<'_> {
         for prefix in REPORT_PREFIXES {
             self.expect(false, &format!("list {prefix}"), host.get(prefix, PROBE))?;
         }
-        self.expect(false, "write head", host.put(names::HEAD, &self.store.get(names::HEAD, PROBE)?))
+        self.expect(
+            false,
+            "write head",
+            host.put(names::HEAD, &self.store.get(names::HEAD, PROBE)?),
+        )
     }
 
     fn try_s3(&mut self, host: &OperatorStore) -> Result<(), StoreError> {
         self.try_reads_and_writes(host)?;
         for prefix in ["", "reports/"].iter().chain(&REPORT_PREFIXES) {
-            self.expect(false, &format!("list {prefix}*"), host.list(prefix, |_| ControlFlow::Break(())))?;
+            self.expect(
+                false,
+                &format!("list {prefix}*"),
+                host.list(prefix, |_| ControlFlow::Break(())),
+            )?;
         }
-        self.expect(false, "delete objects/", host.delete(&format!("{}{}", names::OBJECTS, self.name)))?;
+        self.expect(
+            false,
+            "delete objects/",
+            host.delete(&format!("{}{}", names::OBJECTS, self.name)),
+        )?;
         // The same content under a condition changes nothing, even during a rollout.
         let (head, tag) = self.store.get_tagged(names::HEAD, PROBE)?;
         self.expect(false, "write head", host.put_if(names::HEAD, &head, Some(&tag)))

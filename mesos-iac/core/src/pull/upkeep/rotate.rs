@@ -15,17 +15,30 @@ const MAX_CONFLICTS: usize = 5;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Rotation<'k> {
-    Root { publish: &'k PrivateKey },
-    Read { publish: &'k PrivateKey },
+    Root {
+        publish: &'k PrivateKey,
+    },
+    Read {
+        publish: &'k PrivateKey,
+    },
     /// A thief of the old key may have written the release, so the new key signs it only on request.
-    Publish { keeps_release: bool },
+    Publish {
+        keeps_release: bool,
+    },
 }
 
 /// Returns the new key and the new head.
-pub(crate) fn rotate_key(reader: &mut Reader, root: &PrivateKey, rotation: Rotation<'_>) -> Result<(PublicKey, Head), SiteError> {
+pub(crate) fn rotate_key(
+    reader: &mut Reader,
+    root: &PrivateKey,
+    rotation: Rotation<'_>,
+) -> Result<(PublicKey, Head), SiteError> {
     // Refuse a bad head before anything changes.
     let mut kept = head_to_keep(reader, rotation)?;
-    let mut keys = KeyList { number: reader.keys().number.saturating_add(1), ..reader.keys().clone() };
+    let mut keys = KeyList {
+        number: reader.keys().number.saturating_add(1),
+        ..reader.keys().clone()
+    };
     let (role, slot) = match rotation {
         Rotation::Root { .. } => (KeyRole::Root, &mut keys.root),
         Rotation::Read { .. } => (KeyRole::Read, &mut keys.read),
@@ -42,14 +55,18 @@ pub(crate) fn rotate_key(reader: &mut Reader, root: &PrivateKey, rotation: Rotat
 
     let mut conflicts = 0;
     let head = loop {
-        let Some(current) = &kept else { break withdraw_release(reader, publish)? };
+        let Some(current) = &kept else {
+            break withdraw_release(reader, publish)?;
+        };
         match reader.write_head(current, publish, |_| {}) {
             Err(SiteError::Store(StoreError::Conflict(_))) if conflicts < MAX_CONFLICTS => conflicts += 1,
             written => break written?.head,
         }
         kept = head_to_keep(reader, rotation)?;
     };
-    reader.settings = reader.site.update_settings(|settings| settings.key_lists = reader.chain.clone())?;
+    reader.settings = reader
+        .site
+        .update_settings(|settings| settings.key_lists = reader.chain.clone())?;
     Ok((new.public(), head))
 }
 
@@ -58,7 +75,9 @@ fn head_to_keep(reader: &Reader, rotation: Rotation<'_>) -> Result<Option<Curren
     let is_recent = |keys: &KeyList| keys.number >= reader.settings.key_lists.current.keys.number;
     match rotation {
         Rotation::Publish { keeps_release } => keeps_release.then(|| reader.head_signed_by(is_recent)).transpose(),
-        Rotation::Root { publish } | Rotation::Read { publish } => reader.head_signed_by(|keys| is_recent(keys) && keys.publish == publish.public()).map(Some),
+        Rotation::Root { publish } | Rotation::Read { publish } => reader
+            .head_signed_by(|keys| is_recent(keys) && keys.publish == publish.public())
+            .map(Some),
     }
 }
 
@@ -77,8 +96,14 @@ fn append_key_list(reader: &mut Reader, object: &[u8]) -> Result<(), SiteError> 
 /// Writes a head without a release. The write has no condition, so that a thief cannot make it fail.
 fn withdraw_release(reader: &Reader, key: &PrivateKey) -> Result<Head, SiteError> {
     let mut head = match reader.head_signed_by(|_| true) {
-        Ok(current) => Head { release: None, ..current.head },
-        Err(SiteError::Failed { .. }) => Head { version: reader.site.seen(&reader.chain), ..empty_head(reader) },
+        Ok(current) => Head {
+            release: None,
+            ..current.head
+        },
+        Err(SiteError::Failed { .. }) => Head {
+            version: reader.site.seen(&reader.chain),
+            ..empty_head(reader)
+        },
         Err(error) => return Err(error),
     };
     // A thief may have used up the counters or the space. The new key list alone makes the version greater.
@@ -87,8 +112,13 @@ fn withdraw_release(reader: &Reader, key: &PrivateKey) -> Result<Head, SiteError
     }
     head = reader.advance(head);
     head.pauses.retain(|_, pause| pause.until <= head.written + 8 * DAY);
-    if !ObjectKind::HEAD.encode(&head).is_ok_and(|json| json.len() < ObjectKind::HEAD.max_bytes - 4096) {
-        reader.store.warn("all pauses end, because they leave no space for a release");
+    if !ObjectKind::HEAD
+        .encode(&head)
+        .is_ok_and(|json| json.len() < ObjectKind::HEAD.max_bytes - 4096)
+    {
+        reader
+            .store
+            .warn("all pauses end, because they leave no space for a release");
         head.pauses.clear();
     }
     reader.store_head(&head, key, |signed| reader.store.put(names::HEAD, signed))?;
@@ -100,7 +130,10 @@ pub(crate) fn rotate_pool(site: &Site, name: &HostName) -> Result<PublicKey, Sit
     let _lock = site.lock()?;
     let mut settings = site.settings()?;
     let pool = settings.pools.get_mut(name).ok_or_else(|| {
-        SiteError::usage(format!("unknown key or pool {name}"), "name `root`, `publish`, `read`, `login`, or a pool of `enroll --pool`")
+        SiteError::usage(
+            format!("unknown key or pool {name}"),
+            "name `root`, `publish`, `read`, `login`, or a pool of `enroll --pool`",
+        )
     })?;
     let key = site.create_key(KeyRole::Pool)?.public();
     pool.earlier_keys.push(std::mem::replace(&mut pool.key, key));

@@ -36,7 +36,15 @@ pub(super) enum PullState {
 }
 
 impl PullState {
-    pub(super) const ALL: [Self; 7] = [Self::Current, Self::Drifted, Self::Behind, Self::Pushed, Self::Failed, Self::Paused, Self::Silent];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Current,
+        Self::Drifted,
+        Self::Behind,
+        Self::Pushed,
+        Self::Failed,
+        Self::Paused,
+        Self::Silent,
+    ];
 
     /// Returns the name, and the state over SSH that decides the color and the exit code.
     pub(super) const fn describe(self) -> (&'static str, HostState) {
@@ -53,7 +61,11 @@ impl PullState {
 
     pub(super) fn label(self) -> Label {
         let (name, state) = self.describe();
-        let tone = if self == Self::Pushed { Tone::Refresh } else { state.label().tone };
+        let tone = if self == Self::Pushed {
+            Tone::Refresh
+        } else {
+            state.label().tone
+        };
         tone.label(name)
     }
 }
@@ -86,7 +98,15 @@ pub(super) struct Assessment {
 
 impl Assessment {
     fn remark(&mut self, subject: &'static str, text: String, hint: Option<&str>) {
-        self.messages.insert(0, HostMessage { subject, state: Some(HostState::Unknown), text, hint: hint.map(str::to_owned) });
+        self.messages.insert(
+            0,
+            HostMessage {
+                subject,
+                state: Some(HostState::Unknown),
+                text,
+                hint: hint.map(str::to_owned),
+            },
+        );
     }
 
     fn enter(&mut self, state: PullState, text: String, hint: Option<&str>) {
@@ -94,14 +114,26 @@ impl Assessment {
         if state >= self.host.state {
             (self.host.state, self.host.reason) = (state, Some(text.clone()));
         }
-        self.messages.push(HostMessage { subject, state: Some(severity), text, hint: hint.map(str::to_owned) });
+        self.messages.push(HostMessage {
+            subject,
+            state: Some(severity),
+            text,
+            hint: hint.map(str::to_owned),
+        });
     }
 
     fn add_findings(&mut self, report: &Report) {
-        let unhealthy = report.roles.iter().filter(|(_, role)| matches!(role.health, Health::Unhealthy | Health::Stopped));
+        let unhealthy = report
+            .roles
+            .iter()
+            .filter(|(_, role)| matches!(role.health, Health::Unhealthy | Health::Stopped));
         self.host.unhealthy_roles = unhealthy.map(|(name, _)| short_role_name(name).to_owned()).collect();
         if !self.host.unhealthy_roles.is_empty() {
-            self.remark("unhealthy", format!("a health check of {} fails", join_list(&self.host.unhealthy_roles)), None);
+            self.remark(
+                "unhealthy",
+                format!("a health check of {} fails", join_list(&self.host.unhealthy_roles)),
+                None,
+            );
         }
         if let Some(problem) = &report.problem {
             self.host.problem = Some(problem.clone());
@@ -109,16 +141,29 @@ impl Assessment {
         }
         (self.host.unchanged, self.host.omitted) = (report.unchanged, report.omitted);
         if report.omitted > 0 {
-            self.remark("shortened", format!("differences that are not listed: {}", report.omitted), Some("select fewer hosts, or omit `--from`"));
+            self.remark(
+                "shortened",
+                format!("differences that are not listed: {}", report.omitted),
+                Some("select fewer hosts, or omit `--from`"),
+            );
         }
         if report.plan.is_none() && report.progress == Progress::Applied {
-            self.remark("unchecked", "the report has no result of a drift check".to_owned(), None);
+            self.remark(
+                "unchecked",
+                "the report has no result of a drift check".to_owned(),
+                None,
+            );
         }
-        let states = report.plan.iter().flat_map(|plan| &plan.resources).map(|resource| match ResourceState::of(resource) {
-            ResourceState::Unchanged | ResourceState::Unknown => PullState::Current,
-            ResourceState::Outdated | ResourceState::Drifted => PullState::Drifted,
-            ResourceState::Skipped | ResourceState::Failed => PullState::Failed,
-        });
+        let states =
+            report
+                .plan
+                .iter()
+                .flat_map(|plan| &plan.resources)
+                .map(|resource| match ResourceState::of(resource) {
+                    ResourceState::Unchanged | ResourceState::Unknown => PullState::Current,
+                    ResourceState::Outdated | ResourceState::Drifted => PullState::Drifted,
+                    ResourceState::Skipped | ResourceState::Failed => PullState::Failed,
+                });
         self.host.state = states.max().unwrap_or(PullState::Current);
     }
 
@@ -127,8 +172,17 @@ impl Assessment {
             Progress::Failed(reason) => self.enter(PullState::Failed, reason, None),
             Progress::Reverted(reason) => self.enter(PullState::Failed, format!("reverted: {reason}"), None),
             Progress::Pushed(push) => {
-                let text = format!("{} changed {} at {}", push.author, join_list(&push.resources), format_time(push.time));
-                self.enter(PullState::Pushed, text, Some("publish a definition that agrees, or use `publish --replace-pushed`"));
+                let text = format!(
+                    "{} changed {} at {}",
+                    push.author,
+                    join_list(&push.resources),
+                    format_time(push.time)
+                );
+                self.enter(
+                    PullState::Pushed,
+                    text,
+                    Some("publish a definition that agrees, or use `publish --replace-pushed`"),
+                );
                 self.host.push = Some(push);
             }
             Progress::Waiting | Progress::Running | Progress::Applied => {}
@@ -144,7 +198,11 @@ pub(super) struct Assessor<'h> {
 
 impl<'h> Assessor<'h> {
     pub(super) fn new(head: &'h Head, rows: &'h [Row]) -> Self {
-        Self { head, rows: rows.iter().map(|row| (row.id, row)).collect(), detail_bytes: AtomicUsize::new(0) }
+        Self {
+            head,
+            rows: rows.iter().map(|row| (row.id, row)).collect(),
+            detail_bytes: AtomicUsize::new(0),
+        }
     }
 
     pub(super) fn row(&self, key: PublicKey) -> Option<&'h Row> {
@@ -161,7 +219,13 @@ impl<'h> Assessor<'h> {
         report
     }
 
-    pub(super) fn assess(&self, name: HostName, key: PublicKey, pool: Option<(&HostName, PublicKey)>, received: Received<Report>) -> Assessment {
+    pub(super) fn assess(
+        &self,
+        name: HostName,
+        key: PublicKey,
+        pool: Option<(&HostName, PublicKey)>,
+        received: Received<Report>,
+    ) -> Assessment {
         let host = PulledHost {
             host: name,
             pool: pool.map(|(name, _)| name.clone()),
@@ -178,16 +242,24 @@ impl<'h> Assessor<'h> {
             unchanged: 0,
             omitted: 0,
         };
-        let mut result = Assessment { host, plan: None, messages: Vec::new() };
+        let mut result = Assessment {
+            host,
+            plan: None,
+            messages: Vec::new(),
+        };
         let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
         match received {
             Received::Missing => result.enter(PullState::Silent, "the store has no report".to_owned(), Some(ASK_HOST)),
             Received::Invalid(error) => result.enter(PullState::Silent, error.to_string(), Some(ASK_HOST)),
-            Received::Valid(_, report) => self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now),
+            Received::Valid(_, report) => {
+                self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now)
+            }
         }
         // The store can withhold a pause, so only the report proves it.
         let mut pauses = keys.iter().filter_map(|key| self.head.pauses.get(&key.row_id()));
-        if result.host.pause.is_none() && let Some(pause) = pauses.find(|pause| pause.until > now) {
+        if result.host.pause.is_none()
+            && let Some(pause) = pauses.find(|pause| pause.until > now)
+        {
             result.remark("pause not confirmed", describe_pause(pause), None);
         }
         result
@@ -195,13 +267,21 @@ impl<'h> Assessor<'h> {
 
     fn add_report(&self, result: &mut Assessment, report: Report, row: Option<&Row>, now: u64) {
         let (age, lead) = (now.saturating_sub(report.time), report.time.saturating_sub(now));
-        (result.host.age, result.host.reported, result.host.seen_release) = (Some(age), Some(report.time), Some(report.seen.release));
+        (result.host.age, result.host.reported, result.host.seen_release) =
+            (Some(age), Some(report.time), Some(report.seen.release));
         let age_text = match lead {
             0 => format!("the latest report is {} old", format_age(age)),
-            _ => format!("the latest report is dated {} ahead of this machine's clock", format_age(lead)),
+            _ => format!(
+                "the latest report is dated {} ahead of this machine's clock",
+                format_age(lead)
+            ),
         };
         if report.is_farewell || age.max(lead) >= SILENCE {
-            let text = if report.is_farewell { "the host has stopped pulling".to_owned() } else { age_text };
+            let text = if report.is_farewell {
+                "the host has stopped pulling".to_owned()
+            } else {
+                age_text
+            };
             result.enter(PullState::Silent, text, Some(ASK_HOST));
             return;
         }
@@ -243,7 +323,12 @@ impl<'h> Assessor<'h> {
 }
 
 fn describe_pause(pause: &Pause) -> String {
-    format!("by {} until {}: {}", pause.author, format_time(pause.until), pause.reason)
+    format!(
+        "by {} until {}: {}",
+        pause.author,
+        format_time(pause.until),
+        pause.reason
+    )
 }
 
 /// Keeps one difference of each type, without its values, so that the state of the host stays the same.
@@ -265,13 +350,23 @@ fn shorten(report: &mut Report) {
     }
     let Some(plan) = &mut report.plan else { return };
     let all = std::mem::take(&mut plan.resources);
-    let first = |state| all.iter().find(|resource| ResourceState::of(resource) == state).cloned();
+    let first = |state| {
+        all.iter()
+            .find(|resource| ResourceState::of(resource) == state)
+            .cloned()
+    };
     plan.resources = ResourceState::ALL.into_iter().filter_map(first).collect();
     plan.transactions = Vec::new();
     plan.refreshes.sort_by_key(|refresh| refresh.certainty);
-    report.omitted += all.len() - plan.resources.len() + keep_first(&mut plan.refreshes) + keep_first(&mut plan.orphans);
+    report.omitted +=
+        all.len() - plan.resources.len() + keep_first(&mut plan.refreshes) + keep_first(&mut plan.orphans);
     let removals = plan.orphans.iter_mut().map(|orphan| &mut orphan.removal);
-    for planned in plan.resources.iter_mut().map(|resource| &mut resource.planned).chain(removals) {
+    for planned in plan
+        .resources
+        .iter_mut()
+        .map(|resource| &mut resource.planned)
+        .chain(removals)
+    {
         match planned {
             Planned::WouldChange(diff) => *diff = Diff::default(),
             Planned::Unknown { as_it_stands, .. } => *as_it_stands = None,
@@ -288,10 +383,21 @@ mod tests {
 
     #[test]
     fn shortened_report_keeps_each_type_of_difference() {
-        let resource = |planned| PlannedResource { id: "file[/a]".parse().unwrap(), planned, cause: None, seal: None };
+        let resource = |planned| PlannedResource {
+            id: "file[/a]".parse().unwrap(),
+            planned,
+            cause: None,
+            seal: None,
+        };
         let mut resources = vec![resource(Planned::WouldChange(Diff::default())); 100];
         resources.push(resource(Planned::Failed("é".repeat(5000))));
-        let mut report = Report { plan: Some(Plan { resources, ..Plan::default() }), ..Report::default() };
+        let mut report = Report {
+            plan: Some(Plan {
+                resources,
+                ..Plan::default()
+            }),
+            ..Report::default()
+        };
         shorten(&mut report);
         assert_eq!(report.omitted, 99);
         assert!(serde_json::to_vec(&report).unwrap().len() < SMALL_REPORT_BYTES);

@@ -45,7 +45,10 @@ impl PullStatus {
     pub(crate) fn read(reader: &Reader, keys: &ReadKeys, scope: &Scope) -> Result<Self, SiteError> {
         let head = reader.head()?.head;
         let (rows, open) = match &head.release {
-            Some(release) => (reader.rows(&reader.decode(release.index, ObjectKind::INDEX)?)?, release.open),
+            Some(release) => (
+                reader.rows(&reader.decode(release.index, ObjectKind::INDEX)?)?,
+                release.open,
+            ),
             None => (Vec::new(), 0),
         };
         let assessor = Assessor::new(&head, &rows);
@@ -72,12 +75,18 @@ impl PullStatus {
         named.into_iter().for_each(|host| status.add(host));
 
         for (pool, at_most) in &scope.pools {
-            let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else { continue };
+            let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else {
+                continue;
+            };
             // Reading beyond the limit lets the members of the release take precedence over invented ones.
             let mut found = reader.members(keys, pool, 2 * at_most + 1000, &[], |report| assessor.condense(report))?;
             let has_row = |key: &PublicKey| assessor.row(*key).is_some();
             let bundle = assessor.row(pool_key).map(|row| row.bundle);
-            let published = rows.iter().filter(|row| Some(row.bundle) == bundle).count().saturating_sub(1);
+            let published = rows
+                .iter()
+                .filter(|row| Some(row.bundle) == bundle)
+                .count()
+                .saturating_sub(1);
             status.pools.push(PoolStatus {
                 pool: pool.clone(),
                 members: found.present.len().min(*at_most),
@@ -86,7 +95,9 @@ impl PullStatus {
                 invalid_reports: found.invalid.len(),
                 is_overfull: found.is_overfull || found.present.len() > *at_most,
             });
-            found.present.sort_by_cached_key(|(key, report)| (!has_row(key), report.machine_name.clone()));
+            found
+                .present
+                .sort_by_cached_key(|(key, report)| (!has_row(key), report.machine_name.clone()));
             for (key, report) in found.present.into_iter().take(*at_most) {
                 let name = member_name(pool, report.machine_name.as_ref(), key);
                 if scope.includes_member(&name) {
@@ -104,17 +115,26 @@ impl PullStatus {
         if let Some(plan) = plan {
             tally.count_plan(&plan);
             tally.unchanged += host.unchanged;
-            self.results.unlisted_unchanged.insert(host.host.clone(), host.unchanged);
+            self.results
+                .unlisted_unchanged
+                .insert(host.host.clone(), host.unchanged);
             self.results.plans.push((host.host.clone(), plan));
         }
         // A host counts once, even if both its plan and a message have the finding.
         tally.hosts += 1;
         tally.hosts_unreachable += usize::from(has(HostState::Unreachable));
-        tally.hosts_failed = tally.hosts_failed.max(before.hosts_failed + usize::from(has(HostState::Failed)));
-        tally.hosts_changed = tally.hosts_changed.max(before.hosts_changed + usize::from(has(HostState::Outdated)));
+        tally.hosts_failed = tally
+            .hosts_failed
+            .max(before.hosts_failed + usize::from(has(HostState::Failed)));
+        tally.hosts_changed = tally
+            .hosts_changed
+            .max(before.hosts_changed + usize::from(has(HostState::Outdated)));
         let is_unknown = has(HostState::Unknown) || tally.hosts_unknown > before.hosts_unknown;
-        tally.hosts_unknown = before.hosts_unknown + usize::from(is_unknown && tally.hosts_changed == before.hosts_changed);
-        self.results.messages.extend(messages.into_iter().map(|message| (host.host.clone(), message)));
+        tally.hosts_unknown =
+            before.hosts_unknown + usize::from(is_unknown && tally.hosts_changed == before.hosts_changed);
+        self.results
+            .messages
+            .extend(messages.into_iter().map(|message| (host.host.clone(), message)));
         self.hosts.push(host);
     }
 
@@ -127,7 +147,10 @@ impl PullStatus {
 /// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
 fn format_age(seconds: u64) -> String {
     let units = [(86_400, 'd'), (3600, 'h'), (60, 'm')];
-    let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
+    let (length, unit) = units
+        .into_iter()
+        .find(|(length, _)| seconds >= 2 * length)
+        .unwrap_or((1, 's'));
     format!("{}{unit}", seconds / length)
 }
 

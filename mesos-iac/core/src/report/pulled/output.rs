@@ -21,7 +21,14 @@ pub(super) const ROLLOUT_STATES: [&str; 4] = ["none", "unfinished", "halted", "c
 
 impl PullStatus {
     /// Writes the status. Only text uses the arguments after `language`.
-    pub(crate) fn write(&self, out: &mut dyn Write, language: Language, paint: Paint, verbose: bool, elapsed: Duration) -> io::Result<()> {
+    pub(crate) fn write(
+        &self,
+        out: &mut dyn Write,
+        language: Language,
+        paint: Paint,
+        verbose: bool,
+        elapsed: Duration,
+    ) -> io::Result<()> {
         let notes = self.notes();
         let review = Review {
             title: "Status",
@@ -35,7 +42,11 @@ impl PullStatus {
             Language::Text => {
                 write_hosts(out, &review, paint, verbose)?;
                 notes.iter().try_for_each(|note| writeln!(out, "{}", visible(note)))?;
-                let totals = format!("status: {}; {:.2} s", format_summary(&self.tally, true), elapsed.as_secs_f64());
+                let totals = format!(
+                    "status: {}; {:.2} s",
+                    format_summary(&self.tally, true),
+                    elapsed.as_secs_f64()
+                );
                 writeln!(out, "hosts: {}\n{}", self.count_states(), paint.bold(&totals))
             }
             Language::Markdown => write_review(out, &review, &self.count_states()),
@@ -59,7 +70,9 @@ impl PullStatus {
         let plans: HashMap<_, _> = self.results.plans.iter().map(|(host, plan)| (host, plan)).collect();
         let mut messages = self.results.messages.iter().peekable();
         for host in &self.hosts {
-            let own: Vec<_> = std::iter::from_fn(|| messages.next_if(|(name, _)| *name == host.host)).map(|(_, message)| message).collect();
+            let own: Vec<_> = std::iter::from_fn(|| messages.next_if(|(name, _)| *name == host.host))
+                .map(|(_, message)| message)
+                .collect();
             let mut line = match plans.get(&host.host) {
                 Some(plan) => json!({ "result": "planned", "plan": plan }),
                 None => json!({
@@ -78,7 +91,10 @@ impl PullStatus {
             line["sent"] = json!({ "agent_bytes": 0, "message_bytes": 0 });
             reporter.write_line(&line)?;
             let mut line = named("pull_status", json!(host));
-            line["messages"] = own.iter().map(|message| json!({ "subject": message.subject, "text": message.text })).collect();
+            line["messages"] = own
+                .iter()
+                .map(|message| json!({ "subject": message.subject, "text": message.text }))
+                .collect();
             reporter.write_line(&line)?;
         }
         let release = self.head.release.as_ref();
@@ -122,9 +138,16 @@ impl PullStatus {
     fn notes(&self) -> Vec<String> {
         let (head, mut notes) = (&self.head, Vec::new());
         if let Some(release) = &head.release {
-            notes.push(format!("release {}: {}", head.version.release, describe_origin(&release.origin)));
+            notes.push(format!(
+                "release {}: {}",
+                head.version.release,
+                describe_origin(&release.origin)
+            ));
             notes.extend(release.origin.note.iter().map(|note| format!("release note: {note}")));
-            let progress = format!("wave {}, open to {} of {} hosts", release.waves, self.opened, self.places);
+            let progress = format!(
+                "wave {}, open to {} of {} hosts",
+                release.waves, self.opened, self.places
+            );
             notes.push(match &release.halted {
                 Some(reason) => format!("rollout: halted in {progress}: {reason}"),
                 None if release.is_complete => "rollout: complete".to_owned(),
@@ -134,23 +157,43 @@ impl PullStatus {
             notes.push("release: none; run `publish`".to_owned());
         }
         match head.expires.saturating_sub(self.now) {
-            0 => notes.push(format!("head: expired at {}, so hosts refuse it; run `publish --renew`", format_time(head.expires))),
-            rest @ 1..=EXPIRY_WARNING => notes.push(format!("head: expires in {}; run `publish --renew`", format_age(rest))),
+            0 => notes.push(format!(
+                "head: expired at {}, so hosts refuse it; run `publish --renew`",
+                format_time(head.expires)
+            )),
+            rest @ 1..=EXPIRY_WARNING => {
+                notes.push(format!("head: expires in {}; run `publish --renew`", format_age(rest)))
+            }
             _ => {}
         }
         for pool in &self.pools {
-            let mut parts = vec![format!("pool {}: {} of at most {} members", pool.pool, pool.members, pool.at_most)];
+            let mut parts = vec![format!(
+                "pool {}: {} of at most {} members",
+                pool.pool, pool.members, pool.at_most
+            )];
             parts.extend((pool.absent > 0).then(|| format!("left or silent since the release: {}", pool.absent)));
             parts.extend((pool.invalid_reports > 0).then(|| format!("invalid reports: {}", pool.invalid_reports)));
-            parts.extend(pool.is_overfull.then(|| format!("further members are ignored: raise `at_most`, or run `store rotate {}`", pool.pool)));
+            parts.extend(pool.is_overfull.then(|| {
+                format!(
+                    "further members are ignored: raise `at_most`, or run `store rotate {}`",
+                    pool.pool
+                )
+            }));
             notes.push(parts.join("; "));
         }
         if !self.unenrolled.is_empty() {
-            notes.push(format!("not enrolled, so not checked: {}", fold_names(&self.unenrolled)));
+            notes.push(format!(
+                "not enrolled, so not checked: {}",
+                fold_names(&self.unenrolled)
+            ));
         }
         let ages = || self.hosts.iter().filter_map(|host| host.age);
         if let Some((newest, oldest)) = ages().min().zip(ages().max()) {
-            notes.push(format!("age of reports: {} to {}; a host without news reports hourly", format_age(newest), format_age(oldest)));
+            notes.push(format!(
+                "age of reports: {} to {}; a host without news reports hourly",
+                format_age(newest),
+                format_age(oldest)
+            ));
         }
         notes
     }
@@ -159,8 +202,16 @@ impl PullStatus {
 fn write_hosts(out: &mut dyn Write, review: &Review<'_>, paint: Paint, verbose: bool) -> io::Result<()> {
     let groups = review.group_messages();
     for (message, hosts) in &groups {
-        let (names, lines) = (fold_names(hosts.iter().copied()), message.text.lines().map(visible).collect::<Vec<_>>());
-        writeln!(out, "{names}  {}: {}", paint.cyan(message.subject), lines.join("\n    "))?;
+        let (names, lines) = (
+            fold_names(hosts.iter().copied()),
+            message.text.lines().map(visible).collect::<Vec<_>>(),
+        );
+        writeln!(
+            out,
+            "{names}  {}: {}",
+            paint.cyan(message.subject),
+            lines.join("\n    ")
+        )?;
         if let Some(hint) = &message.hint {
             writeln!(out, "    {} {hint}", paint.cyan("hint:"))?;
         }

@@ -193,7 +193,9 @@ impl HistoryDirectory {
     /// Returns the files of the finished runs that have changed or failed something, by their names.
     pub(crate) fn eventful_runs(&self) -> io::Result<BTreeMap<String, PathBuf>> {
         let paths = self.list(CHANGED.name)?.into_iter().chain(self.list(FAILED.name)?);
-        Ok(paths.filter_map(|path| Some((path.file_name()?.to_str()?.to_owned(), path))).collect())
+        Ok(paths
+            .filter_map(|path| Some((path.file_name()?.to_str()?.to_owned(), path)))
+            .collect())
     }
 
     /// Returns the runs whose result is not final.

@@ -10,7 +10,12 @@ use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::time::Duration;
 
 /// Requests `url` with the options in `config`, which other users cannot see. The transfer ends when `read` returns.
-pub(crate) fn stream_curl<T>(url: &str, config: &str, time_out: Duration, read: impl FnOnce(PipeReader) -> T) -> Result<(Output, T), SystemError> {
+pub(crate) fn stream_curl<T>(
+    url: &str,
+    config: &str,
+    time_out: Duration,
+    read: impl FnOnce(PipeReader) -> T,
+) -> Result<(Output, T), SystemError> {
     let failed = |error: std::io::Error| SystemError::Other(format!("cannot start curl: {error}"));
     let (reader, writer) = std::io::pipe().map_err(failed)?;
     let pipe = format!("/proc/self/fd/{}", writer.as_raw_fd());
@@ -19,7 +24,8 @@ pub(crate) fn stream_curl<T>(url: &str, config: &str, time_out: Duration, read: 
     // The closure owns `writer`, so the reader sees the end of the pipe when `curl` has ended.
     let run = move || {
         let mut call = Call::new(&curl, time_out);
-        call.environment.extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        call.environment
+            .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         call.input = Some(config.as_bytes());
         call.inherited = Some(writer.as_fd());
         call.run()
@@ -27,7 +33,9 @@ pub(crate) fn stream_curl<T>(url: &str, config: &str, time_out: Duration, read: 
     std::thread::scope(|scope| {
         let running = std::thread::Builder::new().spawn_scoped(scope, run).map_err(failed)?;
         let value = read(reader);
-        let output = running.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        let output = running
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
         Ok((output, value))
     })
 }

@@ -34,25 +34,38 @@ type Batch = Vec<(HostName, Result<Vec<u8>, Failure>)>;
 pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     let hosts = matching_hosts(cx.cluster, cx.arguments.selection.limit.as_deref())?;
     let names: BTreeSet<&HostName> = hosts.iter().map(|host| host.name()).collect();
-    let first = names.first().ok_or_else(|| CliError::usage("no host is selected").with_hint("`list hosts` shows the hosts"))?;
+    let first = names
+        .first()
+        .ok_or_else(|| CliError::usage("no host is selected").with_hint("`list hosts` shows the hosts"))?;
     ChunkCompiler::new(cx.cluster, |name| names.contains(name))?;
     let known = cx.site.hosts()?;
     let (access, mut enrollment) = cx.open_store(first)?;
     let mut tasks = Vec::new();
     for host in &hosts {
         enrollment.host.clone_from(host.name());
-        tasks.push(HostTask { requests: serde_json::to_vec(&enrollment)?, ..host_task(host, &cx.arguments.connection) });
+        tasks.push(HostTask {
+            requests: serde_json::to_vec(&enrollment)?,
+            ..host_task(host, &cx.arguments.connection)
+        });
     }
     let read_keys = access.read_keys().ok();
     if read_keys.is_none() {
-        Environment::print_to_stderr("warning: the test reports are not verified, because the read key is missing or invalid; see `--read-key`\n");
+        Environment::print_to_stderr(
+            "warning: the test reports are not verified, because the read key is missing or invalid; see `--read-key`\n",
+        );
     }
     // Waiting for an absent store in each batch would delay the recording of later keys.
     let mut store_error: Option<StoreError> = None;
     let mut progress = Progress::new(cx.terminal, "enrolled");
     let grade = run_client(cx, &hosts, tasks, &[ARGUMENT, "enroll"], |batch| {
         let recorded = record_keys(&cx.site, batch, &mut progress);
-        let reporters: Vec<_> = recorded.iter().map(|(_, host)| Reporter { key: host.key, pool: None }).collect();
+        let reporters: Vec<_> = recorded
+            .iter()
+            .map(|(_, host)| Reporter {
+                key: host.key,
+                pool: None,
+            })
+            .collect();
         let mut failures = Vec::new();
         if let Some(keys) = read_keys.as_ref().filter(|_| store_error.is_none()) {
             match access.reader.reports(keys, &reporters, check_test_report) {
@@ -63,14 +76,24 @@ pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
         let mut failures = failures.into_iter();
         for (name, host) in &recorded {
             let has_new_key = known.get(name).is_some_and(|old| old.key != host.key);
-            match failures.next().flatten().or_else(|| store_error.as_ref().map(describe_store_error)) {
+            match failures
+                .next()
+                .flatten()
+                .or_else(|| store_error.as_ref().map(describe_store_error))
+            {
                 Some(failure) => progress.fail(name, &failure),
-                None => progress.succeed(name, has_new_key.then_some("the host has a new key, which replaces the recorded one")),
+                None => progress.succeed(
+                    name,
+                    has_new_key.then_some("the host has a new key, which replaces the recorded one"),
+                ),
             }
         }
     })?;
     progress.verdict.add(grade);
-    progress.finish(&cx.describe_next_step(), "repeat the command for the failed hosts; enrolled hosts keep their keys")
+    progress.finish(
+        &cx.describe_next_step(),
+        "repeat the command for the failed hosts; enrolled hosts keep their keys",
+    )
 }
 
 /// Reports the failed hosts of a batch, and returns the others once the site has their keys.
@@ -86,8 +109,13 @@ fn record_keys(site: &Site, batch: Batch, progress: &mut Progress<'_>) -> Vec<(H
     if !enrolled.is_empty() && record(&enrolled).is_err() {
         // One invalid answer must not cost the keys of the other hosts.
         enrolled.retain(|host| {
-            let Err(error) = record(std::slice::from_ref(host)) else { return true };
-            progress.fail(&host.0, &Failure::new(format!("cannot record the key: {error}"), SITE_HINT));
+            let Err(error) = record(std::slice::from_ref(host)) else {
+                return true;
+            };
+            progress.fail(
+                &host.0,
+                &Failure::new(format!("cannot record the key: {error}"), SITE_HINT),
+            );
             false
         });
     }
@@ -97,7 +125,12 @@ fn record_keys(site: &Site, batch: Batch, progress: &mut Progress<'_>) -> Vec<(H
 /// Parses the first line, because the login shell may print more.
 fn parse_answer(output: &[u8]) -> Result<Enrolled, Failure> {
     let line = output.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    serde_json::from_slice(line).map_err(|_| Failure::new("invalid response from the host: expected its public key".to_owned(), "log in with `ssh` and check what the login prints"))
+    serde_json::from_slice(line).map_err(|_| {
+        Failure::new(
+            "invalid response from the host: expected its public key".to_owned(),
+            "log in with `ssh` and check what the login prints",
+        )
+    })
 }
 
 fn check_test_report(received: Received<Report>) -> Option<Failure> {
@@ -113,16 +146,26 @@ fn check_test_report(received: Received<Report>) -> Option<Failure> {
 }
 
 fn describe_store_error(error: &StoreError) -> Failure {
-    let grade = if matches!(error, StoreError::Unavailable(_)) { Grade::Unreachable } else { Grade::Failed };
+    let grade = if matches!(error, StoreError::Unavailable(_)) {
+        Grade::Unreachable
+    } else {
+        Grade::Failed
+    };
     let message = format!("the key is recorded, but the test report is not verified: {error}");
-    Failure { grade, ..Failure::new(message, "check the store, and run `status --from store`") }
+    Failure {
+        grade,
+        ..Failure::new(message, "check the store, and run `status --from store`")
+    }
 }
 
 pub(super) fn remove_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     let (hosts, undefined) = select_for_removal(cx)?;
     let is_forced = cx.arguments.force;
     if !is_forced && !undefined.is_empty() {
-        let error = CliError::usage(format!("cannot connect to {}: no longer in the definition", fold_names(&undefined)));
+        let error = CliError::usage(format!(
+            "cannot connect to {}: no longer in the definition",
+            fold_names(&undefined)
+        ));
         return Err(error.with_hint(format!("add `--force` to remove only the key; {LEAVE_HINT}")));
     }
     let mut progress = Progress::new(cx.terminal, "removed");
@@ -132,7 +175,10 @@ pub(super) fn remove_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
             match output {
                 Ok(_) => removed.push((name, None)),
                 Err(failure) if is_forced && failure.grade != Grade::Stopped => {
-                    removed.push((name, Some(format!("only the key is removed: {}; {LEAVE_HINT}", failure.message))));
+                    removed.push((
+                        name,
+                        Some(format!("only the key is removed: {}; {LEAVE_HINT}", failure.message)),
+                    ));
                 }
                 Err(failure) => progress.fail(&name, &failure),
             }
@@ -140,31 +186,53 @@ pub(super) fn remove_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
         if removed.is_empty() {
             return;
         }
-        let saved = cx.site.update_hosts(|known| removed.iter().for_each(|(name, _)| drop(known.remove(name))));
+        let saved = cx
+            .site
+            .update_hosts(|known| removed.iter().for_each(|(name, _)| drop(known.remove(name))));
         for (name, warning) in &removed {
             match &saved {
                 Ok(()) => progress.succeed(name, warning.as_deref()),
-                Err(error) => progress.fail(name, &Failure::new(format!("cannot remove the key: {error}"), SITE_HINT)),
+                Err(error) => progress.fail(
+                    name,
+                    &Failure::new(format!("cannot remove the key: {error}"), SITE_HINT),
+                ),
             }
         }
     };
-    let tasks = hosts.iter().map(|host| host_task(host, &cx.arguments.connection)).collect();
-    let command: &'static [&'static str] = if is_forced { &[ARGUMENT, "leave", "--force"] } else { &[ARGUMENT, "leave"] };
+    let tasks = hosts
+        .iter()
+        .map(|host| host_task(host, &cx.arguments.connection))
+        .collect();
+    let command: &'static [&'static str] = if is_forced {
+        &[ARGUMENT, "leave", "--force"]
+    } else {
+        &[ARGUMENT, "leave"]
+    };
     let grade = run_client(cx, &hosts, tasks, command, &mut remove_keys)?;
     let not_defined = || Failure::new("the host is no longer in the definition".to_owned(), LEAVE_HINT);
     remove_keys(undefined.into_iter().map(|name| (name, Err(not_defined()))).collect());
     progress.verdict.add(grade);
-    progress.finish(&cx.describe_next_step(), "repeat the command for the failed hosts; `--force` removes the key of a dead host")
+    progress.finish(
+        &cx.describe_next_step(),
+        "repeat the command for the failed hosts; `--force` removes the key of a dead host",
+    )
 }
 
 /// Returns the selected hosts of the definition, and the selected hosts that only the site still has. Only a list of
 /// names and patterns can select the latter.
 fn select_for_removal<'c>(cx: &EnrollCx<'c>) -> Result<(Vec<&'c Host>, BTreeSet<HostName>), CliError> {
     let Some(limit) = cx.arguments.selection.limit.as_deref() else {
-        return Err(CliError::usage("missing hosts for `--remove`").with_hint("name them; `enroll '*' --remove` selects all"));
+        return Err(
+            CliError::usage("missing hosts for `--remove`").with_hint("name them; `enroll '*' --remove` selects all")
+        );
     };
     let defined: BTreeSet<&HostName> = cx.cluster.hosts().iter().map(Host::name).collect();
-    let stale: Vec<HostName> = cx.site.hosts()?.into_keys().filter(|name| !defined.contains(name)).collect();
+    let stale: Vec<HostName> = cx
+        .site
+        .hosts()?
+        .into_keys()
+        .filter(|name| !defined.contains(name))
+        .collect();
     let is_list = !limit.contains(['!', '=', ' ']);
     let (mut undefined, mut terms) = (BTreeSet::new(), Vec::new());
     for term in limit.split(',') {
@@ -176,12 +244,22 @@ fn select_for_removal<'c>(cx: &EnrollCx<'c>) -> Result<(Vec<&'c Host>, BTreeSet<
         }
         undefined.extend(found);
     }
-    let hosts = if terms.is_empty() { Vec::new() } else { matching_hosts(cx.cluster, Some(&terms.join(",")))? };
+    let hosts = if terms.is_empty() {
+        Vec::new()
+    } else {
+        matching_hosts(cx.cluster, Some(&terms.join(",")))?
+    };
     Ok((hosts, undefined))
 }
 
 /// Runs a command of the agent on the hosts. Returns [`Grade::Stopped`] after a signal.
-fn run_client(cx: &EnrollCx<'_>, hosts: &[&Host], tasks: Vec<HostTask>, command: &'static [&'static str], mut on_batch: impl FnMut(Batch)) -> Result<Grade, CliError> {
+fn run_client(
+    cx: &EnrollCx<'_>,
+    hosts: &[&Host],
+    tasks: Vec<HostTask>,
+    command: &'static [&'static str],
+    mut on_batch: impl FnMut(Batch),
+) -> Result<Grade, CliError> {
     if hosts.is_empty() {
         return Ok(Grade::Unchanged);
     }
@@ -191,18 +269,29 @@ fn run_client(cx: &EnrollCx<'_>, hosts: &[&Host], tasks: Vec<HostTask>, command:
     // A site that cannot be written must fail before any host changes.
     cx.site.update_hosts(|_| {})?;
     let stop = stop_on_interrupt(Mode::Apply);
-    let options = FleetOptions { agents, stop: stop.clone(), ..fleet_options(environment, connection) };
+    let options = FleetOptions {
+        agents,
+        stop: stop.clone(),
+        ..fleet_options(environment, connection)
+    };
     let (sender, results) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
         let run = scope.spawn(move || run_agent_command(tasks, command, options, access, sender));
         while let Ok(first) = results.recv() {
-            let batch = std::iter::once(first).chain(results.try_iter()).map(|(name, result)| match result {
-                Ok(answer) => (name, answer.map_err(Failure::of_agent)),
-                Err(error) => (name, Err(Failure::from(error))),
-            });
+            let batch = std::iter::once(first)
+                .chain(results.try_iter())
+                .map(|(name, result)| match result {
+                    Ok(answer) => (name, answer.map_err(Failure::of_agent)),
+                    Err(error) => (name, Err(Failure::from(error))),
+                });
             on_batch(batch.collect());
         }
-        run.join().unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
+        run.join()
+            .unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
     })?;
-    Ok(if stop.is_requested() { Grade::Stopped } else { Grade::Unchanged })
+    Ok(if stop.is_requested() {
+        Grade::Stopped
+    } else {
+        Grade::Unchanged
+    })
 }

@@ -25,17 +25,33 @@ pub(super) fn render(header: &str, enrollment: &Enrollment, agents: &[JoinAgent]
     let (store, region, ca) = match &enrollment.address {
         Address::Directory(path) => (path.display().to_string(), "", None),
         Address::Web { url, ca } => (url.clone(), "", ca.as_deref()),
-        Address::S3 { endpoint, region, bucket, prefix, ca } => (format!("{endpoint}/{bucket}/{prefix}"), region.as_str(), ca.as_deref()),
+        Address::S3 {
+            endpoint,
+            region,
+            bucket,
+            prefix,
+            ca,
+        } => (format!("{endpoint}/{bucket}/{prefix}"), region.as_str(), ca.as_deref()),
     };
     let (login, signing_key) = match &enrollment.login {
         None => (String::new(), String::new()),
         Some(Login { user, password }) if region.is_empty() => (format!("{user}:{password}"), String::new()),
         Some(Login { user, password }) => {
             let key = format!("AWS4{password}").into_bytes();
-            (user.clone(), if key.len() > HMAC_BLOCK { Digest::of(&key).to_string() } else { hex(&key) })
+            (
+                user.clone(),
+                if key.len() > HMAC_BLOCK {
+                    Digest::of(&key).to_string()
+                } else {
+                    hex(&key)
+                },
+            )
         }
     };
-    let agents: Vec<String> = agents.iter().map(|JoinAgent { arch, stored, bytes }| format!("{arch} {} {bytes} {}", stored.object, stored.digest)).collect();
+    let agents: Vec<String> = agents
+        .iter()
+        .map(|JoinAgent { arch, stored, bytes }| format!("{arch} {} {bytes} {}", stored.object, stored.digest))
+        .collect();
     let variables = [
         ("store", quote(store.trim_end_matches('/'))),
         ("region", quote(region)),
@@ -47,7 +63,10 @@ pub(super) fn render(header: &str, enrollment: &Enrollment, agents: &[JoinAgent]
         ("enrollment", quote(&serde_json::to_string(enrollment)?)),
     ];
     let variables = variables.map(|(name, value)| format!("{name}={value}\n")).concat();
-    Ok(format!("{header}# This file contains secrets. Run it as root: sh FILE [--template]\nset +avx\n{variables}\n{}", include_str!("join.sh")))
+    Ok(format!(
+        "{header}# This file contains secrets. Run it as root: sh FILE [--template]\nset +avx\n{variables}\n{}",
+        include_str!("join.sh")
+    ))
 }
 
 #[cfg(test)]
@@ -66,7 +85,10 @@ mod tests {
         let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         packed.write_all(FAKE_AGENT).unwrap();
         let (packed, store) = (packed.finish().unwrap(), directory.path().join(TEXT));
-        let stored = StoredAgent { digest: Digest::of(FAKE_AGENT), object: Digest::of(&packed) };
+        let stored = StoredAgent {
+            digest: Digest::of(FAKE_AGENT),
+            object: Digest::of(&packed),
+        };
         fs::create_dir_all(store.join("objects")).unwrap();
         fs::write(store.join(format!("objects/{}", stored.object)), &packed).unwrap();
         let key = PrivateKey::generate().unwrap().public();
@@ -74,28 +96,60 @@ mod tests {
             format: FORMAT,
             host: HostName::new("workers").unwrap(),
             address: Address::Directory(store),
-            login: Some(Login { user: TEXT.into(), password: TEXT.into() }),
-            keys: KeyList { format: FORMAT, cluster: TEXT.into(), number: 1, root: key, publish: key, read: key },
+            login: Some(Login {
+                user: TEXT.into(),
+                password: TEXT.into(),
+            }),
+            keys: KeyList {
+                format: FORMAT,
+                cluster: TEXT.into(),
+                number: 1,
+                root: key,
+                publish: key,
+                read: key,
+            },
             floor: Version::default(),
             pool_key: None,
             every: "1m".parse().unwrap(),
             drift_every: "1m".parse().unwrap(),
             repairs_drift: true,
         };
-        let agents = ["other", std::env::consts::ARCH].map(|arch| JoinAgent { arch: arch.into(), stored, bytes: packed.len() });
+        let agents = ["other", std::env::consts::ARCH].map(|arch| JoinAgent {
+            arch: arch.into(),
+            stored,
+            bytes: packed.len(),
+        });
         let script = render(&header(TEXT, &enrollment.host, false), &enrollment, &agents).unwrap();
-        let output = Command::new("sh").args(["-c", &script, "join", "--template"]).env("TMPDIR", directory.path()).env("MESOS_IAC_JOIN_ATTEMPTS", "1").output().unwrap();
+        let output = Command::new("sh")
+            .args(["-c", &script, "join", "--template"])
+            .env("TMPDIR", directory.path())
+            .env("MESOS_IAC_JOIN_ATTEMPTS", "1")
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
-        let expected = format!("--pull-client enroll --template\n{}\n", serde_json::to_string(&enrollment).unwrap());
+        let expected = format!(
+            "--pull-client enroll --template\n{}\n",
+            serde_json::to_string(&enrollment).unwrap()
+        );
         assert_eq!(fs::read_to_string(directory.path().join("received")).unwrap(), expected);
     }
 
     #[test]
     fn hmac_of_the_shell_handles_all_bytes() {
         let (functions, _) = include_str!("join.sh").split_once("\nmain() {").unwrap();
-        for key in (0..=u8::MAX).collect::<Vec<_>>().chunks(HMAC_BLOCK).chain([&b"short"[..]]) {
-            let output = Command::new("sh").args(["-c", &format!("{functions}\nhmac {} text", hex(key))]).output().unwrap();
-            assert_eq!(String::from_utf8_lossy(&output.stdout), Digest::keyed(key, b"text").to_string());
+        for key in (0..=u8::MAX)
+            .collect::<Vec<_>>()
+            .chunks(HMAC_BLOCK)
+            .chain([&b"short"[..]])
+        {
+            let output = Command::new("sh")
+                .args(["-c", &format!("{functions}\nhmac {} text", hex(key))])
+                .output()
+                .unwrap();
+            assert_eq!(
+                String::from_utf8_lossy(&output.stdout),
+                Digest::keyed(key, b"text").to_string()
+            );
         }
     }
 }

@@ -81,9 +81,19 @@ struct EnrollCx<'a> {
     site: Site,
 }
 
-pub(in crate::cli) fn enroll(terminal: &OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: &EnrollArguments) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn enroll(
+    terminal: &OutputSettings<'_>,
+    machines: &Path,
+    cluster: &Cluster,
+    arguments: &EnrollArguments,
+) -> Result<ExitCode, CliError> {
     arguments.check_times()?;
-    let cx = EnrollCx { terminal, cluster, arguments, site: Site::new(machines, cluster.name()) };
+    let cx = EnrollCx {
+        terminal,
+        cluster,
+        arguments,
+        site: Site::new(machines, cluster.name()),
+    };
     cx.site.settings()?;
     match &arguments.pool {
         Some(name) => pool::enroll_pool(&cx, name),
@@ -114,10 +124,13 @@ impl EnrollCx<'_> {
     /// Opens the store, and returns the settings for a host or pool, without a pool key.
     fn open_store(&self, name: &HostName) -> Result<(StoreAccess, Enrollment), CliError> {
         let arguments = self.arguments;
-        let access = arguments.store.open_with(&arguments.keys, self.site.clone(), SHORT_PATIENCE)?;
+        let access = arguments
+            .store
+            .open_with(&arguments.keys, self.site.clone(), SHORT_PATIENCE)?;
         let head = access.reader.head()?.head;
         if head.expires <= now() {
-            return Err(CliError::usage("the head in the store has expired, so hosts refuse it").with_hint("run `publish --renew`"));
+            return Err(CliError::usage("the head in the store has expired, so hosts refuse it")
+                .with_hint("run `publish --renew`"));
         }
         let enrollment = Enrollment {
             format: FORMAT,
@@ -136,12 +149,20 @@ impl EnrollCx<'_> {
 
     /// Returns agents that can pull. They need no resource kinds, because each bundle names its own agent.
     fn select_agents(&self) -> Result<AgentPrograms, CliError> {
-        let session = Session { cluster: self.cluster.clone(), compiled: Compiled::empty(), findings: Findings::default(), terminal: *self.terminal };
+        let session = Session {
+            cluster: self.cluster.clone(),
+            compiled: Compiled::empty(),
+            findings: Findings::default(),
+            terminal: *self.terminal,
+        };
         let agents = select_agents(&session, &self.arguments.agent, &BTreeSet::new())?;
         for agent in agents.iter().filter(|agent| !agent.has_same_sources) {
             // An agent from the cache has only its header in memory.
             if !AgentProgram::read(agent.path())?.contains(client::ARGUMENT) {
-                let error = CliError::usage(format!("the agent {} cannot pull: it is from an earlier release of mesos-iac", agent.path().display()));
+                let error = CliError::usage(format!(
+                    "the agent {} cannot pull: it is from an earlier release of mesos-iac",
+                    agent.path().display()
+                ));
                 return Err(error.with_hint("build the agent again, or omit `--agent` and unset MESOS_IAC_AGENT"));
             }
         }

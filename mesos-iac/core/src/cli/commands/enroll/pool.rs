@@ -38,7 +38,10 @@ pub(super) fn enroll_pool(cx: &EnrollCx<'_>, name: &HostName) -> Result<ExitCode
     enrollment.pool_key = Some(access.key_from_anywhere(KeyRole::Pool, key)?.expose());
 
     let mut agents = Vec::new();
-    for program in programs.iter().filter(|program| pool.declared_arch().is_none_or(|arch| *arch == program.elf().arch)) {
+    for program in programs
+        .iter()
+        .filter(|program| pool.declared_arch().is_none_or(|arch| *arch == program.elf().arch))
+    {
         agents.push(JoinAgent {
             arch: program.elf().arch.0.clone(),
             stored: store_agent(&access.reader.store, program)?,
@@ -48,27 +51,44 @@ pub(super) fn enroll_pool(cx: &EnrollCx<'_>, name: &HostName) -> Result<ExitCode
     // Earlier scripts stay in use, so their agents stay too.
     cx.site.update_settings(|settings| {
         if let Some(record) = settings.pools.get_mut(name) {
-            record.join_objects.extend(agents.iter().map(|agent| agent.stored.object));
+            record
+                .join_objects
+                .extend(agents.iter().map(|agent| agent.stored.object));
         }
     })?;
     let script = join_script::render(&header, &enrollment, &agents)?;
     for path in files {
-        write_privately(path, &script).map_err(|error| CliError::failed(format!("cannot write {}: {error}", path.display())).with_hint("check the permissions and the free space, and repeat the command"))?;
+        write_privately(path, &script).map_err(|error| {
+            CliError::failed(format!("cannot write {}: {error}", path.display()))
+                .with_hint("check the permissions and the free space, and repeat the command")
+        })?;
     }
     if script.len() >= MAX_USER_DATA {
-        Environment::print_to_stderr("warning: the script exceeds 16 KiB, a common limit of user data; give `store init --ca` only the root certificate\n");
+        Environment::print_to_stderr(
+            "warning: the script exceeds 16 KiB, a common limit of user data; give `store init --ca` only the root certificate\n",
+        );
     }
 
     let architectures: Vec<&str> = agents.iter().map(|agent| agent.arch.as_str()).collect();
     let is_new = !access.reader.settings.pools.contains_key(name);
     let key_file = is_new.then(|| cx.site.key_path(KeyRole::Pool, key).display().to_string());
-    let mut lines = vec![format!("{file} joins {} machines to the pool {name}", architectures.join(" and "))];
+    let mut lines = vec![format!(
+        "{file} joins {} machines to the pool {name}",
+        architectures.join(" and ")
+    )];
     let last_step = if is_in_lab() {
         format!("then start a member with `lab join {name}`")
     } else {
         lines.push("the script gives access to the secrets of the pool; do not commit it".to_owned());
-        lines.extend(key_file.iter().map(|path| format!("back up the new pool key in {path}, which Git ignores")));
-        format!("then run `sh {}` as root on each machine, or with `--template` in a VM template", quote_if_needed(&file))
+        lines.extend(
+            key_file
+                .iter()
+                .map(|path| format!("back up the new pool key in {path}, which Git ignores")),
+        );
+        format!(
+            "then run `sh {}` as root on each machine, or with `--template` in a VM template",
+            quote_if_needed(&file)
+        )
     };
     lines.extend([cx.describe_next_step(), last_step]);
     let lines: Vec<String> = lines.iter().map(|line| visible(line)).collect();
@@ -96,14 +116,22 @@ fn check_replaceable(path: &Path, header: &str) -> Result<(), CliError> {
         Ok(false) => "it exists, and is not a join script of this pool".to_owned(),
         Err(error) => error.to_string(),
     };
-    Err(CliError::usage(format!("cannot write {}: {reason}", path.display())).with_hint("give `-o` a new file in an existing directory"))
+    Err(CliError::usage(format!("cannot write {}: {reason}", path.display()))
+        .with_hint("give `-o` a new file in an existing directory"))
 }
 
 /// Replaces a file atomically, so that the secrets never have the mode of the old file.
 fn write_privately(path: &Path, text: &str) -> io::Result<()> {
     let temporary = path.with_file_name(format!(".join-{}", Bytes::<8>(crate::random::bytes()?)));
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).and_then(|()| fs::rename(&temporary, path));
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&temporary)?;
+    let written = file
+        .write_all(text.as_bytes())
+        .and_then(|()| file.sync_all())
+        .and_then(|()| fs::rename(&temporary, path));
     written.inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 

@@ -18,13 +18,21 @@ pub(super) struct Failure {
 
 impl Failure {
     pub(super) fn new(message: String, hint: &str) -> Self {
-        Self { grade: Grade::Failed, message, hint: Some(hint.to_owned()) }
+        Self {
+            grade: Grade::Failed,
+            message,
+            hint: Some(hint.to_owned()),
+        }
     }
 
     /// Converts the message of an agent, which contains its own hint. The agent has only one exit code for errors.
     pub(super) fn of_agent(message: String) -> Self {
         let is_locked = message.contains("try again when it has finished");
-        Self { grade: if is_locked { Grade::Locked } else { Grade::Failed }, message, hint: None }
+        Self {
+            grade: if is_locked { Grade::Locked } else { Grade::Failed },
+            message,
+            hint: None,
+        }
     }
 }
 
@@ -35,7 +43,11 @@ impl From<HostError> for Failure {
             error if error.is_unreachable() => Grade::Unreachable,
             _ => Grade::Failed,
         };
-        Self { grade, message: error.to_string(), hint: error.hint() }
+        Self {
+            grade,
+            message: error.to_string(),
+            hint: error.hint(),
+        }
     }
 }
 
@@ -52,7 +64,14 @@ pub(super) struct Progress<'a> {
 
 impl<'a> Progress<'a> {
     pub(super) const fn new(terminal: &'a OutputSettings<'a>, success: &'static str) -> Self {
-        Self { terminal, success, verdict: Verdict::new(), succeeded: 0, failed: 0, write_error: None }
+        Self {
+            terminal,
+            success,
+            verdict: Verdict::new(),
+            succeeded: 0,
+            failed: 0,
+            write_error: None,
+        }
     }
 
     pub(super) fn succeed(&mut self, host: &HostName, warning: Option<&str>) {
@@ -74,9 +93,19 @@ impl<'a> Progress<'a> {
             _ => "failed",
         };
         let (paint, Failure { message, hint, .. }) = (self.terminal.stdout_style(), failure);
-        let mut lines = vec![format!("{host}  {} {}", paint.red(&result.to_uppercase()), visible(message))];
-        lines.extend(hint.iter().map(|text| format!("{host}  {} {}", paint.cyan("hint:"), visible(text))));
-        self.print(&lines, &json!({ "event": "enrollment", "host": host, "result": result, "error": message, "hint": hint }));
+        let mut lines = vec![format!(
+            "{host}  {} {}",
+            paint.red(&result.to_uppercase()),
+            visible(message)
+        )];
+        lines.extend(
+            hint.iter()
+                .map(|text| format!("{host}  {} {}", paint.cyan("hint:"), visible(text))),
+        );
+        self.print(
+            &lines,
+            &json!({ "event": "enrollment", "host": host, "result": result, "error": message, "hint": hint }),
+        );
     }
 
     pub(super) fn finish(mut self, next_step: &str, after_failure: &str) -> Result<ExitCode, CliError> {
@@ -84,7 +113,10 @@ impl<'a> Progress<'a> {
         let mut lines = vec![format!("enroll: {succeeded} {success}, {failed} failed")];
         lines.extend((failed > 0).then(|| after_failure.to_owned()));
         lines.extend((succeeded > 0).then(|| visible(next_step)));
-        self.print(&lines, &json!({ "event": "summary", success: succeeded, "failed": failed }));
+        self.print(
+            &lines,
+            &json!({ "event": "summary", success: succeeded, "failed": failed }),
+        );
         match self.write_error {
             Some(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
             _ => Ok(self.verdict.exit(false)),

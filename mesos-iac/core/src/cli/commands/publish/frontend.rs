@@ -35,7 +35,9 @@ pub(super) struct CommandFrontend<'e> {
 
 impl From<Refusal> for CliError {
     fn from(refusal: Refusal) -> Self {
-        Self::usage(refusal.message).with_details(&refusal.details.join("\n")).with_hint(refusal.hint)
+        Self::usage(refusal.message)
+            .with_details(&refusal.details.join("\n"))
+            .with_hint(refusal.hint)
     }
 }
 
@@ -56,45 +58,90 @@ impl Frontend for CommandFrontend<'_> {
         select_agents(&self.session, &self.target.agent, kinds)
     }
 
-    fn plan(&mut self, compiled: Compiled, values: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, CliError> {
+    fn plan(
+        &mut self,
+        compiled: Compiled,
+        values: &BTreeSet<ValueId>,
+    ) -> Result<BTreeMap<HostName, PlannedHost>, CliError> {
         self.session.compiled = compiled;
         let (session, compiled) = (&self.session, &self.session.compiled);
         let hosts: Vec<_> = compiled.hosts.iter().collect();
-        let participants: BTreeMap<_, _> = compiled.hosts.iter().map(|host| (host.name(), Participant::pulling(&host.catalog, compiled.updates_of(host.name())))).collect();
-        let catalogs: Vec<_> = participants.values().map(Participant::catalog_with_update_resources).collect();
-        self.secrets = load_additional_secrets(std::mem::take(&mut self.secrets), &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>())?;
+        let participants: BTreeMap<_, _> = compiled
+            .hosts
+            .iter()
+            .map(|host| {
+                (
+                    host.name(),
+                    Participant::pulling(&host.catalog, compiled.updates_of(host.name())),
+                )
+            })
+            .collect();
+        let catalogs: Vec<_> = participants
+            .values()
+            .map(Participant::catalog_with_update_resources)
+            .collect();
+        self.secrets = load_additional_secrets(
+            std::mem::take(&mut self.secrets),
+            &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
+        )?;
         let (listener, messages) = std::sync::mpsc::channel();
         let request = RunRequest {
             command: "publish",
             mode: Mode::Plan,
             options: RunOptions::default(),
-            settings: RunSettings { inquiry: Some(Inquiry { values: values.clone(), listener }), ..RunSettings::default() },
+            settings: RunSettings {
+                inquiry: Some(Inquiry {
+                    values: values.clone(),
+                    listener,
+                }),
+                ..RunSettings::default()
+            },
             view: View::Changes,
             plan: PlanFileUsage::None,
             list_irreversible: false,
             only: &[],
         };
-        let run = HostRun { session, target: &self.target, hosts: &hosts, request: &request, secrets: &self.secrets };
+        let run = HostRun {
+            session,
+            target: &self.target,
+            hosts: &hosts,
+            request: &request,
+            secrets: &self.secrets,
+        };
         let events = run.run_and_collect_events()?;
 
         let (mut planned, mut statuses) = (BTreeMap::<HostName, PlannedHost>::new(), BTreeMap::new());
         for (host, message) in messages.try_iter() {
             match message {
-                HostMessage::Value { key, reading, .. } => drop(planned.entry(host).or_default().values.insert(key, reading)),
+                HostMessage::Value { key, reading, .. } => {
+                    drop(planned.entry(host).or_default().values.insert(key, reading))
+                }
                 HostMessage::Turn(status) => drop(statuses.insert(host, status.roles)),
                 _ => {}
             }
         }
         for event in events {
-            let FleetEvent::HostFinished { host, result, .. } = event else { continue };
+            let FleetEvent::HostFinished { host, result, .. } = event else {
+                continue;
+            };
             let answer = planned.entry(host.clone()).or_default();
             match result {
                 HostResult::Planned(plan) => {
                     let updates = participants.get(&host).and_then(|host| host.extras.turns.as_ref());
-                    for (update, status) in updates.into_iter().flat_map(|updates| &updates.roles).zip(statuses.remove(&host).unwrap_or_default()) {
+                    for (update, status) in updates
+                        .into_iter()
+                        .flat_map(|updates| &updates.roles)
+                        .zip(statuses.remove(&host).unwrap_or_default())
+                    {
                         let is_pending = status.is_open || would_change(&plan, &update.resources);
-                        let progress = if is_pending { RoleProgress::Pending } else { RoleProgress::Done };
-                        answer.roles.insert(update.role.clone(), RoleStatus { progress, ..status });
+                        let progress = if is_pending {
+                            RoleProgress::Pending
+                        } else {
+                            RoleProgress::Done
+                        };
+                        answer
+                            .roles
+                            .insert(update.role.clone(), RoleStatus { progress, ..status });
                     }
                 }
                 HostResult::Failed(error) => answer.error = Some(error.to_string()),
@@ -105,7 +152,12 @@ impl Frontend for CommandFrontend<'_> {
     }
 
     fn origin(&self) -> RunOrigin {
-        describe_command(self.session.terminal.environment, "publish", self.note.as_deref(), &self.secrets)
+        describe_command(
+            self.session.terminal.environment,
+            "publish",
+            self.note.as_deref(),
+            &self.secrets,
+        )
     }
 
     fn notify(&mut self, event: Event) {
@@ -120,8 +172,15 @@ impl Frontend for CommandFrontend<'_> {
 /// Returns whether a plan changes, refreshes or fails one of `ids`. Doubts that no `apply` would end do not count,
 /// such as a guard that plans do not run.
 fn would_change(plan: &Plan, ids: &BTreeSet<ResourceId>) -> bool {
-    let changed = plan.resources.iter().filter(|resource| resource.cause.is_some() || matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. }));
+    let changed = plan.resources.iter().filter(|resource| {
+        resource.cause.is_some() || matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. })
+    });
     let changed: BTreeSet<&ResourceId> = changed.map(|resource| &resource.id).collect();
-    let refreshes = plan.refreshes.iter().filter(|refresh| refresh.certainty == Certainty::Pending || refresh.because.iter().any(|cause| changed.contains(cause)));
-    refreshes.map(|refresh| &refresh.target).chain(changed.iter().copied()).any(|id| ids.contains(id) && !id.is_observed_value())
+    let refreshes = plan.refreshes.iter().filter(|refresh| {
+        refresh.certainty == Certainty::Pending || refresh.because.iter().any(|cause| changed.contains(cause))
+    });
+    refreshes
+        .map(|refresh| &refresh.target)
+        .chain(changed.iter().copied())
+        .any(|id| ids.contains(id) && !id.is_observed_value())
 }

@@ -76,7 +76,14 @@ pub(in crate::cli) struct PublishArguments {
 struct Waves(Vec<u8>);
 
 fn parse_waves(text: &str) -> Result<Waves, String> {
-    let parse = |share: &str| share.trim().strip_suffix('%')?.parse::<u8>().ok().filter(|share| (1..=100).contains(share));
+    let parse = |share: &str| {
+        share
+            .trim()
+            .strip_suffix('%')?
+            .parse::<u8>()
+            .ok()
+            .filter(|share| (1..=100).contains(share))
+    };
     match text.split(',').map(parse).collect::<Option<Vec<u8>>>() {
         Some(shares) if shares.is_sorted_by(|one, next| one < next) => Ok(Waves(shares)),
         _ => Err("expected growing whole percentages from 1% to 100%, such as `1%,10%,50%`".to_owned()),
@@ -92,8 +99,17 @@ fn parse_time<const MIN_SECONDS: u64>(text: &str) -> Result<HumanDuration, Strin
 }
 
 /// Runs `publish`.
-pub(in crate::cli) fn publish(terminal: OutputSettings<'_>, machines: &Path, cluster: &Cluster, arguments: PublishArguments) -> Result<ExitCode, CliError> {
-    let patience = if arguments.plan || arguments.renew { SHORT_PATIENCE } else { ROLLOUT_PATIENCE };
+pub(in crate::cli) fn publish(
+    terminal: OutputSettings<'_>,
+    machines: &Path,
+    cluster: &Cluster,
+    arguments: PublishArguments,
+) -> Result<ExitCode, CliError> {
+    let patience = if arguments.plan || arguments.renew {
+        SHORT_PATIENCE
+    } else {
+        ROLLOUT_PATIENCE
+    };
     let access = arguments.store.open(machines, cluster.name(), patience)?;
     if arguments.renew {
         return renew(terminal, &access);
@@ -108,24 +124,69 @@ pub(in crate::cli) fn publish(terminal: OutputSettings<'_>, machines: &Path, clu
         roll_call: arguments.roll_call,
         wave_timeout: arguments.wave_timeout,
     };
-    let request = Request { rules, is_plan: arguments.plan, replaces_pushes: arguments.replace_pushed, opens_one_wave: arguments.no_wait };
+    let request = Request {
+        rules,
+        is_plan: arguments.plan,
+        replaces_pushes: arguments.replace_pushed,
+        opens_one_wave: arguments.no_wait,
+    };
     let mut frontend = CommandFrontend {
-        session: Session { cluster: cluster.clone(), compiled: Compiled::empty(), findings: Findings::default(), terminal },
-        target: TargetArguments { sandbox: None, selection: Selection { limit: None }, connection: arguments.connection, agent: arguments.agent },
+        session: Session {
+            cluster: cluster.clone(),
+            compiled: Compiled::empty(),
+            findings: Findings::default(),
+            terminal,
+        },
+        target: TargetArguments {
+            sandbox: None,
+            selection: Selection { limit: None },
+            connection: arguments.connection,
+            agent: arguments.agent,
+        },
         secrets: Secrets::new(),
         note: arguments.note,
         output: Output::new(terminal),
     };
-    let mut publisher = Publisher { reader: &access.reader, publish_key, read_keys, host_login, request, frontend: &mut frontend, summary: Summary::default() };
+    let mut publisher = Publisher {
+        reader: &access.reader,
+        publish_key,
+        read_keys,
+        host_login,
+        request,
+        frontend: &mut frontend,
+        summary: Summary::default(),
+    };
     publisher.publish(cluster)?;
     let summary = publisher.summary;
-    let Summary { release, changed, applied, bundles, complete, .. } = summary;
+    let Summary {
+        release,
+        changed,
+        applied,
+        bundles,
+        complete,
+        ..
+    } = summary;
     let (code, text) = match &summary.halted {
-        Some(_) => (exit_code::FAILED, format!("release {release} is halted; applied on {applied} of {changed} changed hosts")),
-        None if complete && changed + bundles == 0 => (exit_code::SUCCESS, format!("release {release} is current; no host changes")),
-        None if arguments.plan => (exit_code::SUCCESS, format!("nothing was written; hosts to change: {changed}, new bundles: {bundles}")),
-        None if complete => (exit_code::SUCCESS, format!("release {release} is complete; applied on {applied} of {changed} changed hosts")),
-        None => (exit_code::INCOMPLETE, format!("release {release} is unfinished; run `publish` again to continue")),
+        Some(_) => (
+            exit_code::FAILED,
+            format!("release {release} is halted; applied on {applied} of {changed} changed hosts"),
+        ),
+        None if complete && changed + bundles == 0 => (
+            exit_code::SUCCESS,
+            format!("release {release} is current; no host changes"),
+        ),
+        None if arguments.plan => (
+            exit_code::SUCCESS,
+            format!("nothing was written; hosts to change: {changed}, new bundles: {bundles}"),
+        ),
+        None if complete => (
+            exit_code::SUCCESS,
+            format!("release {release} is complete; applied on {applied} of {changed} changed hosts"),
+        ),
+        None => (
+            exit_code::INCOMPLETE,
+            format!("release {release} is unfinished; run `publish` again to continue"),
+        ),
     };
     let written = frontend.output.finish(&summary, access.reader.store.traffic(), &text);
     match summary.halted {
@@ -145,7 +206,11 @@ fn renew(terminal: OutputSettings<'_>, access: &StoreAccess) -> Result<ExitCode,
         halted: head.release.and_then(|release| release.halted),
         ..Summary::default()
     };
-    let text = format!("release {} is renewed until {}", summary.release, format_time(head.expires * 1000));
+    let text = format!(
+        "release {} is renewed until {}",
+        summary.release,
+        format_time(head.expires * 1000)
+    );
     Output::new(terminal).finish(&summary, access.reader.store.traffic(), &text)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -22,7 +22,11 @@ pub(super) struct Output<'e> {
 
 impl<'e> Output<'e> {
     pub(super) fn new(terminal: OutputSettings<'e>) -> Self {
-        let mut output = Self { terminal, changes: 0, error: None };
+        let mut output = Self {
+            terminal,
+            changes: 0,
+            error: None,
+        };
         if terminal.format == Format::Json {
             output.write_json(json!({ "event": "started", "format": 1, "command": "publish" }));
         }
@@ -34,18 +38,32 @@ impl<'e> Output<'e> {
             return self.write_json(json!(event));
         }
         let line = match event {
-            Event::Warning { message } => return Environment::print_to_stderr(&format!("warning: {}\n", visible(message))),
+            Event::Warning { message } => {
+                return Environment::print_to_stderr(&format!("warning: {}\n", visible(message)));
+            }
             Event::Change { hosts, resources } => return self.print_change(&abridge_names(hosts), resources),
             Event::Planning { hosts } => format!("planning over SSH: {}", abridge_names(hosts)),
             Event::WavePlanned { wave, hosts } => format!("wave {wave} would change {}", abridge_names(hosts)),
             Event::ReleaseStored { release } => format!("stored release {release}"),
             Event::ReleaseContinued { release } => format!("the definition equals the unfinished release {release}"),
-            Event::RollCall { hosts, timeout } => format!("roll call: waiting up to {timeout} for {hosts} host{}", if *hosts == 1 { "" } else { "s" }),
+            Event::RollCall { hosts, timeout } => format!(
+                "roll call: waiting up to {timeout} for {hosts} host{}",
+                if *hosts == 1 { "" } else { "s" }
+            ),
             Event::WaveOpened { wave, hosts } => format!("wave {wave}: {}", abridge_names(hosts)),
             Event::Waiting { reason, hosts } if hosts.is_empty() => format!("  waiting for {reason}"),
             Event::Waiting { reason, hosts } => format!("  waiting for {reason}: {}", abridge_names(hosts)),
-            Event::HostsFailed { hosts, reason } => format!("{} {}: {}", self.terminal.stdout_style().red("failed:"), abridge_names(hosts), visible(reason)),
-            Event::HostsBehind { hosts, reason } => format!("{} {}: {reason}", self.terminal.stdout_style().yellow("behind:"), abridge_names(hosts)),
+            Event::HostsFailed { hosts, reason } => format!(
+                "{} {}: {}",
+                self.terminal.stdout_style().red("failed:"),
+                abridge_names(hosts),
+                visible(reason)
+            ),
+            Event::HostsBehind { hosts, reason } => format!(
+                "{} {}: {reason}",
+                self.terminal.stdout_style().yellow("behind:"),
+                abridge_names(hosts)
+            ),
         };
         self.write(&line);
     }
@@ -54,7 +72,10 @@ impl<'e> Output<'e> {
         let limit = if self.terminal.verbose { usize::MAX } else { MAX_LISTED };
         if self.changes < limit {
             self.write(&format!("change on {hosts}:"));
-            resources.iter().take(limit).for_each(|resource| self.write(&format!("  {}", visible(resource))));
+            resources
+                .iter()
+                .take(limit)
+                .for_each(|resource| self.write(&format!("  {}", visible(resource))));
             match resources.len() {
                 0 => self.write("  ~ order of the resources"),
                 count if count > limit => self.write(&format!("  and {} more, which `-v` lists", count - limit)),

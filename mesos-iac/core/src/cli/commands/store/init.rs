@@ -37,7 +37,10 @@ pub(in crate::cli) struct InitArguments {
 }
 
 pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, CliError> {
-    let (old_addresses, old_sources) = site.find_settings()?.map(|settings| (settings.addresses, settings.sources)).unzip();
+    let (old_addresses, old_sources) = site
+        .find_settings()?
+        .map(|settings| (settings.addresses, settings.sources))
+        .unzip();
     let addresses = arguments.addresses(site, old_addresses.as_ref())?;
     let given = arguments.store.sources(&arguments.keys)?;
     let mut keys = Vec::new();
@@ -47,7 +50,9 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
     }
     let sources = given.or(old_sources.unwrap_or_default());
     let request = InitRequest {
-        options: arguments.store.options(&addresses.operators, &sources, SHORT_PATIENCE)?,
+        options: arguments
+            .store
+            .options(&addresses.operators, &sources, SHORT_PATIENCE)?,
         host_login: read_host_login(&addresses.hosts, &sources)?,
         addresses,
         sources,
@@ -57,18 +62,27 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
     let reader = upkeep::init(site, &request)?;
 
     let (address, hosts) = (site.store_address(&request.addresses), &request.addresses.hosts);
-    let (directory, private) = (site.directory.display().to_string(), site.private_directory().display().to_string());
+    let (directory, private) = (
+        site.directory.display().to_string(),
+        site.private_directory().display().to_string(),
+    );
     let mut lines = vec![format!("the store {address} is ready")];
     if matches!(hosts, Address::Directory(_)) && !is_in_lab() {
-        lines.push(format!("hosts must mount it at {hosts}; `--host-address` names another path or a URL"));
+        lines.push(format!(
+            "hosts must mount it at {hosts}; `--host-address` names another path or a URL"
+        ));
     }
     if is_in_lab() {
         lines.push("next: run `enroll --lab`".to_owned());
     } else if !was_ready {
-        lines.push(format!("back up the keys in {private}, which Git ignores, and keep the root key offline"));
+        lines.push(format!(
+            "back up the keys in {private}, which Git ignores, and keep the root key offline"
+        ));
         lines.push(format!("next: run `enroll`, and commit {directory}"));
     } else if old_addresses.is_some_and(|old| old.hosts != *hosts) {
-        lines.push(format!("next: run `enroll` again to give hosts the new address, and commit {directory}"));
+        lines.push(format!(
+            "next: run `enroll` again to give hosts the new address, and commit {directory}"
+        ));
     }
     let json = json!({
         "address": address.to_string(),
@@ -84,7 +98,8 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
 impl InitArguments {
     pub(in crate::cli) fn use_lab_store(&mut self, directory: &Path, mount: &str) -> Result<(), CliError> {
         if self.address.is_some() || self.host_address.is_some() {
-            return Err(CliError::usage("`--lab` cannot be used with the address of a store").with_hint("run `store init --lab`; the lab has its own store"));
+            return Err(CliError::usage("`--lab` cannot be used with the address of a store")
+                .with_hint("run `store init --lab`; the lab has its own store"));
         }
         (self.address, self.host_address) = (Some(directory.display().to_string()), Some(mount.to_owned()));
         Ok(())
@@ -103,13 +118,22 @@ impl InitArguments {
         };
         let old = old.filter(|old| std::mem::discriminant(&old.operators) == std::mem::discriminant(&operators));
         let authority = new_ca.or(old.and(old_ca));
-        if let Address::S3 { endpoint, region, ca, .. } = &mut operators {
+        if let Address::S3 {
+            endpoint, region, ca, ..
+        } = &mut operators
+        {
             let (old_endpoint, old_region) = match old.map(|old| &old.operators) {
-                Some(Address::S3 { endpoint, region, .. }) => ((*endpoint != aws_endpoint(region)).then_some(endpoint), region.as_str()),
+                Some(Address::S3 { endpoint, region, .. }) => {
+                    ((*endpoint != aws_endpoint(region)).then_some(endpoint), region.as_str())
+                }
                 _ => (None, DEFAULT_REGION),
             };
             self.region.as_deref().unwrap_or(old_region).clone_into(region);
-            *endpoint = self.endpoint.as_ref().or(old_endpoint).map_or_else(|| aws_endpoint(region), |url| url.trim_end_matches('/').to_owned());
+            *endpoint = self
+                .endpoint
+                .as_ref()
+                .or(old_endpoint)
+                .map_or_else(|| aws_endpoint(region), |url| url.trim_end_matches('/').to_owned());
             ca.clone_from(&authority);
         } else if self.endpoint.is_some() || self.region.is_some() {
             return Err(invalid_address("`--endpoint` and `--region` need a store in S3"));
@@ -117,18 +141,28 @@ impl InitArguments {
 
         // An address that was only the default follows the store.
         let default = Address::Directory(absolute(&site.directory.join(DEFAULT_STORE))?);
-        let old_place = old.filter(|old| old.hosts != old.operators && old.hosts != default).map(|old| match &old.hosts {
-            Address::S3 { endpoint, .. } => endpoint.clone(),
-            address => address.to_string(),
-        });
-        let place = self.host_address.clone().or(old_place).map(|place| place.trim_end_matches('/').to_owned());
+        let old_place = old
+            .filter(|old| old.hosts != old.operators && old.hosts != default)
+            .map(|old| match &old.hosts {
+                Address::S3 { endpoint, .. } => endpoint.clone(),
+                address => address.to_string(),
+            });
+        let place = self
+            .host_address
+            .clone()
+            .or(old_place)
+            .map(|place| place.trim_end_matches('/').to_owned());
         let mut hosts = operators.clone();
         match (&mut hosts, place) {
             (Address::S3 { endpoint, .. }, Some(url)) => *endpoint = url,
             (Address::Directory(path), None) => *path = absolute(&site.directory.join(&*path))?,
             (Address::Directory(path), Some(mount)) if mount.starts_with('/') => *path = mount.into(),
             (_, Some(url)) if url.contains("://") => hosts = Address::Web { url, ca: authority },
-            (_, Some(_)) => return Err(invalid_address("invalid `--host-address`: expected an absolute path or a URL")),
+            (_, Some(_)) => {
+                return Err(invalid_address(
+                    "invalid `--host-address`: expected an absolute path or a URL",
+                ));
+            }
             (_, None) => {}
         }
         if self.ca.is_some() && matches!(hosts, Address::Directory(_)) {
@@ -142,7 +176,9 @@ impl InitArguments {
 pub(super) fn parse_address(text: &str) -> Result<Address, CliError> {
     let Some(rest) = text.strip_prefix("s3://") else {
         return match text.split('/').next().is_some_and(|first| first.contains(':')) {
-            true => Err(invalid_address("invalid address of the store: expected a directory or `s3://BUCKET/PREFIX`")),
+            true => Err(invalid_address(
+                "invalid address of the store: expected a directory or `s3://BUCKET/PREFIX`",
+            )),
             false => absolute(text.as_ref()).map(Address::Directory),
         };
     };
@@ -162,14 +198,19 @@ fn aws_endpoint(region: &str) -> String {
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, CliError> {
-    std::path::absolute(path).map_err(|error| invalid_address(format!("invalid directory `{}`: {error}", path.display())))
+    std::path::absolute(path)
+        .map_err(|error| invalid_address(format!("invalid directory `{}`: {error}", path.display())))
 }
 
 fn read_certificates(path: &Path) -> Result<String, CliError> {
-    let pem = read_file(path).map_err(|error| CliError::usage(format!("cannot read {}: {error}", path.display())).with_hint("give `--ca` a file in PEM format"))?;
+    let pem = read_file(path).map_err(|error| {
+        CliError::usage(format!("cannot read {}: {error}", path.display()))
+            .with_hint("give `--ca` a file in PEM format")
+    })?;
     Ok(String::from_utf8_lossy(&pem).trim_start_matches('\u{feff}').to_owned())
 }
 
 fn invalid_address(message: impl Into<String>) -> CliError {
-    CliError::usage(message).with_hint("use `store init DIR [--host-address PATH|URL]` or `store init s3://BUCKET/PREFIX [--endpoint URL]`")
+    CliError::usage(message)
+        .with_hint("use `store init DIR [--host-address PATH|URL]` or `store init s3://BUCKET/PREFIX [--endpoint URL]`")
 }

@@ -44,7 +44,12 @@ struct Outcome {
     json: Value,
 }
 
-pub(in crate::cli) fn run_store_command(terminal: &OutputSettings<'_>, machines: &Path, cluster: &str, command: &StoreCommand) -> Result<ExitCode, CliError> {
+pub(in crate::cli) fn run_store_command(
+    terminal: &OutputSettings<'_>,
+    machines: &Path,
+    cluster: &str,
+    command: &StoreCommand,
+) -> Result<ExitCode, CliError> {
     let site = Site::new(machines, cluster);
     let Outcome { lines, json } = match command {
         StoreCommand::Init(arguments) => init::init(&site, arguments)?,
@@ -62,8 +67,14 @@ pub(in crate::cli) fn run_store_command(terminal: &OutputSettings<'_>, machines:
 
 fn clean(access: &StoreAccess, is_plan: bool) -> Result<Outcome, CliError> {
     let cleaned = upkeep::clean(&access.reader, is_plan)?;
-    let counts = [(cleaned.objects, "object"), (cleaned.reports, "report"), (cleaned.history, "history record"), (cleaned.bytes, "byte")];
-    let [objects, reports, history, bytes] = counts.map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
+    let counts = [
+        (cleaned.objects, "object"),
+        (cleaned.reports, "report"),
+        (cleaned.history, "history record"),
+        (cleaned.bytes, "byte"),
+    ];
+    let [objects, reports, history, bytes] =
+        counts.map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
     let verb = if is_plan { "would delete" } else { "deleted" };
     Ok(Outcome {
         lines: vec![format!("{verb} {objects}, {reports} and {history} ({bytes})")],
@@ -77,8 +88,12 @@ fn policy(site: &Site, address: Option<&str>) -> Result<Outcome, CliError> {
         None => site.find_settings()?.map(|settings| settings.addresses.hosts),
     };
     let Some(Address::S3 { bucket, prefix, .. }) = address else {
-        return Err(CliError::usage("missing address in S3: other stores have no policy").with_hint("run `store policy s3://BUCKET/PREFIX`"));
+        return Err(CliError::usage("missing address in S3: other stores have no policy")
+            .with_hint("run `store policy s3://BUCKET/PREFIX`"));
     };
     let json = upkeep::host_policy(&bucket, &prefix);
-    Ok(Outcome { lines: format!("{json:#}").lines().map(ToOwned::to_owned).collect(), json })
+    Ok(Outcome {
+        lines: format!("{json:#}").lines().map(ToOwned::to_owned).collect(),
+        json,
+    })
 }

@@ -24,9 +24,15 @@ pub(in crate::cli) struct RotateArguments {
 }
 
 pub(super) fn rotate(site: &Site, arguments: &RotateArguments) -> Result<Outcome, CliError> {
-    let RotateArguments { subject, keep_release, store, keys } = arguments;
+    let RotateArguments {
+        subject,
+        keep_release,
+        store,
+        keys,
+    } = arguments;
     if *keep_release && subject != "publish" {
-        return Err(CliError::usage("`--keep-release` applies only to the publish key").with_hint("omit it; other rotations keep the release"));
+        return Err(CliError::usage("`--keep-release` applies only to the publish key")
+            .with_hint("omit it; other rotations keep the release"));
     }
     let open = || store.open_with(keys, site.clone(), SHORT_PATIENCE);
     match subject.as_str() {
@@ -49,9 +55,15 @@ fn rotate_key(mut access: StoreAccess, role: KeyRole, keeps_release: bool) -> Re
     let (key, head) = upkeep::rotate_key(&mut access.reader, &root, rotation)?;
     let site = &access.reader.site;
     let file = site.key_path(role, key).display().to_string();
-    let mut lines = vec![format!("key list {} is in force; the new {role} key is in {file}", head.version.keys)];
+    let mut lines = vec![format!(
+        "key list {} is in force; the new {role} key is in {file}",
+        head.version.keys
+    )];
     lines.push(match &head.release {
-        Some(release) => format!("release {} of {} stays in force", head.version.release, release.origin.person),
+        Some(release) => format!(
+            "release {} of {} stays in force",
+            head.version.release, release.origin.person
+        ),
         None => "the store has no release; hosts keep their bundles until the next `publish`".to_owned(),
     });
     if !keeps_release && !head.pauses.is_empty() {
@@ -61,15 +73,20 @@ fn rotate_key(mut access: StoreAccess, role: KeyRole, keeps_release: bool) -> Re
         lines.push("keep the old read key for earlier reports; a source can have one key in each line".to_owned());
     }
     let place = access.reader.settings.sources.of_key(role).unwrap_or("your backup");
-    lines.push(format!("next: add the key to {place}, and commit {}", site.directory.display()));
+    lines.push(format!(
+        "next: add the key to {place}, and commit {}",
+        site.directory.display()
+    ));
     let release = head.release.map(|_| head.version.release);
-    let json = json!({ "rotated": role.to_string(), "key_file": file, "key_list": head.version.keys, "release": release });
+    let json =
+        json!({ "rotated": role.to_string(), "key_file": file, "key_list": head.version.keys, "release": release });
     Ok(Outcome { lines, json })
 }
 
 fn rotate_login(access: &StoreAccess, new_source: Option<String>) -> Result<Outcome, CliError> {
     let login = access.host_login()?.ok_or_else(|| {
-        CliError::usage("the hosts have no login").with_hint("for a web server, name one with `--host-login SOURCE`; a directory needs none")
+        CliError::usage("the hosts have no login")
+            .with_hint("for a web server, name one with `--host-login SOURCE`; a directory needs none")
     })?;
     access.reader.head()?;
     upkeep::probe_host_login(&access.reader, Some(&login))?;
@@ -80,20 +97,29 @@ fn rotate_login(access: &StoreAccess, new_source: Option<String>) -> Result<Outc
     Ok(Outcome {
         lines: vec![
             format!("the next `publish` gives hosts the login in {source}"),
-            "next: run `publish`, replace the join scripts, and revoke the old login when all hosts are current".to_owned(),
+            "next: run `publish`, replace the join scripts, and revoke the old login when all hosts are current"
+                .to_owned(),
         ],
         json: json!({ "rotated": "login", "source": source }),
     })
 }
 
 fn rotate_pool(site: &Site, name: &str) -> Result<Outcome, CliError> {
-    let name = HostName::new(name).map_err(|_| CliError::usage(format!("unknown key or pool {name:?}")).with_hint("`store rotate --help` lists the keys"))?;
-    let file = site.key_path(KeyRole::Pool, upkeep::rotate_pool(site, &name)?).display().to_string();
+    let name = HostName::new(name).map_err(|_| {
+        CliError::usage(format!("unknown key or pool {name:?}")).with_hint("`store rotate --help` lists the keys")
+    })?;
+    let file = site
+        .key_path(KeyRole::Pool, upkeep::rotate_pool(site, &name)?)
+        .display()
+        .to_string();
     Ok(Outcome {
         lines: vec![
             format!("the new key of the pool {name} is in {file}"),
             "its members keep their bundle, and get no release until they run a new join script".to_owned(),
-            format!("next: change the pool's secrets, run `publish` and `enroll --pool {name}`, and commit {}", site.directory.display()),
+            format!(
+                "next: change the pool's secrets, run `publish` and `enroll --pool {name}`, and commit {}",
+                site.directory.display()
+            ),
         ],
         json: json!({ "rotated": "pool", "pool": name, "key_file": file }),
     })

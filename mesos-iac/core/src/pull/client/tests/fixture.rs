@@ -367,7 +367,9 @@ impl Machinery for FakeHost {
 
     fn system(&self, secrets: BTreeMap<SecretSource, SecretText>) -> std::result::Result<Box<dyn System>, SystemError> {
         Ok(Box::new(
-            Sandbox::open(self.root.path(), &body("any", false).catalog, true).unwrap().with_secrets(secrets),
+            Sandbox::open(self.root.path(), &body("any", false).catalog, true)
+                .unwrap()
+                .with_secrets(secrets),
         ))
     }
 

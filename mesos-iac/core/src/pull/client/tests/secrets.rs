@@ -17,10 +17,18 @@ struct Keeper;
 
 #[test]
 fn reports_and_runs_hold_no_secret() {
-    let compiled = Cluster::new("shop").hosts(host("web").role(Keeper)).build().unwrap().compile().unwrap();
+    let compiled = Cluster::new("shop")
+        .hosts(host("web").role(Keeper))
+        .build()
+        .unwrap()
+        .compile()
+        .unwrap();
     let (mut fake, mut body) = (FakeHost::enrolled(), body("", false));
     body.catalog = compiled.hosts[0].catalog.clone();
-    body.secrets.push(SecretValue { source: "env:TOKEN".parse().unwrap(), base64: BASE64.encode(SECRET) });
+    body.secrets.push(SecretValue {
+        source: "env:TOKEN".parse().unwrap(),
+        base64: BASE64.encode(SECRET),
+    });
     (fake.has_real_worker, fake.settings.repairs_drift) = (true, false);
     fake.save_settings();
     fake.publish_to(OWN, &body);
@@ -32,8 +40,17 @@ fn reports_and_runs_hold_no_secret() {
     fake.check_drift();
     assert_eq!(fake.report().plan.unwrap().resources.len(), 2);
     for kind in [ObjectKind::REPORT, ObjectKind::RUN] {
-        let opened: Vec<u8> = fake.bucket().objects.values().filter_map(|object| key(READ).open(kind, object).ok()).flatten().collect();
+        let opened: Vec<u8> = fake
+            .bucket()
+            .objects
+            .values()
+            .filter_map(|object| key(READ).open(kind, object).ok())
+            .flatten()
+            .collect();
         let text = String::from_utf8_lossy(&opened);
-        assert!(text.contains("/token") && !text.contains("canary") && !text.contains(&BASE64.encode(SECRET)), "{text}");
+        assert!(
+            text.contains("/token") && !text.contains("canary") && !text.contains(&BASE64.encode(SECRET)),
+            "{text}"
+        );
     }
 }

@@ -7,8 +7,13 @@ use crate::lint::Findings;
 use crate::model::run::exchange::ValueId;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::{Catalog, Cluster, Cx, Declares, MaxUnavailable, RollingUpdate, SecretForm, hosts};
-use crate::pull::format::{Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, PrivateKey, Progress, Push, Release, Report, Row, names};
-use crate::pull::publisher::{Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name};
+use crate::pull::format::{
+    Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, PrivateKey, Progress, Push, Release, Report, Row,
+    names,
+};
+use crate::pull::publisher::{
+    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name,
+};
 use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};
 use crate::pull::store::{Address, Store as _, StoreOptions};
@@ -75,38 +80,94 @@ fn token(value: &str) -> Secrets {
 }
 
 fn healthy() -> RoleStatus {
-    RoleStatus { health: Health::Healthy, progress: RoleProgress::Done, ..RoleStatus::default() }
+    RoleStatus {
+        health: Health::Healthy,
+        progress: RoleProgress::Done,
+        ..RoleStatus::default()
+    }
 }
 
 impl FakeFleet {
     fn new(limit: Option<MaxUnavailable>) -> Self {
         let (directory, address) = (tempfile::tempdir().unwrap(), Address::Directory("store".into()));
-        let request = InitRequest { addresses: Addresses { operators: address.clone(), hosts: address }, sources: Sources::default(), options: StoreOptions::default(), host_login: None, keys: Vec::new() };
+        let request = InitRequest {
+            addresses: Addresses {
+                operators: address.clone(),
+                hosts: address,
+            },
+            sources: Sources::default(),
+            options: StoreOptions::default(),
+            host_login: None,
+            keys: Vec::new(),
+        };
         let mut reader = init(&Site::new(directory.path(), "shop"), &request).unwrap();
         reader.site.ensure_pool(&name("workers")).unwrap();
         reader.settings = reader.site.settings().unwrap();
         let mut hosts = Vec::new();
         for seed in 0..3 {
             let own = PrivateKey::from_seed(Bytes([seed; 32]));
-            let enrolled = Enrolled { key: own.public(), arch: std::env::consts::ARCH.into() };
-            reader.site.update_hosts(|all| drop(all.insert(name(&format!("web-{seed}")), enrolled))).unwrap();
+            let enrolled = Enrolled {
+                key: own.public(),
+                arch: std::env::consts::ARCH.into(),
+            };
+            reader
+                .site
+                .update_hosts(|all| drop(all.insert(name(&format!("web-{seed}")), enrolled)))
+                .unwrap();
             hosts.push((HostKeys { own, pool: None }, Report::default(), String::new()));
         }
-        Self { _directory: directory, reader: Rc::new(reader), hosts, limit, request: Request::default(), secrets: token("one"), result: Progress::Applied, planned: healthy(), rival: |_, _| {}, events: Vec::new() }
+        Self {
+            _directory: directory,
+            reader: Rc::new(reader),
+            hosts,
+            limit,
+            request: Request::default(),
+            secrets: token("one"),
+            result: Progress::Applied,
+            planned: healthy(),
+            rival: |_, _| {},
+            events: Vec::new(),
+        }
     }
 
     fn publish_key(&self) -> PrivateKey {
-        self.reader.site.find_key(KeyRole::Publish, self.reader.keys().publish).unwrap().unwrap()
+        self.reader
+            .site
+            .find_key(KeyRole::Publish, self.reader.keys().publish)
+            .unwrap()
+            .unwrap()
     }
 
     fn publish(&mut self, text: &str) -> Result<Summary, String> {
-        let app = |limit| App { text: text.into(), limit };
-        let cluster = Cluster::new("shop").hosts(hosts("web-[0-3]").role(app(self.limit))).pool(crate::pools::pool("workers").at_most(2).role(app(None)));
+        let app = |limit| App {
+            text: text.into(),
+            limit,
+        };
+        let cluster = Cluster::new("shop")
+            .hosts(hosts("web-[0-3]").role(app(self.limit)))
+            .pool(crate::pools::pool("workers").at_most(2).role(app(None)));
         self.events.clear();
         let reader = Rc::clone(&self.reader);
-        let read_keys = ReadKeys { current: reader.site.find_key(KeyRole::Read, reader.keys().read).unwrap().unwrap(), earlier: Vec::new() };
-        let mut publisher = Publisher { reader: &reader, publish_key: self.publish_key(), read_keys, host_login: None, request: self.request.clone(), frontend: self, summary: Summary::default() };
-        publisher.publish(&cluster.build().unwrap()).map_err(|failure| failure.0)?;
+        let read_keys = ReadKeys {
+            current: reader
+                .site
+                .find_key(KeyRole::Read, reader.keys().read)
+                .unwrap()
+                .unwrap(),
+            earlier: Vec::new(),
+        };
+        let mut publisher = Publisher {
+            reader: &reader,
+            publish_key: self.publish_key(),
+            read_keys,
+            host_login: None,
+            request: self.request.clone(),
+            frontend: self,
+            summary: Summary::default(),
+        };
+        publisher
+            .publish(&cluster.build().unwrap())
+            .map_err(|failure| failure.0)?;
         Ok(publisher.summary)
     }
 
@@ -123,7 +184,11 @@ impl FakeFleet {
 }
 
 fn open_bundle(reader: &Reader, keys: &HostKeys, digest: Digest) -> Bundle {
-    Bundle::open(&reader.store.get_object(digest, ObjectKind::BUNDLE).unwrap(), keys.pool.as_ref().unwrap_or(&keys.own)).unwrap()
+    Bundle::open(
+        &reader.store.get_object(digest, ObjectKind::BUNDLE).unwrap(),
+        keys.pool.as_ref().unwrap_or(&keys.own),
+    )
+    .unwrap()
 }
 
 impl Frontend for FakeFleet {
@@ -142,8 +207,15 @@ impl Frontend for FakeFleet {
     }
 
     fn plan(&mut self, compiled: Compiled, _: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, Failure> {
-        let answer = |role: &str| PlannedHost { roles: [(role.to_owned(), self.planned)].into(), ..PlannedHost::default() };
-        Ok(compiled.updates.into_iter().map(|(host, updates)| (host, answer(&updates.roles[0].role))).collect())
+        let answer = |role: &str| PlannedHost {
+            roles: [(role.to_owned(), self.planned)].into(),
+            ..PlannedHost::default()
+        };
+        Ok(compiled
+            .updates
+            .into_iter()
+            .map(|(host, updates)| (host, answer(&updates.roles[0].role)))
+            .collect())
     }
 
     fn origin(&self) -> RunOrigin {
@@ -160,17 +232,44 @@ impl Frontend for FakeFleet {
         let ((release, _, rows), reader) = (self.release(), &self.reader);
         let version = reader.head().unwrap().head.version;
         for (keys, report, origin) in &mut self.hosts {
-            let retries = *origin != release.origin.id && matches!(report.progress, Progress::Failed(_) | Progress::Pushed(_));
-            if let Some(row) = rows.iter().find(|row| row.id == keys.own.public().row_id() && row.is_due(&release)) && (retries || report.bundle != Some(row.bundle)) {
-                let updates = open_bundle(reader, keys, row.bundle).body().unwrap().extras.turns.unwrap_or_default();
-                report.roles = updates.roles.into_iter().map(|update| (update.role, healthy())).collect();
-                report.progress = if row.replaces_push.is_some() { Progress::Applied } else { self.result.clone() };
+            let retries =
+                *origin != release.origin.id && matches!(report.progress, Progress::Failed(_) | Progress::Pushed(_));
+            if let Some(row) = rows
+                .iter()
+                .find(|row| row.id == keys.own.public().row_id() && row.is_due(&release))
+                && (retries || report.bundle != Some(row.bundle))
+            {
+                let updates = open_bundle(reader, keys, row.bundle)
+                    .body()
+                    .unwrap()
+                    .extras
+                    .turns
+                    .unwrap_or_default();
+                report.roles = updates
+                    .roles
+                    .into_iter()
+                    .map(|update| (update.role, healthy()))
+                    .collect();
+                report.progress = if row.replaces_push.is_some() {
+                    Progress::Applied
+                } else {
+                    self.result.clone()
+                };
                 report.bundle = Some(row.bundle);
                 origin.clone_from(&release.origin.id);
             }
             (report.seen, report.time, report.every) = (version, crate::pull::now(), 60);
-            let object = names::report(keys.pool.as_ref().map(|_| name("workers")).as_ref(), keys.own.public().report_id());
-            reader.store.put(&object, &keys.seal(ObjectKind::REPORT, &*report, reader.keys()).unwrap()).unwrap();
+            let object = names::report(
+                keys.pool.as_ref().map(|_| name("workers")).as_ref(),
+                keys.own.public().report_id(),
+            );
+            reader
+                .store
+                .put(
+                    &object,
+                    &keys.seal(ObjectKind::REPORT, &*report, reader.keys()).unwrap(),
+                )
+                .unwrap();
         }
     }
 }
@@ -192,10 +291,15 @@ fn only_a_changed_definition_or_secret_writes() {
 fn shared_objects_stay_listed_for_the_proven_bundle() {
     let (mut fleet, large) = (FakeFleet::new(None), "x".repeat(40_000));
     fleet.publish(&large).unwrap();
-    let [one, other] = [0_usize, 1].map(|host| open_bundle(&fleet.reader, &fleet.hosts[host].0, fleet.hosts[host].1.bundle.unwrap()));
+    let [one, other] =
+        [0_usize, 1].map(|host| open_bundle(&fleet.reader, &fleet.hosts[host].0, fleet.hosts[host].1.bundle.unwrap()));
     let text = one.body().unwrap().texts[0];
     assert_eq!(other.body().unwrap().texts, [text]);
-    assert_eq!(text.decrypt(&fleet.reader.store.get_object(text.object, ObjectKind::TEXT).unwrap()).unwrap(), large.as_bytes());
+    assert_eq!(
+        text.decrypt(&fleet.reader.store.get_object(text.object, ObjectKind::TEXT).unwrap())
+            .unwrap(),
+        large.as_bytes()
+    );
     for (version, is_kept) in [("2", true), ("3", false)] {
         fleet.publish(version).unwrap();
         let listed: Vec<Digest> = fleet.reader.decode(fleet.release().1.contents[0], CONTENTS).unwrap();
@@ -206,11 +310,17 @@ fn shared_objects_stay_listed_for_the_proven_bundle() {
 
 #[test]
 fn publish_after_a_halt_tries_only_the_failed_host() {
-    for (result, bundles) in [(Progress::Failed("full".into()), 0), (Progress::Reverted("cut off".into()), 1)] {
+    for (result, bundles) in [
+        (Progress::Failed("full".into()), 0),
+        (Progress::Reverted("cut off".into()), 1),
+    ] {
         let mut fleet = FakeFleet::new(None);
         fleet.result = result;
         for _ in 0..2 {
-            assert_eq!(fleet.publish("1").unwrap().halted.unwrap(), "the release failed on web-0");
+            assert_eq!(
+                fleet.publish("1").unwrap().halted.unwrap(),
+                "the release failed on web-0"
+            );
             assert!(fleet.hosts[1..].iter().all(|host| host.1.bundle.is_none()));
         }
         fleet.result = Progress::Applied;
@@ -225,7 +335,10 @@ fn each_publisher_continues_the_same_release() {
     fleet.request.opens_one_wave = true;
     for (open, complete) in [(1, false), (2, false), (3, false), (3, true)] {
         let summary = fleet.publish("1").unwrap();
-        assert_eq!((summary.release, fleet.release().0.open, summary.complete), (1, open, complete));
+        assert_eq!(
+            (summary.release, fleet.release().0.open, summary.complete),
+            (1, open, complete)
+        );
     }
 }
 
@@ -234,18 +347,33 @@ fn renewal_is_no_conflict_but_another_publisher_is() {
     let mut fleet = FakeFleet::new(None);
     fleet.rival = |fleet, _| drop(amend_head(&fleet.reader, &fleet.publish_key(), |_| {}).unwrap());
     assert!(fleet.publish("1").unwrap().complete);
-    fleet.rival = |fleet, _| drop(amend_head(&fleet.reader, &fleet.publish_key(), |head| head.release.as_mut().unwrap().roll_call += 1).unwrap());
+    fleet.rival = |fleet, _| {
+        drop(
+            amend_head(&fleet.reader, &fleet.publish_key(), |head| {
+                head.release.as_mut().unwrap().roll_call += 1
+            })
+            .unwrap(),
+        )
+    };
     assert!(fleet.publish("2").unwrap_err().contains("Conflict"));
 }
 
 #[test]
 fn push_stays_until_it_is_replaced() {
     let mut fleet = FakeFleet::new(None);
-    fleet.result = Progress::Pushed(Push { id: "7".into(), author: "test".into(), time: 0, resources: Vec::new() });
+    fleet.result = Progress::Pushed(Push {
+        id: "7".into(),
+        author: "test".into(),
+        time: 0,
+        resources: Vec::new(),
+    });
     for (replaces, release, applied) in [(false, 1, 0), (false, 1, 0), (true, 2, 3)] {
         fleet.request.replaces_pushes = replaces;
         let summary = fleet.publish("1").unwrap();
-        assert_eq!((summary.release, summary.applied, summary.complete), (release, applied, true));
+        assert_eq!(
+            (summary.release, summary.applied, summary.complete),
+            (release, applied, true)
+        );
     }
 }
 
@@ -268,16 +396,34 @@ fn role_with_a_quorum_needs_apply_first() {
 fn unenrolled_peer_counts_against_the_limit() {
     let mut fleet = FakeFleet::new(Some(MaxUnavailable::Count(1)));
     fleet.planned.health = Health::Stopped;
-    assert!(fleet.publish("1").unwrap().halted.unwrap().ends_with("limit of 1 unavailable with web-3"));
+    assert!(
+        fleet
+            .publish("1")
+            .unwrap()
+            .halted
+            .unwrap()
+            .ends_with("limit of 1 unavailable with web-3")
+    );
 }
 
 #[test]
 fn members_get_rows_up_to_the_limit_of_their_pool() {
     let mut fleet = FakeFleet::new(None);
     fleet.publish("1").unwrap();
-    let pool = fleet.reader.site.find_key(KeyRole::Pool, fleet.reader.settings.pools[&name("workers")].key).unwrap();
+    let pool = fleet
+        .reader
+        .site
+        .find_key(KeyRole::Pool, fleet.reader.settings.pools[&name("workers")].key)
+        .unwrap();
     for seed in 10..13 {
-        fleet.hosts.push((HostKeys { own: PrivateKey::from_seed(Bytes([seed; 32])), pool: pool.clone() }, Report::default(), String::new()));
+        fleet.hosts.push((
+            HostKeys {
+                own: PrivateKey::from_seed(Bytes([seed; 32])),
+                pool: pool.clone(),
+            },
+            Report::default(),
+            String::new(),
+        ));
     }
     fleet.sleep(Duration::ZERO);
     let summary = fleet.publish("1").unwrap();
@@ -286,5 +432,8 @@ fn members_get_rows_up_to_the_limit_of_their_pool() {
 
 #[test]
 fn host_name_is_masked_only_as_a_whole() {
-    assert_eq!(mask_name("file[/web-1/web-10/web-1.pem]", "web-1"), "file[/HOST/web-10/HOST.pem]");
+    assert_eq!(
+        mask_name("file[/web-1/web-10/web-1.pem]", "web-1"),
+        "file[/HOST/web-10/HOST.pem]"
+    );
 }

@@ -26,7 +26,13 @@ struct Simulation {
 }
 
 fn group(role: &str, limits: &[MaxUnavailable], after: &[usize]) -> Group {
-    Group { key: role.into(), role: role.into(), limits: vec![limits.to_vec()], after: after.to_vec(), ..Group::default() }
+    Group {
+        key: role.into(),
+        role: role.into(),
+        limits: vec![limits.to_vec()],
+        after: after.to_vec(),
+        ..Group::default()
+    }
 }
 
 fn bundle(release: u64) -> Digest {
@@ -37,15 +43,48 @@ impl Simulation {
     fn new(count: usize, groups: Vec<Group>, roles: impl Fn(usize) -> Vec<usize>) -> Self {
         let (mut nodes, mut hosts) = (Vec::new(), Vec::new());
         for host in 0..count {
-            let membership = Membership { groups: roles(host), turns: roles(host), mirrors: Vec::new() };
+            let membership = Membership {
+                groups: roles(host),
+                turns: roles(host),
+                mirrors: Vec::new(),
+            };
             nodes.push(Node::new(HostName::new(&format!("h{host}")).unwrap(), membership, None));
-            let healthy = |group: usize| (groups[group].role.clone(), RoleStatus { health: Health::Healthy, ..RoleStatus::default() });
-            let report = Report { progress: Progress::Applied, roles: roles(host).into_iter().map(healthy).collect(), ..Report::default() };
-            hosts.push(FakeHost { report, is_off: false, fails: false });
+            let healthy = |group: usize| {
+                (
+                    groups[group].role.clone(),
+                    RoleStatus {
+                        health: Health::Healthy,
+                        ..RoleStatus::default()
+                    },
+                )
+            };
+            let report = Report {
+                progress: Progress::Applied,
+                roles: roles(host).into_iter().map(healthy).collect(),
+                ..Report::default()
+            };
+            hosts.push(FakeHost {
+                report,
+                is_off: false,
+                fails: false,
+            });
         }
         let [roll_call, wave_timeout] = [5, 60].map(|seconds| Some(HumanDuration(Duration::from_secs(seconds))));
-        let checkpoint = Checkpoint { rules: Rules { roll_call, wave_timeout, ..Rules::default() }, ..Checkpoint::default() };
-        let mut simulation = Self { rollout: Rollout::new(nodes, groups, checkpoint, 0), hosts, version: Version::default(), waves: Vec::new(), seed: 1 };
+        let checkpoint = Checkpoint {
+            rules: Rules {
+                roll_call,
+                wave_timeout,
+                ..Rules::default()
+            },
+            ..Checkpoint::default()
+        };
+        let mut simulation = Self {
+            rollout: Rollout::new(nodes, groups, checkpoint, 0),
+            hosts,
+            version: Version::default(),
+            waves: Vec::new(),
+            seed: 1,
+        };
         simulation.publish_anew();
         simulation
     }
@@ -60,7 +99,10 @@ impl Simulation {
         let rollout = &mut self.rollout;
         rollout.nodes.iter_mut().for_each(|node| node.place = 1);
         assign_places(&mut rollout.nodes, &rollout.groups);
-        rollout.checkpoint = Checkpoint { rules: rollout.checkpoint.rules.clone(), ..Checkpoint::default() };
+        rollout.checkpoint = Checkpoint {
+            rules: rollout.checkpoint.rules.clone(),
+            ..Checkpoint::default()
+        };
         rollout.open = 0;
         self.waves.clear();
         self.restart_publisher();
@@ -70,7 +112,11 @@ impl Simulation {
     fn restart_publisher(&mut self) {
         let old = &self.rollout;
         let nodes = old.nodes.iter().zip(&self.hosts).map(|(old, host)| {
-            let mut node = Node::new(old.name.clone(), old.membership.clone(), Some(bundle(self.version.release)));
+            let mut node = Node::new(
+                old.name.clone(),
+                old.membership.clone(),
+                Some(bundle(self.version.release)),
+            );
             (node.place, node.class, node.is_suspect) = (old.place, old.class, old.is_suspect);
             node.receive(host.report.clone());
             node
@@ -83,7 +129,17 @@ impl Simulation {
     fn tick(&mut self) {
         for index in 0..self.hosts.len() {
             let ends = self.random(2) == 0;
-            let (FakeHost { report, is_off: false, fails }, node) = (&mut self.hosts[index], &self.rollout.nodes[index]) else { continue };
+            let (
+                FakeHost {
+                    report,
+                    is_off: false,
+                    fails,
+                },
+                node,
+            ) = (&mut self.hosts[index], &self.rollout.nodes[index])
+            else {
+                continue;
+            };
             report.number += 1;
             if report.progress != Progress::Running {
                 report.seen = self.version;
@@ -91,7 +147,11 @@ impl Simulation {
                     (report.bundle, report.progress) = (node.bundle, Progress::Running);
                 }
             } else if ends {
-                report.progress = if *fails { Progress::Failed("broken".into()) } else { Progress::Applied };
+                report.progress = if *fails {
+                    Progress::Failed("broken".into())
+                } else {
+                    Progress::Applied
+                };
                 for role in report.roles.values_mut() {
                     (role.is_open, role.health) = (*fails, if *fails { Health::Stopped } else { Health::Healthy });
                 }
@@ -131,7 +191,12 @@ impl Simulation {
 
     /// Counts the hosts of a role that a release has taken out of service.
     fn count_taken_down(&self, role: &str) -> usize {
-        let is_down = |report: &Report| report.roles.get(role).is_some_and(|status| status.is_open || report.progress == Progress::Running);
+        let is_down = |report: &Report| {
+            report
+                .roles
+                .get(role)
+                .is_some_and(|status| status.is_open || report.progress == Progress::Running)
+        };
         self.hosts.iter().filter(|host| is_down(&host.report)).count()
     }
 }
@@ -217,7 +282,10 @@ fn limits_and_pauses_of_batches_survive_kills() {
         assert_eq!(simulation.rollout.clock.as_secs() > 50, wave > 1);
         simulation.restart_publisher();
     }
-    assert_eq!((simulation.run(), simulation.sizes()), (Step::Complete, vec![1, 2, 6, 3]));
+    assert_eq!(
+        (simulation.run(), simulation.sizes()),
+        (Step::Complete, vec![1, 2, 6, 3])
+    );
 }
 
 #[test]
@@ -227,7 +295,10 @@ fn peer_that_dies_in_a_wave_counts_against_the_limit() {
         simulation.step();
     }
     simulation.hosts[3..].iter_mut().for_each(|host| host.is_off = true);
-    assert_eq!(simulation.run(), Step::Halt("web has reached its limit of 1 unavailable with h[3-4]".into()));
+    assert_eq!(
+        simulation.run(),
+        Step::Halt("web has reached its limit of 1 unavailable with h[3-4]".into())
+    );
     simulation.rollout.checkpoint.rules.allowed_down = Some(2);
     simulation.publish_anew();
     assert_eq!(simulation.run(), Step::Complete);
@@ -238,18 +309,27 @@ fn peer_that_dies_in_a_wave_counts_against_the_limit() {
 fn stopped_hosts_go_first_despite_the_limit() {
     let mut simulation = rolling(5, &[Count(1)]);
     simulation.rollout.checkpoint.rules.waves = Some(vec![100]);
-    simulation.hosts[2..].iter_mut().flat_map(|host| host.report.roles.values_mut()).for_each(|role| role.health = Health::Stopped);
+    simulation.hosts[2..]
+        .iter_mut()
+        .flat_map(|host| host.report.roles.values_mut())
+        .for_each(|role| role.health = Health::Stopped);
     assert_eq!(simulation.run(), Step::Complete);
     assert_eq!(simulation.waves, [vec![2], vec![3, 4], vec![0], vec![1]]);
 }
 
 #[test]
 fn mirror_server_and_earlier_role_go_first() {
-    let groups = vec![group("web", &[Count(9)], &[1]), group("db", &[Count(9)], &[]), Group::default()];
+    let groups = vec![
+        group("web", &[Count(9)], &[1]),
+        group("db", &[Count(9)], &[]),
+        Group::default(),
+    ];
     let mut simulation = Simulation::new(5, groups, |host| if host < 4 { vec![host / 2] } else { Vec::new() });
     simulation.rollout.checkpoint.rules.waves = Some(vec![100]);
     simulation.rollout.nodes[4].membership.groups.push(2);
-    simulation.rollout.nodes[..4].iter_mut().for_each(|node| node.membership.mirrors.push(2));
+    simulation.rollout.nodes[..4]
+        .iter_mut()
+        .for_each(|node| node.membership.mirrors.push(2));
     assert_eq!(simulation.run(), Step::Complete);
     assert_eq!(simulation.waves, [vec![4], vec![2, 3], vec![0, 1]]);
 }
@@ -259,7 +339,9 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
     let mut halts = 0;
     for seed in 0..100 {
         let groups = vec![group("db", &[Count(2)], &[]), group("web", &[Count(1), Count(3)], &[0])];
-        let mut simulation = Simulation::new(16, groups, |host| (0..2).filter(|group| (host >> group) & 1 == 1).collect());
+        let mut simulation = Simulation::new(16, groups, |host| {
+            (0..2).filter(|group| (host >> group) & 1 == 1).collect()
+        });
         simulation.seed = seed;
         simulation.rollout.checkpoint.rules.max_failures = Some(simulation.random(3));
         let mut end = None;
@@ -269,7 +351,13 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
             match event {
                 0..=1 => host.is_off = true,
                 2 => host.fails = true,
-                3..=4 => host.report.pause = Some(Pause { author: String::new(), reason: String::new(), until: 0 }),
+                3..=4 => {
+                    host.report.pause = Some(Pause {
+                        author: String::new(),
+                        reason: String::new(),
+                        until: 0,
+                    })
+                }
                 5..=60 => (host.is_off, host.report.pause) = (false, None),
                 61..=66 if end.is_none() => simulation.restart_publisher(),
                 67..=68 => {
@@ -282,7 +370,10 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
                 Some(_) => simulation.tick(),
                 None => end = simulation.step(),
             }
-            assert!(simulation.count_taken_down("db") <= 2 && simulation.count_taken_down("web") <= 3, "seed {seed}");
+            assert!(
+                simulation.count_taken_down("db") <= 2 && simulation.count_taken_down("web") <= 3,
+                "seed {seed}"
+            );
         }
         halts += usize::from(matches!(end, Some(Step::Halt(_))));
         for host in &mut simulation.hosts {
@@ -290,7 +381,11 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
         }
         (0..30).for_each(|_| simulation.tick());
         simulation.publish_anew();
-        assert_eq!((simulation.run(), simulation.rollout.open), (Step::Complete, 16), "seed {seed}");
+        assert_eq!(
+            (simulation.run(), simulation.rollout.open),
+            (Step::Complete, 16),
+            "seed {seed}"
+        );
     }
     assert!((10..90).contains(&halts), "{halts}");
 }

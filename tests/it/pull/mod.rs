@@ -1,0 +1,8 @@
+//! Tests of hosts that pull, with a directory as the store and with simulated hosts.
+
+mod enroll;
+mod pools;
+mod publish;
+mod reports;
+mod simulation;
+mod store;
