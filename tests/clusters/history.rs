@@ -25,6 +25,15 @@ impl Declares for Recorded {
             "secret" if cx.host().name().as_str() == "web-1" => {
                 cx.add(file("/etc/token").content(Secret::from_env("HISTORY_TOKEN")));
             }
+            "kept-secret" => {
+                cx.add(file("/etc/token").mode(0o600));
+            }
+            // The rerun at the end of the run kills the agent once.
+            "replaced-secret" => {
+                let token = cx.add(file("/etc/token").content(release));
+                let kill = command(["sh", "-c", "if rm /run/kill; then kill -KILL $PPID; fi"]);
+                cx.add(kill.name("kill").refresh_only().rerun_on(token));
+            }
             // The step ends when the test removes the file, which holds the process ID of the agent.
             "pause" => {
                 let script =

@@ -18,6 +18,7 @@ pub(super) const TESTS: &[Test] = &[
     ("unchanged_run_flushes_nothing", unchanged_run_flushes_nothing),
     ("reverted_runs_are_recorded", reverted_runs_are_recorded),
     ("run_with_reboot_has_one_record", run_with_reboot_has_one_record),
+    ("restored_secret_stays_hidden", restored_secret_stays_hidden),
 ];
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -175,4 +176,30 @@ fn run_with_reboot_has_one_record(host: &Host<'_>) {
         journal_entry(host, &run, "succeeded")["MESOS_IAC_CHANGED"][0],
         "file[/etc/release]"
     );
+}
+
+fn restored_secret_stays_hidden(host: &Host<'_>) {
+    let with_secret = host.program("secret").with_env_var("HISTORY_TOKEN", "xyzzy-token");
+    with_secret.run(&["apply"], 0);
+    host.program("kept-secret").run(&["apply"], 0);
+    host.sh("touch /run/kill");
+    let replaced = host.program("replaced-secret");
+    replaced.run(&["apply", "--confirm=5s"], 5);
+    let is_over = "cd /var/lib/mesos-iac && test ! -e undo/armed.json && flock lock true";
+    eventually("the revert", TIMEOUT, || host.succeeds(is_over));
+    host.sh("grep -q xyzzy /etc/token");
+    let plan = replaced.run(&["plan"], 0).stdout;
+    assert!(plan.contains("file[/etc/token]") && !plan.contains("xyzzy"), "{plan}");
+
+    // An interrupted revert leaves this state: the new declaration in the ledger, and the old content in the file.
+    let apply = ["apply", "--confirm=60s"];
+    replaced.run(&apply, 0);
+    host.sh("echo xyzzy-token >/etc/token");
+    for is_listed in [true, false] {
+        replaced.run(&apply, 0);
+        assert_eq!(
+            host.succeeds("grep -q /etc/token /var/lib/mesos-iac/secret-files"),
+            is_listed
+        );
+    }
 }

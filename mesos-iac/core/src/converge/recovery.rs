@@ -18,8 +18,13 @@ impl<'c> Run<'c, '_> {
             self.set_phase("cleaning up after an interrupted run");
             self.clean_up_interrupted_run(catalog);
         }
+        let was_unconfirmed = self.store.unconfirmed().is_some();
         self.revert_unconfirmed();
         self.recover_turn_log();
+        if self.options.confirm.is_some() || self.exchange.extras().reverts_failed_turns {
+            // List the secrets that a revert could restore, and drop those that confirmed runs have replaced.
+            self.update_secret_files(catalog, was_unconfirmed);
+        }
         self.boot = self.system.boot().unwrap_or_default();
         if self.store.ledger().owed.is_empty() {
             return;

@@ -237,6 +237,8 @@ impl<'c> Run<'c, '_> {
         let (done, errors) = undo_in_order(&work.steps, self.system, options);
         actions.extend(done);
         if !errors.is_empty() {
+            // A file that was not restored keeps its new secret, but loses the entry that names it.
+            self.update_secret_files(catalog, self.options.confirm.is_some());
             // The old entries tell which restored files hold secrets. New resources may still exist, so they stay managed.
             work.managed.retain(|_, entry| entry.is_some());
             self.store

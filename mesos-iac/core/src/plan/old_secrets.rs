@@ -48,10 +48,16 @@ impl OldSecrets {
             .iter()
             .filter(|entry| is_final && old.contains(entry.id.key.as_str()))
         {
-            let is_whole =
-                |file: &File| !file.is_present() || file.content().is_some() && !file.writes_only_if_missing();
+            // After an interrupted revert, the ledger has the new declaration, but the file has the old secret.
+            let is_replaced = |file: &File| match (system.read(file.path()), file.content()) {
+                (Ok(None), _) => !file.is_present(),
+                (Ok(Some(found)), Some(content)) => {
+                    !content.is_secret() && content.reveal(system).is_ok_and(|declared| declared == found)
+                }
+                _ => false,
+            };
             let applied = ledger.owned.get(&entry.id).and_then(|owned| owned.desired.as_deref());
-            if entry.as_kind::<File>().is_some_and(is_whole) && applied == entry.digest().ok().as_deref() {
+            if applied == entry.digest().ok().as_deref() && entry.as_kind::<File>().is_some_and(is_replaced) {
                 files.remove(entry.id.key.as_str());
             }
         }
