@@ -3,7 +3,8 @@
 use mesos_iac::kinds::File;
 use mesos_iac::prelude::*;
 
-/// Version of the app. The version `broken` fails the health check.
+/// Version of the app. The version `broken` fails the health check. Versions that start with `secret` read the file
+/// `token`.
 const RELEASE: Key<String> = Key::new("release");
 /// Port of the database. If the value is not a number, observing the port fails.
 const PORT: Key<String> = Key::new("database_port");
@@ -84,6 +85,10 @@ impl Declares for App {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let release = cx.get(RELEASE)?;
         cx.add(file("/etc/works").content((release != "broken").to_string()));
+        if release.starts_with("secret") {
+            let token = mesos_iac::Content::secret(mesos_iac::SecretSource::File("token".into()));
+            cx.add(file("/etc/login").content(mesos_iac::Content::text(format!("login of {release}\n")).and(token)));
+        }
         let release = cx.add(file("/etc/release").content(format!("{release}\n")));
         let mut app = service("app").running().restart_on(release);
         if cx.get(HAS_EXTRA_UPDATES)? {

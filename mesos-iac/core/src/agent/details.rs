@@ -16,6 +16,8 @@ pub(super) struct Details<'r> {
     state: &'r Path,
     stored: MaskedFiles,
     applied: MaskedFiles,
+    /// The value of `applied` that a revert of the current turn restores.
+    before_turn: MaskedFiles,
 }
 
 impl<'r> Details<'r> {
@@ -26,6 +28,7 @@ impl<'r> Details<'r> {
             entries: catalog.entries.iter().map(|entry| (&entry.id, entry)).collect(),
             state,
             applied: stored.clone(),
+            before_turn: MaskedFiles::default(),
             stored,
         }
     }
@@ -67,6 +70,11 @@ impl<'r> Details<'r> {
 
     /// Completes the diff of an event, and notes the content of a file that is now as declared.
     pub(super) fn add_to_event(&mut self, event: &mut Event) {
+        match event {
+            Event::TurnStarted(_) => self.before_turn.clone_from(&self.applied),
+            Event::TurnReverted(_) => self.applied.clone_from(&self.before_turn),
+            _ => {}
+        }
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return;
         };

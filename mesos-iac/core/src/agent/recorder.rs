@@ -108,6 +108,16 @@ impl Recorder {
             Event::Armed(_) => self.log.append(LogEntry::Armed),
             &Event::TurnConfirmed { is_complete } => self.log.append(LogEntry::Confirmed { is_complete }),
             Event::Noted(line) => record_revert(&self.directory, line),
+            Event::TurnReverted(turn) => {
+                let roles = format!("role={}", turn.roles.join(","));
+                let append = |action| self.log.append(LogEntry::Change(RecordedChange::new(action, &roles)));
+                if turn.failure.is_none() || !turn.actions.is_empty() {
+                    append(Action::Reverted);
+                }
+                if turn.failure.is_some() {
+                    append(Action::Failed);
+                }
+            }
             event => {
                 if let Some(change) = to_change(event) {
                     self.log.append(LogEntry::Change(change));
@@ -196,12 +206,6 @@ fn to_change(event: &Event) -> Option<RecordedChange> {
             (RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_), _) => return None,
             _ => (Action::Pending, target),
         },
-        Event::TurnReverted(turn) if turn.failure.is_none() => {
-            return Some(RecordedChange::new(
-                Action::Reverted,
-                format!("role={}", turn.roles.join(",")),
-            ));
-        }
         Event::TurnFinished(turn) if matches!(turn.outcome, TurnOutcome::Failed(_)) => {
             return Some(RecordedChange::new(Action::Failed, format!("role={}", turn.role)));
         }

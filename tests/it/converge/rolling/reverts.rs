@@ -224,3 +224,25 @@ fn damaged_log_is_kept_and_restores_nothing() {
         run(&lab, "apply --revert-failed --set release=2").expect(0);
     }
 }
+
+#[test]
+fn masked_diff_shows_the_restored_release() {
+    let lab = installed_lab();
+    std::fs::write(lab.path("token"), "xyzzy-token").unwrap();
+    run(&lab, "apply --set release=secret-1").expect(0);
+    std::fs::write(lab.path("hosts/app-1/etc/sick"), "").unwrap();
+    run(&lab, "apply --revert-failed --set release=secret-2").expect(4);
+    let plan = run(&lab, "plan --limit app-1 --set release=secret-2").stdout;
+    assert!(plan.contains("-login of secret-1") && !plan.contains("xyzzy"), "{plan}");
+}
+
+#[test]
+fn history_shows_the_revert_of_an_unhealthy_host() {
+    let ran = run(&lab_with_open_turn(), "history --limit app-1 --last 1").expect(0);
+    let lines = ran.stdout.lines().filter_map(|line| line.strip_suffix("role=app"));
+    assert_eq!(
+        lines.map(str::trim).collect::<Vec<_>>(),
+        ["failed", "reverted", "failed"],
+        "{ran}"
+    );
+}
