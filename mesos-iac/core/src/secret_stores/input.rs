@@ -20,6 +20,20 @@ const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 /// manager.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Phrases after which age and sops quote their input, which may be plain text or a private key.
+const QUOTING_PHRASES: [&str; 10] = [
+    "AGE-SECRET-KEY-",
+    "unexpected intro",
+    "invalid first line",
+    "dotenv input line",
+    "unmarshal input data",
+    "cannot unmarshal",
+    "cannot decode",
+    "unknown anchor",
+    "invalid map key",
+    "Input string",
+];
+
 /// Runs `work`, which may hang, on another thread.
 fn in_background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Receiver<T> {
     let (sender, done) = channel();
@@ -80,7 +94,13 @@ pub(super) fn run_tool(command: &mut Command, input: &[u8], advice: &str) -> Res
     let lines = errors
         .lines()
         .filter(|line| !line.starts_with("age: report unexpected"));
-    let message = one_line(&lines.collect::<Vec<_>>().join(" "));
+    let mut message = one_line(&lines.collect::<Vec<_>>().join(" "));
+    let quotes = QUOTING_PHRASES
+        .into_iter()
+        .filter_map(|phrase| Some(message.find(phrase)? + phrase.len()));
+    if let Some(start) = quotes.min() {
+        message.replace_range(start.., " (the rest is hidden, because it may quote a secret)");
+    }
     Err(format!("`{name}` failed with {status}: {message}; {advice}"))
 }
 
