@@ -117,6 +117,17 @@ fn generate_replaces_only_one_value_on_request() {
 }
 
 #[test]
+fn generate_adds_to_a_map_whose_name_has_dots() {
+    let project = project_with("db.example.org:\n  user: canary\n");
+    project.sh("shop secrets generate ansible-vault:s.yml#db.example.org.password");
+    let text = project.values("ansible-vault:s.yml", &[""]).remove(0);
+    assert!(
+        text.starts_with("db.example.org:\n  user: canary\n  password: "),
+        "{text}"
+    );
+}
+
+#[test]
 fn invalid_files_are_rejected() {
     let project = Project::new();
     project.rejects("echo 'a: canary' >plain;", "ansible-vault:plain#a", "not encrypted");

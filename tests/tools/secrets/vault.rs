@@ -65,6 +65,10 @@ fn vault_entries_are_read_and_written() {
         project.rejects(variables, &format!("vault:{address}"), message);
     }
 
+    project.fails("shop secrets generate vault:secret/new#a", "vault kv undelete");
+    project.sh("vault kv put secret/empty a=; shop secrets generate vault:secret/empty#a");
+    assert_eq!(project.sh("vault kv get -field=a secret/empty").len(), 32);
+
     // The token in the file can only read this entry.
     project.variables.push(("VAULT_TOKEN", String::new()));
     let token = project.sh("vault kv get -field=token secret/shop");

@@ -37,11 +37,12 @@ pub(crate) fn generate(address: Address<'_>, length: usize, replaces: bool, vari
 
 /// Returns the text of the file with the value, or `None` if the key keeps its value.
 fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> Result<Option<String>> {
-    let keys = match Document::parse(&file.text)?.find(key)? {
+    let document = Document::parse(&file.text)?;
+    let keys = match document.find(key)? {
         Some((_, Data::Map(_) | Data::List(_))) => return Err("the key has a map or a list: expected one value".into()),
         Some((_, old)) if !replaces && *old != Data::Null && old.text() != Some("") => return Ok(None),
         Some((keys, _)) => keys,
-        None => key.split('.').map(str::to_owned).collect(),
+        None => split_new_key(&document, key)?,
     };
     if keys.len() > 32 || keys.iter().any(String::is_empty) {
         return Err("invalid key: expected at most 32 names with dots between them".into());
@@ -57,6 +58,17 @@ fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> 
     format.change(&old, &keys, Some(&value.into())).map_err(|_| {
         "cannot set the key: expected maps as its parents, and no aliases or tags; use `secrets edit`".into()
     })
+}
+
+/// Returns the names that lead to a new key. The names of its existing parent maps may contain dots.
+fn split_new_key(document: &Document, key: &str) -> Result<Vec<String>> {
+    for (dot, _) in key.rmatch_indices('.') {
+        if let Some((mut keys, Data::Map(_))) = document.find(&key[..dot])? {
+            keys.extend(key[dot + 1..].split('.').map(str::to_owned));
+            return Ok(keys);
+        }
+    }
+    Ok(key.split('.').map(str::to_owned).collect())
 }
 
 /// Returns letters and digits, which need no escaping in any format.

@@ -83,8 +83,8 @@ impl Client {
             Some(answer) => {
                 let fields = Document::parse(&answer)?.part("data.data")?;
                 if let Some((keys, _)) = fields.find(key)? {
-                    fields.leaf(key)?;
-                    if !replaces {
+                    let is_empty = matches!(fields.leaf(key)?, Leaf::Text(""));
+                    if !replaces && !is_empty {
                         return Ok(false);
                     } else if keys.len() > 1 {
                         return Err("cannot replace a nested value; use `vault kv patch`".into());
@@ -161,14 +161,17 @@ impl Client {
         )
         .inspect_err(|reason| self.failure = Some(reason.clone()))?;
         let status = body.split_off(body.len().saturating_sub(3));
+        let message = one_line(parse(&body)["errors"][0].as_str().unwrap_or("no message"));
         let advice = match &status[..] {
             b"200" => return Ok(Some(body)),
             b"404" => return Ok(None),
+            b"400" if message.contains("check-and-set") => {
+                "the entry was just changed, or is deleted; try again, or use `vault kv undelete` or `vault kv put`"
+            }
             b"403" => "check the path, and that the token is valid and has access to it",
             [b'3', ..] => "redirects are not followed, so set VAULT_ADDR to the active server",
             _ => "check `vault status` and `vault kv get`",
         };
-        let message = one_line(parse(&body)["errors"][0].as_str().unwrap_or("no message"));
         Err(format!(
             "{} answered with status {}: {message}; {advice}",
             self.address,
