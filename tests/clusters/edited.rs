@@ -23,6 +23,20 @@ impl Declares for Voter {
             cx.add(group("admins"));
             cx.add(user("intern").uid(2001).groups(["admins"]).shell("/bin/bash"));
         }
+        if is_edit("options") {
+            let report = command(["report"]).variable("time_out", "3").accept_statuses([0, 2]);
+            cx.add(report.fail_if_output("error").on_every_apply().not_a_change());
+            cx.add(
+                command(["count"])
+                    .changed_if_output("new")
+                    .changed_unless_output("same"),
+            );
+            cx.add(
+                yum_repository("votes")
+                    .base_url("https://example.org/el")
+                    .signed_by("-----BEGIN PGP PUBLIC KEY BLOCK-----\n"),
+            );
+        }
         if is_edit("absent") {
             cx.add(file("/etc/motd").absent());
         } else if !is_edit("orphan") {

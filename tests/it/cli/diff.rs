@@ -186,6 +186,28 @@ fn plan_lists_the_properties_of_a_new_user() {
 }
 
 #[test]
+fn properties_are_named_after_options_and_files() {
+    let lab = with_saved_definition(Lab::of_cluster("edited"));
+    let ran = run(&lab, DIFF, ("EDIT", "options")).expect(0);
+    for (text, count) in [
+        (" timeout: absent → 10m", 2),
+        (" environment.time_out: absent → 3", 1),
+        (" on_every_apply: absent → yes", 2),
+        (" not_a_change: absent → yes", 1),
+        (" accept_statuses: absent → [0, 2]", 1),
+        (" fail_if_output: absent → [error]", 1),
+        (" changed_if_output: absent → [new]", 1),
+        (" changed_unless_output: absent → [same]", 1),
+        (" /etc/yum.repos.d/votes.repo mode: absent → 0644", 1),
+        ("mode:", 2),
+        ("path:", 0),
+        ("present:", 0),
+    ] {
+        assert_eq!(ran.stdout.matches(text).count(), count, "{text}: {ran}");
+    }
+}
+
+#[test]
 fn files_with_secrets_get_masked_diffs() {
     let lab = with_saved_definition(Lab::new("secrets"));
     let on_host = |line: &str, password| {

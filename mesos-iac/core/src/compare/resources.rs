@@ -17,7 +17,7 @@ const EXACT_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Package::KIND, Serv
 
 /// The options of those kinds that require no state. Any other option may differ from the state of a real host, even if
 /// the host in memory happens to match.
-const PASSIVE_OPTIONS: [&str; 5] = ["backups", "ports", "time_out", "verify", "watch"];
+const PASSIVE_OPTIONS: [&str; 5] = ["backups", "ports", "timeout", "verify", "watch"];
 
 /// The effect of a new or changed declaration.
 #[derive(Debug, Clone)]

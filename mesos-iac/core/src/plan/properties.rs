@@ -1,10 +1,10 @@
 //! Lists the declared properties of any resource, from its serialized form.
 
-use crate::kinds::{Directory, Edit};
+use crate::kinds::{Command, Directory, Edit};
 use crate::model::{Catalog, Content, Diff, Entry, Kind as _, Shown};
 use crate::words::{ResourceId, SECRET_FIELD, Secret};
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Fields that only group properties. Their names would add nothing.
@@ -24,8 +24,12 @@ impl Properties {
     /// Reads a serialized resource, which has the form `{kind: {fields}}`.
     pub(crate) fn of(id: &ResourceId, resource: &Value) -> Self {
         let mut properties = Self::default();
-        for fields in resource.as_object().into_iter().flat_map(serde_json::Map::values) {
-            properties.insert("", fields);
+        for fields in resource.as_object().into_iter().flat_map(Map::values) {
+            match fields {
+                Value::Object(fields) if id.kind.as_str() == Command::KIND => properties.insert_command(fields),
+                Value::Object(fields) => properties.insert_resource(fields),
+                other => properties.insert("", other),
+            }
         }
         let is_key = |name: &str, value: &Shown| {
             KEYS.contains(&name) && matches!(value, Shown::Value(text) if id.key.contains(text.as_str()))
@@ -48,14 +52,13 @@ impl Properties {
 
     /// Adds a value. Each field of an object becomes a property of its own.
     pub(crate) fn insert(&mut self, name: &str, value: &Value) {
-        let inner = |field: &str| [name, field].join(if name.is_empty() { "" } else { "." });
         let shown = match (single_value(value), value) {
             (Some(shown), _) => shown,
             (None, Value::Object(fields)) => {
+                let is_invocation = fields.get("command").is_some_and(Value::is_array);
                 for (field, value) in fields {
-                    let is_group =
-                        GROUPS.contains(&field.as_str()) && value.is_object() && single_value(value).is_none();
-                    self.insert(&if is_group { name.to_owned() } else { inner(field) }, value);
+                    let is_timeout = is_invocation && field == "time_out";
+                    self.insert_field(name, if is_timeout { "timeout" } else { field }, value);
                 }
                 return;
             }
@@ -63,7 +66,7 @@ impl Properties {
                 Some(words) => Shown::Value(format!("[{}]", words.join(", "))),
                 None => {
                     for (index, item) in items.iter().enumerate() {
-                        self.insert(&inner(&(index + 1).to_string()), item);
+                        self.insert_field(name, &(index + 1).to_string(), item);
                     }
                     return;
                 }
@@ -71,6 +74,68 @@ impl Properties {
             (None, _) => return,
         };
         self.0.insert(name.to_owned(), shown);
+    }
+
+    fn insert_field(&mut self, parent: &str, field: &str, value: &Value) {
+        if GROUPS.contains(&field) && value.is_object() && single_value(value).is_none() {
+            self.insert(parent, value);
+        } else {
+            self.insert(&[parent, field].join(if parent.is_empty() { "" } else { "." }), value);
+        }
+    }
+
+    /// Adds the fields of a resource. The properties of its files are named `PATH PROPERTY`, as in its own diff.
+    fn insert_resource(&mut self, fields: &Map<String, Value>) {
+        let is_file =
+            |item: &Value| item["path"].is_string() && item["present"].is_boolean() && item["attributes"].is_object();
+        for (field, value) in fields {
+            let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            if GROUPS.contains(&field.as_str()) || items.is_empty() || !items.iter().all(is_file) {
+                self.insert_field("", field, value);
+                continue;
+            }
+            for item in items {
+                let (path, mut file) = (item["path"].as_str().unwrap_or_default(), Self::default());
+                file.insert("", item);
+                file.0.remove("path");
+                for (name, shown) in file.0 {
+                    self.0.insert(format!("{path} {name}"), shown);
+                }
+            }
+        }
+    }
+
+    /// Adds the fields of a command under the names of the options that set them.
+    fn insert_command(&mut self, fields: &Map<String, Value>) {
+        for (field, value) in fields {
+            match field.as_str() {
+                "every_apply" => {
+                    self.insert("on_every_apply", &true.into());
+                    self.insert("not_a_change", &(value == "unchanged").then_some(true).into());
+                }
+                "verdicts" => {
+                    let changes = |if_found: bool| -> Value {
+                        let pairs = value["changes"].as_array().into_iter().flatten();
+                        pairs
+                            .filter(|pair| pair[1] == if_found)
+                            .map(|pair| pair[0].clone())
+                            .collect()
+                    };
+                    for (option, list) in [
+                        ("accept_statuses", &value["statuses"]),
+                        ("fail_if_output", &value["failures"]),
+                        ("fail_unless_output", &value["requirements"]),
+                        ("changed_if_output", &changes(true)),
+                        ("changed_unless_output", &changes(false)),
+                    ] {
+                        if list.get(0).is_some() {
+                            self.insert(option, list);
+                        }
+                    }
+                }
+                other => self.insert_field("", other.trim_end_matches("_private"), value),
+            }
+        }
     }
 
     /// Adds the properties that differ from `old` to a diff, unless the diff already shows them. Without `old`, the
@@ -81,7 +146,7 @@ impl Properties {
         for name in names {
             let (from, to) = (old.and_then(|old| old.0.get(name)), self.0.get(name));
             let is_default = |to: &Shown| {
-                let unused = Shown::from(name.rsplit('.').next() == Some("present"));
+                let unused = Shown::from(name.rsplit(['.', ' ']).next() == Some("present"));
                 // The managed entries of a directory are resources of their own.
                 name == "exclusive.owned"
                     || !STATES.contains(&name.as_str()) && (*to == unused || *to == Shown::from("[]"))
@@ -93,7 +158,9 @@ impl Properties {
                 // A kind that generates a file shows its properties in the text of that file.
                 change.property == name.replace('_', " ")
                     || change.property == *name
-                    || change.property == "exists" && name == "present"
+                    || name
+                        .strip_suffix("present")
+                        .is_some_and(|file| change.property.strip_suffix("exists") == Some(file))
                     || matches!((&change.to, to), (Shown::Text(text), Some(Shown::Text(part))) if text.contains(part))
             });
             if from != to && !is_shown && (old.is_some() || !to.is_some_and(is_default)) {
