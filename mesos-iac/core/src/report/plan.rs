@@ -43,18 +43,18 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
             '?' => paint.cyan(&heading),
             _ => paint.dim(&heading),
         };
-        writeln!(out, "{heading}  {}", paint.dim(&format_host_names(&on)))?;
+        write_heading(out, paint, &heading, &on)?;
         for line in &shown.lines {
             writeln!(out, "    {}", paint.diff_line(line))?;
         }
     }
     for (waiting, on) in group_package_waits(plans) {
         let line = format!("? unknown until the packages are installed: {}", join_list(waiting));
-        writeln!(out, "{}  {}", paint.cyan(&line), paint.dim(&format_host_names(&on)))?;
+        write_heading(out, paint, &paint.cyan(&line), &on)?;
     }
     for (lines, on) in group_transactions(plans) {
         let heading = paint.dim("  packages");
-        writeln!(out, "{heading}  {}", paint.dim(&format_host_names(&on)))?;
+        write_heading(out, paint, &heading, &on)?;
         for line in lines {
             writeln!(out, "    {line}")?;
         }
@@ -63,41 +63,33 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
     write_orphans(out, paint, plans)
 }
 
+fn write_heading(out: &mut dyn Write, paint: Paint, heading: &str, hosts: &[&HostName]) -> io::Result<()> {
+    writeln!(out, "{heading}  {}", paint.dim(&format_host_names(hosts)))
+}
+
 /// Returns the resources that wait for packages. Hosts with equal lists are grouped.
 pub(super) fn group_package_waits(plans: &[(HostName, Plan)]) -> Vec<(Vec<&ResourceId>, Vec<&HostName>)> {
     let waits = |resource: &&PlannedResource| matches!(&resource.planned, Planned::Unknown { because, .. } if *because == Because::Packages);
-    let mut groups = Vec::<(Vec<&ResourceId>, Vec<&HostName>)>::new();
-    for (host, plan) in plans {
-        let waiting = plan
+    group_hosts(plans.iter().filter_map(|(host, plan)| {
+        let waiting: Vec<_> = plan
             .resources
             .iter()
             .filter(waits)
             .map(|resource| &resource.id)
-            .collect::<Vec<_>>();
-        match groups.iter_mut().find(|(known, _)| *known == waiting) {
-            Some((_, on)) => on.push(host),
-            None if waiting.is_empty() => {}
-            None => groups.push((waiting, vec![host])),
-        }
-    }
-    groups
+            .collect();
+        (!waiting.is_empty()).then_some((host, waiting))
+    }))
 }
 
 /// Returns the side effects of package transactions: changes to dependencies and other undeclared packages. Hosts with
 /// equal changes are grouped.
 pub(super) fn group_transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>, Vec<&HostName>)> {
-    let mut groups = Vec::<(Vec<String>, Vec<&HostName>)>::new();
-    for (host, plan) in plans {
-        for transaction in &plan.transactions {
-            let lines = transaction_lines(transaction);
-            match groups.iter_mut().find(|(known, _)| *known == lines) {
-                Some((_, on)) => on.push(host),
-                None if lines.is_empty() => {}
-                None => groups.push((lines, vec![host])),
-            }
-        }
-    }
-    groups
+    group_hosts(plans.iter().flat_map(|(host, plan)| {
+        let effects = plan.transactions.iter().map(transaction_lines);
+        effects
+            .filter(|lines| !lines.is_empty())
+            .map(move |lines| (host, lines))
+    }))
 }
 
 fn transaction_lines(transaction: &PlannedTransaction) -> Vec<String> {
@@ -134,12 +126,7 @@ pub(super) fn group_orphans(plans: &[(HostName, Plan)]) -> Vec<((&ResourceId, &'
 fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
     for ((id, effect), on) in group_orphans(plans) {
         let heading = format!("- {id}");
-        writeln!(
-            out,
-            "{}  {}",
-            paint.yellow(&heading),
-            paint.dim(&format_host_names(&on))
-        )?;
+        write_heading(out, paint, &paint.yellow(&heading), &on)?;
         writeln!(out, "    removed from the definition; {effect}")?;
     }
     Ok(())
@@ -233,12 +220,7 @@ fn format_refresh(refresh: &PlannedRefresh) -> FormattedRefresh<'_> {
 fn write_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
     for (refresh, on) in group_refreshes(plans) {
         let heading = format!("↻ {} {}", refresh.action, refresh.target);
-        writeln!(
-            out,
-            "{}  {}",
-            paint.yellow(&heading),
-            paint.dim(&format_host_names(&on))
-        )?;
+        write_heading(out, paint, &paint.yellow(&heading), &on)?;
         for line in refresh.lines {
             writeln!(out, "    {line}")?;
         }
