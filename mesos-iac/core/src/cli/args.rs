@@ -22,10 +22,11 @@ pub(super) struct Cli {
 const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in this list wins):
   0  success; with --detailed-exitcode: nothing to change
   2  with --detailed-exitcode: success, with changes made, planned or possible
+     with --drift-exitcode: a resource has drifted
   3  a rolling update was paused, or `import` could not convert everything
   1  invalid definition or command line; no host was changed
   6  a host is locked by another run
-  4  a resource failed, or a host rejected the run
+  4  a resource failed, a host rejected the run, or `diff --fail-on` rejected the change
   5  a host is unreachable, or the connection was lost
 130  interrupted by a signal";
 
@@ -82,7 +83,7 @@ pub(super) enum Command {
     Render(commands::RenderArguments),
     /// Print the resource graph
     Graph(commands::GraphArguments),
-    /// List, edit or generate secrets
+    /// List, edit or generate secrets, or list those that hosts have held
     #[command(subcommand)]
     Secrets(commands::SecretsCommand),
     /// Show what has changed since a Git revision, without connecting to hosts
