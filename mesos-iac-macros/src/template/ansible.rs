@@ -33,7 +33,7 @@ pub(crate) fn find_unknown_names(
 ) -> BTreeSet<(usize, String)> {
     let mut errors = BTreeSet::new();
     let mut check = |category: &str, usages: &[Usage], known: &[&str], other_hint: &str| {
-        for Usage { line, name } in usages {
+        for Usage { line, name, .. } in usages {
             if !known.contains(&short_name(name)) && (category != "filter" || !options.has_filter(name)) {
                 let closest = find_closest(name, known.iter().copied());
                 let hint = closest.map_or_else(|| other_hint.to_owned(), |known| format!(": did you mean `{known}`?"));
@@ -48,7 +48,7 @@ pub(crate) fn find_unknown_names(
         ": write it in Rust, and add it with `filters(…)`",
     );
     check("test", &translation.tests, &jinja_test_names().collect::<Vec<_>>(), "");
-    for Usage { line, name } in &translation.methods {
+    for Usage { line, name, .. } in &translation.methods {
         // The macros of an imported template are called like methods.
         if !is_method(name) && !all.iter().any(|other| other.definitions.contains(name)) {
             errors.insert((*line, format!("unknown method `{name}`")));
@@ -62,7 +62,7 @@ pub(crate) fn find_variables(names: &[&str], translations: &[Translation]) -> (V
     let (mut required, mut optional) = (Vec::new(), BTreeSet::new());
     for (index, (template, translation)) in names.iter().zip(translations).enumerate() {
         optional.extend(translation.optional_variables.iter().cloned());
-        for Usage { line, name } in translation.variables.iter().cloned() {
+        for Usage { line, name, .. } in translation.variables.iter().cloned() {
             let mut others = translations.iter().enumerate().filter(|(other, _)| *other != index);
             if is_built_in_variable(&name) || others.any(|(_, other)| other.definitions.contains(&name)) {
                 optional.insert(name);

@@ -226,7 +226,7 @@ impl Loader<'_> {
                     false => translate(&file.text, &options, 1),
                 });
             let translation = translated
-                .map_err(|SyntaxError { line, reason }| {
+                .map_err(|SyntaxError { line, reason, .. }| {
                     self.record_error(format!("template `{name}`, line {line}: {reason}"), errors);
                 })
                 .ok()?;

@@ -6,6 +6,7 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 /// An error in the text of a template.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
+#[non_exhaustive]
 pub struct SyntaxError {
     /// Line number, starting at 1.
     pub line: usize,

@@ -66,6 +66,7 @@ impl Program {
 
 /// The input of a rendering.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct Context {
     /// Names and values of the variables.
     pub variables: Vec<(String, Json)>,

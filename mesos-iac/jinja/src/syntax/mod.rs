@@ -16,6 +16,7 @@ type Result<T> = std::result::Result<T, SyntaxError>;
 
 /// A name that a template uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Usage {
     /// Line number, starting at 1.
     pub line: usize,
@@ -36,6 +37,7 @@ pub struct Include {
 
 /// A translated template, and the names that it uses.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct Translation {
     /// The template for minijinja.
     pub text: String,

@@ -17,10 +17,8 @@ fn answers() -> BTreeMap<String, Option<String>> {
 fn render_case(case: &str) -> Result<String, String> {
     let variables = parse_ordered_json(include_str!("../../../templates/variables.json"), true).unwrap();
     let program = Program::new(&[("case", &case.replace('¶', "\n"))]).map_err(|(_, error)| error.reason)?;
-    let context = Context {
-        variables: variables.as_object().unwrap().clone().into_iter().collect(),
-        ..Context::default()
-    };
+    let mut context = Context::default();
+    context.variables = variables.as_object().unwrap().clone().into_iter().collect();
     render(&program, context).map_err(|error| error.to_string())
 }
 

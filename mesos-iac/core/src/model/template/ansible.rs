@@ -105,12 +105,11 @@ pub(super) fn render(
     let variables = given
         .map(|(name, value)| ((*name).to_owned(), with_placeholders(value, guard)))
         .collect();
-    let context = Context {
-        variables,
-        lazy,
-        filters: custom_filters::of_template(source),
-        on_print: Some(super::derived_secrets::record_printed),
-    };
+    let mut context = Context::default();
+    context.variables = variables;
+    context.lazy = lazy;
+    context.filters = custom_filters::of_template(source);
+    context.on_print = Some(super::derived_secrets::record_printed);
     let text = mesos_iac_jinja::render(&*translate(source)?, context).map_err(|error| {
         let first: &(dyn std::error::Error + 'static) = &error;
         let stop =
