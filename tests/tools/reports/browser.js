@@ -53,6 +53,24 @@ const scenarios = {
     await expectCount('img, script', 2);
   },
 
+  async history() {
+    assert.equal(await page.title(), 'History of shop');
+    await expectTexts('#summary', ['Matching runs: 2']);
+    await expectTexts('#states button', ['✓ succeeded 5', '! failed 1']);
+    assert.deepEqual((await texts('summary code')).slice(0, 3), [markup, markup, 'apply']);
+    await expectCount('img, script', 2);
+    await page.fill('#search', markup);
+    await expectCount(INCLUDED, 2);
+    await page.selectOption('#host', 'web-1');
+    await expectCount('details', 1);
+    assert.match((await texts('pre'))[0], /restarted +service\[shop\]/);
+    assert(await page.isHidden('#resources'));
+    await page.click('#reset');
+    await page.click('#tags .failure');
+    await expectTexts('summary .aside', ['web-2']);
+    await page.click('#reset');
+  },
+
   async converged() {
     await expectTexts('#entries', ['Nothing to report.']);
     await expectCount('.node:not(.anchor)', 6);

@@ -72,6 +72,12 @@ fn page_of_1000_hosts_is_small_and_filters() {
 #[ignore = "installs tools"]
 fn page_shows_markup_as_text() {
     browse("markup", &plan_with_markup("html"));
+    let fleet = Fleet::applied(2);
+    fleet.obstruct("web-2");
+    fleet
+        .run(&format!("apply --limit web-* --set release=42 --note {MARKUP}"))
+        .expect(4);
+    browse("history", &fleet.run("history --as html").expect(0).stdout);
 }
 
 #[test]
