@@ -19,7 +19,7 @@ TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[1] / "targ
 CACHE = TARGET / "templates"
 PYTHON = CACHE / "venv/bin/python"
 PACKAGES = ["ansible==12.3.0", "ansible-core==2.19.15", "netaddr==1.3.0"]
-DEFAULT_COLLECTIONS = ["community/grafana", "community/mongodb", "community/zabbix", "grafana/grafana"]
+DEFAULT_COLLECTIONS = ["community/mongodb", "community/zabbix", "grafana/grafana"]
 
 
 def enter_environment():
@@ -49,9 +49,10 @@ def record():
 
 def library_options():
     """Builds mesos-iac, and returns the options with which rustc finds it."""
-    build = ["cargo", "build", "--quiet", "--example", "clusters", "--message-format=json-render-diagnostics"]
+    # `--quiet` would hide a build of several minutes, and a wait for the lock of another Cargo process.
+    build = ["cargo", "build", "--example", "clusters", f"--target-dir={TARGET}", "--message-format=json-render-diagnostics"]
     options = ["-L", f"dependency={TARGET}/debug/deps"]
-    for message in map(json.loads, subprocess.check_output(build, cwd=HERE).splitlines()):
+    for message in map(json.loads, subprocess.check_output(build, cwd=HERE.parents[1]).splitlines()):
         options += [f"-L{path}" for path in message.get("linked_paths", [])]
         if message["reason"] == "compiler-artifact" and message["target"]["name"] == "mesos_iac":
             options += ["--extern", f"mesos_iac={message['filenames'][0]}"]
