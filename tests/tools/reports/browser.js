@@ -71,6 +71,14 @@ const scenarios = {
     await page.click('#reset');
   },
 
+  async diff() {
+    await expectTexts('.added', [`+${markup}\n`]);
+    assert((await texts('#notes li, summary code')).some(text => text.includes('orders, batch 3')));
+    await page.selectOption('#host', 'db-1');
+    assert((await texts('.node title')).some(title => title.startsWith(`file[/etc/${markup}]\n`)));
+    await expectCount('img, script', 2);
+  },
+
   async converged() {
     await expectTexts('#entries', ['Nothing to report.']);
     await expectCount('.node:not(.anchor)', 6);

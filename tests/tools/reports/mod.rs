@@ -78,6 +78,9 @@ fn page_shows_markup_as_text() {
         .run(&format!("apply --limit web-* --set release=42 --note {MARKUP}"))
         .expect(4);
     browse("history", &fleet.run("history --as html").expect(0).stdout);
+    fleet.run_exactly("diff --save old.json").expect(0);
+    let diff = format!("diff --against-file old.json --as html --set extra_file={MARKUP}");
+    browse("diff", &fleet.run_exactly(&diff).expect(0).stdout);
 }
 
 #[test]
