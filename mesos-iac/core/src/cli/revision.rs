@@ -57,7 +57,8 @@ impl RevisionProgram {
         let own = directory.join(format!("{key:.12}"));
         let mut program = Self {
             executable: PathBuf::new(),
-            root: own.join("files"),
+            // Cargo searches no further than `target/package` for a workspace, which may surround the target directory.
+            root: own.join("files/target/package"),
             repository,
             _lock: lock,
         };
