@@ -131,7 +131,7 @@ def main():
     for directory in arguments.directories:
         if not directory.is_dir():
             parser.error(f"missing directory {directory}")
-    if pathlib.Path(sys.prefix).resolve() != PYTHON.parents[1]:
+    if pathlib.Path(sys.prefix).resolve() != PYTHON.parents[1].resolve():
         return enter_environment()
     if arguments.record:
         return record()
