@@ -86,8 +86,8 @@ impl Declares for App {
         let release = cx.get(RELEASE)?;
         cx.add(file("/etc/works").content((release != "broken").to_string()));
         if release.starts_with("secret") {
-            let token = mesos_iac::Content::secret(mesos_iac::SecretSource::File("token".into()));
-            cx.add(file("/etc/login").content(mesos_iac::Content::text(format!("login of {release}\n")).and(token)));
+            let token = Content::secret(mesos_iac::SecretSource::File("token".into()));
+            cx.add(file("/etc/login").content(Content::text(format!("login of {release}\n")).and(token)));
         }
         let release = cx.add(file("/etc/release").content(format!("{release}\n")));
         let mut app = service("app").running().restart_on(release);

@@ -14,7 +14,7 @@ mod reports;
 mod secrets;
 mod shells;
 mod sshd;
+mod stores;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
-mod stores;
 mod support;

@@ -15,9 +15,20 @@ const LOGINS: &str = "--login env:OPERATOR --host-login env:HOST";
 fn store(lab: &Lab, line: &str) -> ProgramOutput {
     let words: Vec<_> = ["store"].into_iter().chain(line.split(' ')).collect();
     let output = lab.run_with(&words, |command| {
-        command.envs([("OPERATOR", OPERATOR_LOGIN), ("HOST", HOST_LOGIN), ("NEXT", NEXT_HOST_LOGIN), ("WRONG", "host:canary"), ("MESOS_IAC_LOG", "trace")]);
+        command.envs([
+            ("OPERATOR", OPERATOR_LOGIN),
+            ("HOST", HOST_LOGIN),
+            ("NEXT", NEXT_HOST_LOGIN),
+            ("WRONG", "host:canary"),
+            ("MESOS_IAC_LOG", "trace"),
+        ]);
     });
-    assert!(!["canary", "X-Amz"].iter().any(|secret| output.to_string().contains(secret)), "{output}");
+    assert!(
+        !["canary", "X-Amz"]
+            .iter()
+            .any(|secret| output.to_string().contains(secret)),
+        "{output}"
+    );
     output
 }
 
@@ -32,16 +43,42 @@ fn fails(lab: &Lab, line: &str, status: i32, messages: &[&str]) {
 fn s3_store_is_probed_rotated_and_awaited() {
     let (lab, mut server) = (Lab::of_cluster("history"), Seaweed::start(None));
     let (endpoint, ca) = server.tls_endpoint();
-    fails(&lab, &format!("init {ADDRESS} --endpoint {endpoint} {LOGINS}"), 4, &["certificate"]);
+    fails(
+        &lab,
+        &format!("init {ADDRESS} --endpoint {endpoint} {LOGINS}"),
+        4,
+        &["certificate"],
+    );
     let init = format!("init {ADDRESS} --endpoint {endpoint} --ca {}", ca.display());
-    fails(&lab, &format!("{init} --login env:WRONG --host-login env:HOST"), 4, &["403"]);
-    let excess = ["can list", "can read reports/now/", "can write head", "can write objects/", "can write keys/"];
-    fails(&lab, &format!("{init} --login env:OPERATOR --host-login env:OPERATOR"), 1, &excess);
+    fails(
+        &lab,
+        &format!("{init} --login env:WRONG --host-login env:HOST"),
+        4,
+        &["403"],
+    );
+    let excess = [
+        "can list",
+        "can read reports/now/",
+        "can write head",
+        "can write objects/",
+        "can write keys/",
+    ];
+    fails(
+        &lab,
+        &format!("{init} --login env:OPERATOR --host-login env:OPERATOR"),
+        1,
+        &excess,
+    );
     fails(&lab, "clean", 1, &["unfinished"]);
     store(&lab, &format!("{init} {LOGINS}")).expect(0);
     fails(&lab, &format!("{init} {LOGINS} --machines other"), 1, &["not empty"]);
 
-    fails(&lab, "rotate login --host-login env:WRONG", 1, &["cannot read head", "cannot write reports/"]);
+    fails(
+        &lab,
+        "rotate login --host-login env:WRONG",
+        1,
+        &["cannot read head", "cannot write reports/"],
+    );
     for subject in ["login --host-login env:NEXT", "root", "read", "publish"] {
         store(&lab, &format!("rotate {subject}")).expect(0);
     }
@@ -60,7 +97,10 @@ fn s3_store_is_probed_rotated_and_awaited() {
 #[test]
 fn fake_s3_that_ignores_conditions_is_refused() {
     let (lab, listener) = (Lab::of_cluster("history"), TcpListener::bind("127.0.0.1:0").unwrap());
-    let line = format!("init {ADDRESS} --endpoint http://{} {LOGINS}", listener.local_addr().unwrap());
+    let line = format!(
+        "init {ADDRESS} --endpoint http://{} {LOGINS}",
+        listener.local_addr().unwrap()
+    );
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let (mut stream, mut request) = (BufReader::new(stream.unwrap()), String::new());
@@ -70,7 +110,11 @@ fn fake_s3_that_ignores_conditions_is_refused() {
             }
             let status = if request.contains("/keys/") { 404 } else { 200 };
             let body = r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></ListBucketResult>"#;
-            write!(stream.get_mut(), "HTTP/1.1 {status} X\r\nETag: t\r\nConnection: close\r\n\r\n{body}").ok();
+            write!(
+                stream.get_mut(),
+                "HTTP/1.1 {status} X\r\nETag: t\r\nConnection: close\r\n\r\n{body}"
+            )
+            .ok();
         }
     });
     fails(&lab, &line, 1, &["ignores their conditions"]);
@@ -81,14 +125,25 @@ fn fake_s3_that_ignores_conditions_is_refused() {
 #[test]
 #[ignore = "starts the program about 300 times"]
 fn init_and_rotate_can_be_repeated_after_any_kill() {
-    for line in ["init", "rotate root", "rotate read", "rotate publish", "rotate publish --keep-release"] {
+    for line in [
+        "init",
+        "rotate root",
+        "rotate read",
+        "rotate publish",
+        "rotate publish --keep-release",
+    ] {
         let is_killed = |step: &u32| {
             let lab = Lab::of_cluster("history");
             if line != "init" {
                 store(&lab, "init").expect(0);
             }
             let ended = Command::new("strace")
-                .args(["-e", "trace=fsync", "-e", &format!("inject=fsync:signal=KILL:when={step}")])
+                .args([
+                    "-e",
+                    "trace=fsync",
+                    "-e",
+                    &format!("inject=fsync:signal=KILL:when={step}"),
+                ])
                 .arg(example_program_path("clusters"))
                 .arg("store")
                 .args(line.split(' '))
