@@ -28,7 +28,7 @@ fn variable(name: &str) -> String {
 }
 
 #[derive(Role, Clone)]
-#[role(name = "app")]
+#[role(name = "pulled-app")]
 struct App;
 
 impl Declares for App {

@@ -71,7 +71,7 @@ fn strip(program: &Path, extension: &str) -> PathBuf {
 
 /// Returns a cargo command for [`build`].
 pub(crate) fn cargo(subcommand: &str) -> Command {
-    let mut command = Command::new(env!("CARGO"));
+    let mut command = crate::support::cargo();
     command
         .args([subcommand, "--quiet", "--message-format", "json-render-diagnostics"])
         .current_dir(repository())

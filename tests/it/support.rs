@@ -15,7 +15,7 @@ pub(crate) fn repository() -> &'static Path {
 pub(crate) fn example_program_path(name: &str) -> PathBuf {
     static EXAMPLES_DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
     let directory = EXAMPLES_DIRECTORY.get_or_init(|| {
-        let built = Command::new(env!("CARGO"))
+        let built = cargo()
             .args(["build", "--quiet", "--examples"])
             .current_dir(repository())
             .status()
@@ -222,4 +222,16 @@ pub(crate) fn snapshot_settings() -> insta::Settings {
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
     settings
+}
+
+/// Returns Cargo without the variables of the running test. `ring` watches them, so Cargo would rebuild the library.
+pub(crate) fn cargo() -> Command {
+    let mut command = Command::new(env!("CARGO"));
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
+        }
+    }
+    command
 }
