@@ -185,8 +185,9 @@ fn store_cannot_hide_a_freeze() {
         assert!(site.column("web-0", "age")[0].as_i64().unwrap() >= age);
     }
     site.report(0, News::Age(0));
-    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --no-wait"))
-        .expect(3);
+    // No host sees the release, so none answers the roll call.
+    site.run_with_secret(&format!("{PUBLISH} --set simulated.release=2 --roll-call 1s"))
+        .expect(4);
     assert_eq!(site.column("", "state"), ["behind"; 7]);
     fs::write(site.object("head"), old_head).unwrap();
     assert_has(&site.status("").expect(4).stderr, &["this machine has seen"]);
@@ -332,6 +333,9 @@ fn history_has_all_filters_and_formats() {
 #[test]
 fn history_reads_only_the_needed_days_and_hosts() {
     let (site, names) = with_history();
+    // The store must be older than its runs, or `--since 5d` would cover its whole life.
+    let created = std::time::SystemTime::now() - std::time::Duration::from_secs(80 * 24 * 3600);
+    fs::File::open(site.object("keys/1")).unwrap().set_modified(created).unwrap();
     fs::write(site.object(&names[1]), "damaged").unwrap();
     assert_eq!(persons(&site, "web-0", 4), ["a", "c", "d"]);
     for options in ["web-1", "workers", "--since 5d", "--until 20d", "--last 1"] {
