@@ -335,7 +335,10 @@ fn history_reads_only_the_needed_days_and_hosts() {
     let (site, names) = with_history();
     // The store must be older than its runs, or `--since 5d` would cover its whole life.
     let created = std::time::SystemTime::now() - std::time::Duration::from_secs(80 * 24 * 3600);
-    fs::File::open(site.object("keys/1")).unwrap().set_modified(created).unwrap();
+    fs::File::open(site.object("keys/1"))
+        .unwrap()
+        .set_modified(created)
+        .unwrap();
     fs::write(site.object(&names[1]), "damaged").unwrap();
     assert_eq!(persons(&site, "web-0", 4), ["a", "c", "d"]);
     for options in ["web-1", "workers", "--since 5d", "--until 20d", "--last 1"] {

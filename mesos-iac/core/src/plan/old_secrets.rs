@@ -2,7 +2,6 @@
 //! redact it.
 
 use crate::kinds::{Edit, File};
-use crate::model::hooks::Pruning as _;
 use crate::model::{
     Catalog, Diff, Effect, Entry, FileWrite, Kind as _, Ledger, OwnedResource, ReadSystem, Result, Shown, System,
 };
