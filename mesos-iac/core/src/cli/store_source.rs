@@ -44,7 +44,7 @@ impl StoreSource {
             let name = host.name().clone();
             match (host.pool_limit, enrolled.get(&name)) {
                 (Some(at_most), _) if reader.settings.pools.contains_key(&name) => {
-                    scope.pools.push((name, at_most as usize))
+                    scope.pools.push((name, at_most as usize));
                 }
                 (None, Some(host)) => scope.hosts.push((name, host.key)),
                 _ => scope.unenrolled.push(name),

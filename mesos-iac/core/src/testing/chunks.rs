@@ -9,7 +9,7 @@ use crate::model::{Cluster, Problems, short_role_name};
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ChunkedResult {
-    /// True if two passes over the chunks both have the catalogs and rolling updates of a whole compilation.
+    /// True if two compilations in chunks both have the catalogs and rolling updates of a whole compilation.
     pub equals_whole: bool,
     /// The findings of the lints.
     pub findings: Findings,

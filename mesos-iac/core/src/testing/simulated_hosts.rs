@@ -206,7 +206,7 @@ impl SimulatedFleet {
             }
             SimulatedNews::Failure(reason) => report.progress = Progress::Failed(reason.to_owned()),
             SimulatedNews::Revert(reason) => {
-                (report.progress, report.plan) = (Progress::Reverted(reason.to_owned()), None)
+                (report.progress, report.plan) = (Progress::Reverted(reason.to_owned()), None);
             }
             SimulatedNews::PushBy(author) => {
                 let resources = vec!["file[/simulated]".parse()?];
@@ -219,7 +219,7 @@ impl SimulatedFleet {
             }
             SimulatedNews::Problem(text) => report.problem = Some(text.to_owned()),
             SimulatedNews::UnhealthyRole(role) => {
-                report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))])
+                report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))]);
             }
             SimulatedNews::Age(seconds) => time = time.saturating_add_signed(-seconds),
             SimulatedNews::Farewell => report.is_farewell = true,

@@ -140,7 +140,7 @@ pub(in crate::cli) fn resume(
         "the store has no pause of these hosts; `mesos-iac-agent resume` ends a pause that was set on a host".to_owned()
     } else {
         amend_head(&access.reader, &access.publish_key()?, |head| {
-            head.pauses.retain(|id, _| !ids.contains(id))
+            head.pauses.retain(|id, _| !ids.contains(id));
         })?;
         format!("resumed {} from the next tick", abridge_names(&hosts))
     };

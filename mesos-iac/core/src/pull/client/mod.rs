@@ -17,7 +17,8 @@ mod job;
 mod pushes;
 mod reporting;
 mod state;
-#[cfg(all(test, feature = "controller"))]
+#[cfg(test)]
+#[cfg(feature = "controller")]
 mod tests;
 mod tick;
 mod trust;

@@ -11,7 +11,8 @@ mod index;
 mod keys;
 pub(crate) mod names;
 mod report;
-#[cfg(all(test, feature = "controller"))]
+#[cfg(test)]
+#[cfg(feature = "controller")]
 mod tests;
 
 pub(crate) use {bundle::*, bytes::*, enrollment::*, head::*, index::*, keys::*, report::*};

@@ -94,7 +94,7 @@ impl<F: Frontend> Publisher<'_, F> {
             {
                 Some(reading @ Reading::Value(_)) => drop(values.insert(id, reading)),
                 Some(Reading::Failed(error)) => {
-                    obstacles.add(&id.host, format!("cannot read the value {}: {error}", id.key))
+                    obstacles.add(&id.host, format!("cannot read the value {}: {error}", id.key));
                 }
                 _ => obstacles.add(&id.host, format!("the value {} is known only after apply", id.key)),
             }

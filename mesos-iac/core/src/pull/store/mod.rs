@@ -12,7 +12,8 @@ mod parallel;
 #[cfg(feature = "controller")]
 mod s3;
 mod signature;
-#[cfg(all(test, feature = "controller"))]
+#[cfg(test)]
+#[cfg(feature = "controller")]
 mod tests;
 
 #[cfg(feature = "controller")]

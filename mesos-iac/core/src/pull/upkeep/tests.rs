@@ -102,7 +102,7 @@ fn next_head_wins_once_and_cannot_be_rolled_back() {
         )
     };
     let second = reader.write_head(&first, &publish, |head| {
-        head.pauses.extend([pause(1, 1), pause(2, now() + DAY)])
+        head.pauses.extend([pause(1, 1), pause(2, now() + DAY)]);
     });
     let third = reader.write_head(&second.unwrap(), &publish, |_| {}).unwrap().head;
     assert_eq!(
@@ -261,7 +261,7 @@ fn clean_keeps_all_that_recent_heads_and_scripts_reach() {
             settings
                 .pools
                 .values_mut()
-                .for_each(|pool| pool.join_objects = [agent].into())
+                .for_each(|pool| pool.join_objects = [agent].into());
         })
         .unwrap();
     let host = Enrolled {

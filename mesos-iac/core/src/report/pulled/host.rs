@@ -252,7 +252,7 @@ impl<'h> Assessor<'h> {
             Received::Missing => result.enter(PullState::Silent, "the store has no report".to_owned(), Some(ASK_HOST)),
             Received::Invalid(error) => result.enter(PullState::Silent, error.to_string(), Some(ASK_HOST)),
             Received::Valid(_, report) => {
-                self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now)
+                self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now);
             }
         }
         // The store can withhold a pause, so only the report proves it.

@@ -162,7 +162,7 @@ impl PullStatus {
                 format_time(head.expires)
             )),
             rest @ 1..=EXPIRY_WARNING => {
-                notes.push(format!("head: expires in {}; run `publish --renew`", format_age(rest)))
+                notes.push(format!("head: expires in {}; run `publish --renew`", format_age(rest)));
             }
             _ => {}
         }

@@ -114,7 +114,7 @@ impl Frontend for CommandFrontend<'_> {
         for (host, message) in messages.try_iter() {
             match message {
                 HostMessage::Value { key, reading, .. } => {
-                    drop(planned.entry(host).or_default().values.insert(key, reading))
+                    drop(planned.entry(host).or_default().values.insert(key, reading));
                 }
                 HostMessage::Turn(status) => drop(statuses.insert(host, status.roles)),
                 _ => {}

@@ -43,7 +43,7 @@ fn rotate_publish_key(host: &FakeHost, root: u8) {
 #[test]
 fn changed_or_foreign_head_is_refused() {
     assert_refused("signature", |host| {
-        host.bucket().objects.get_mut(names::HEAD).unwrap().push(b' ')
+        host.bucket().objects.get_mut(names::HEAD).unwrap().push(b' ');
     });
     assert_refused("signature", |host| host.sign(OTHER));
     assert_refused("expected the cluster shop", |host| {

@@ -350,10 +350,10 @@ fn renewal_is_no_conflict_but_another_publisher_is() {
     fleet.rival = |fleet, _| {
         drop(
             amend_head(&fleet.reader, &fleet.publish_key(), |head| {
-                head.release.as_mut().unwrap().roll_call += 1
+                head.release.as_mut().unwrap().roll_call += 1;
             })
             .unwrap(),
-        )
+        );
     };
     assert!(fleet.publish("2").unwrap_err().contains("Conflict"));
 }

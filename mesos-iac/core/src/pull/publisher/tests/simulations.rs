@@ -356,7 +356,7 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
                         author: String::new(),
                         reason: String::new(),
                         until: 0,
-                    })
+                    });
                 }
                 5..=60 => (host.is_off, host.report.pause) = (false, None),
                 61..=66 if end.is_none() => simulation.restart_publisher(),
