@@ -43,6 +43,22 @@ impl UndoIndex {
 }
 
 impl Run<'_, '_> {
+    fn test_connection(&self) -> Result<()> {
+        self.exchange
+            .test_connection()
+            .map_err(|reason| Error::message(format!("cannot confirm the turn over a new connection: {reason}")))
+    }
+
+    /// Fails if a host that pulls has lost its store. It then stays out of service, because the revert restarts its role.
+    /// Over SSH, the test cannot come this early: `after_turn` may be what allows new logins again.
+    pub(super) fn test_store_before_return(&self) -> Result<()> {
+        let may_revert = self.options.confirm.is_some() && matches!(self.preparation, Some(Ok(())));
+        match may_revert && self.exchange.extras().is_pulled {
+            true => self.test_connection(),
+            false => Ok(()),
+        }
+    }
+
     /// Tests whether the controller can open a new connection. If it can, makes the changes so far permanent. Later
     /// changes can still be reverted.
     pub(super) fn confirm_turn(&mut self, catalog: &Catalog) -> Result<()> {
@@ -56,9 +72,7 @@ impl Run<'_, '_> {
         // Otherwise a power failure could lose both versions.
         self.system.sync_commands()?;
         self.system.sync()?;
-        self.exchange
-            .test_connection()
-            .map_err(|reason| Error::message(format!("cannot confirm the turn over a new connection: {reason}")))?;
+        self.test_connection()?;
         let state_error = |error: StateError| Error::message(error.to_string());
         let (mut steps, unreadable) = log.steps().map_err(state_error)?;
         if let Some(reason) = unreadable.first() {

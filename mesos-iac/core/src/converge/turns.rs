@@ -361,6 +361,9 @@ impl<'c> Run<'c, '_> {
             self.check_health(role, true)
                 .map_err(|error| Error::message(format!("the health check did not pass within {timeout}: {error}")))?;
         }
+        if roles.iter().any(|role| !updates[*role].rules.after_turn.is_empty()) {
+            self.test_store_before_return()?;
+        }
         for entry in roles.iter().flat_map(|role| &updates[*role].rules.after_turn) {
             self.apply_and_report_standalone(entry)?;
         }

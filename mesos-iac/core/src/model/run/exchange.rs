@@ -76,6 +76,9 @@ pub(crate) struct RunExtras {
     /// True if a plan also checks the health of the roles that it would not change.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) checks_all_roles: bool,
+    /// True if the host has pulled its catalog.
+    #[serde(skip)]
+    pub(crate) is_pulled: bool,
 }
 
 impl RunExtras {

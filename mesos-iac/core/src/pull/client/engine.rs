@@ -187,6 +187,7 @@ impl<'c> Engine<'c> {
     fn open_exchange(&self, mode: Mode, request: &RunRequest, sender: Sender<Option<HostMessage>>) -> Exchange {
         let mut extras = RunExtras {
             only: request.only.clone(),
+            is_pulled: true,
             ..self.body.extras.clone()
         };
         if mode != Mode::Apply {
