@@ -4,6 +4,7 @@
 //! what has changed. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
 
 mod bundles;
+mod damage;
 mod drafts;
 mod driver;
 mod groups;

@@ -7,7 +7,7 @@ use super::inquiries::Obstacles;
 use super::manifest::{Checkpoint, Fingerprint, Loaded, Manifest, Mark, Record, Target, mark, store_index};
 use super::rollout::{Node, Rollout, is_healthy};
 use super::waves::{assign_places, forecast};
-use super::{Event, Frontend, Publisher, timed};
+use super::{Event, Frontend, Publisher, abridge_names, timed};
 use crate::model::Cluster;
 use crate::pull::format::{Digest, HEAD_LIFETIME, Id, Progress, Release, Report, Row};
 use crate::pull::reader::{CurrentHead, reports::Reporter, scope::member_name};
@@ -44,6 +44,7 @@ impl<F: Frontend> Publisher<'_, F> {
             if !sightings
                 .iter()
                 .any(|sighting| self.needs_new_place(sighting, &last, &release))
+                && self.find_damaged_bundles(&last, &sightings)?.is_empty()
             {
                 return match release.is_complete {
                     true => self.keep_release(&current, &last, &sightings),
@@ -298,14 +299,21 @@ impl<F: Frontend> Publisher<'_, F> {
         let reverted = sightings
             .iter()
             .filter(|(target, report)| matches!(result_of(last, target, report.as_ref()), Some(Progress::Reverted(_))));
-        let reverted: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).collect();
+        let damaged = self.find_damaged_bundles(last, sightings)?;
+        if !damaged.is_empty() {
+            let hosts = abridge_names(&damaged.iter().cloned().collect::<Vec<_>>());
+            self.frontend.notify(Event::Warning {
+                message: format!("objects in the store are missing or damaged, so these get a new bundle: {hosts}"),
+            });
+        }
+        let unusable: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).chain(&damaged).collect();
         let is_stale = |index: &usize| {
             let draft = &definition.drafts[*index];
             draft.key.is_some()
                 && last
                     .records
                     .get(&draft.name)
-                    .is_none_or(|old| old.fingerprint != draft.fingerprint || reverted.contains(&draft.name))
+                    .is_none_or(|old| old.fingerprint != draft.fingerprint || unusable.contains(&draft.name))
         };
         let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
         let mut manifest = Manifest::default();

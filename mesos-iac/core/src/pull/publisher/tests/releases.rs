@@ -16,7 +16,7 @@ use crate::pull::publisher::{
 };
 use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};
-use crate::pull::store::{Address, Store as _, StoreOptions};
+use crate::pull::store::{Address, Store as _, StoreError, StoreOptions};
 use crate::pull::upkeep::{InitRequest, init};
 use crate::state::history::RunOrigin;
 use crate::words::{HostName, Secret, SecretSource, SecretText};
@@ -327,6 +327,40 @@ fn publish_after_a_halt_tries_only_the_failed_host() {
         let summary = fleet.publish("1").unwrap();
         assert_eq!((summary.applied, summary.bundles), (3, bundles));
     }
+}
+
+#[test]
+fn lost_bundles_are_sealed_again() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.request.opens_one_wave = true;
+    fleet.publish("1").unwrap();
+    let (id, rows) = (fleet.hosts[2].0.own.public().row_id(), fleet.release().2);
+    let bundle = rows.iter().find(|row| row.id == id).unwrap().bundle;
+    fleet.hosts[2].1.problem = Some(StoreError::Missing(names::object(bundle)).to_string());
+    fleet.sleep(Duration::ZERO);
+    for row in rows.iter().filter(|row| row.place > 1) {
+        fleet.reader.store.delete(&names::object(row.bundle)).unwrap();
+    }
+    fleet.request.opens_one_wave = false;
+    let summary = fleet.publish("1").unwrap();
+    assert_eq!((summary.bundles, summary.applied, summary.complete), (2, 2, true));
+}
+
+#[test]
+fn reported_agent_is_stored_again_only_if_it_is_damaged() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.publish("1").unwrap();
+    let reader = Rc::clone(&fleet.reader);
+    let bundle = open_bundle(&reader, &fleet.hosts[0].0, fleet.hosts[0].1.bundle.unwrap());
+    let agent = bundle.header.agents[std::env::consts::ARCH].object;
+    let read = || reader.store.get_object(agent, ObjectKind::AGENT);
+    let intact = read().unwrap();
+    fleet.result = Progress::Failed(StoreError::Missing(names::object(agent)).to_string());
+    fleet.publish("2").unwrap();
+    assert_eq!(fleet.publish("2").unwrap().bundles, 0);
+    reader.store.put(&names::object(agent), &vec![0; intact.len()]).unwrap();
+    assert_eq!(fleet.publish("2").unwrap().bundles, 1);
+    assert_eq!(read().unwrap(), intact);
 }
 
 #[test]
