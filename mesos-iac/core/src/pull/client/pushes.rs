@@ -12,8 +12,14 @@ use std::path::Path;
 
 const MAX_RESOURCE_BYTES: usize = 16 << 10;
 
-/// Drops the pushed changes that were reverted or that `plan` agrees with, and returns the others.
-pub(super) fn settle_pushes(state: &Path, plan: &Plan, exempt: &BTreeSet<&ResourceId>) -> Result<Vec<PushRecord>> {
+/// Returns the pushed changes, except those that were reverted or that `plan` agrees with. If the host has the planned
+/// bundle, the log loses these too. Until then, the earlier bundle may still repair, and must not undo them.
+pub(super) fn settle_pushes(
+    state: &Path,
+    plan: &Plan,
+    exempt: &BTreeSet<&ResourceId>,
+    is_installed: bool,
+) -> Result<Vec<PushRecord>> {
     let log = PushLog::of(state);
     let stored = log.read()?;
     let runs = HistoryDirectory::new(state, true).eventful_runs().unwrap_or_default();
@@ -34,7 +40,7 @@ pub(super) fn settle_pushes(state: &Path, plan: &Plan, exempt: &BTreeSet<&Resour
         let is_in_force = !reverted.contains(origin.id.as_str());
         resources.retain(|id| is_in_force && !exempt.contains(id) && planned.get(id) != Some(&&Planned::NoChange));
     }
-    if records != stored {
+    if is_installed && records != stored {
         log.replace(&records)?;
     }
     Ok(records)

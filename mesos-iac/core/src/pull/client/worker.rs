@@ -13,7 +13,7 @@ use crate::plan::{Certainty, Plan, Planned};
 use crate::pull::format::{Digest, ObjectKind, Progress, Push};
 use crate::pull::store::StoreError;
 use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
-use crate::state::pushes::{PULL_USER, PushLog};
+use crate::state::pushes::{PULL_USER, PushLog, PushRecord};
 use crate::state::{Hold, StateError, UndoLog, UnfinishedRoles};
 use crate::system::local::read_all_facts;
 use crate::words::ResourceId;
@@ -174,18 +174,27 @@ impl Worker<'_> {
         }
         self.pushes.detect_unrecorded_push(&self.client.read_ledger()?)?;
         let plan = self.plan()?;
-        let steps = self
-            .catalog
-            .entries
-            .iter()
-            .filter(|entry| entry.resource.behavior().step().is_some());
-        let records = settle_pushes(state, &plan, &steps.map(|entry| &entry.id).collect())?;
+        let records = self.settle_pushes(&plan, attempt.is_none())?;
         let conflict = find_conflict(
             &records,
             &plan,
             attempt.and_then(|attempt| attempt.replaces_push.as_deref()),
         );
         Ok((plan, conflict))
+    }
+
+    fn settle_pushes(&self, plan: &Plan, is_installed: bool) -> Result<Vec<PushRecord>> {
+        let steps = self
+            .catalog
+            .entries
+            .iter()
+            .filter(|entry| entry.resource.behavior().step().is_some());
+        settle_pushes(
+            &self.client.directory.state,
+            plan,
+            &steps.map(|entry| &entry.id).collect(),
+            is_installed,
+        )
     }
 
     /// Returns the differences between host and bundle. Commands for every apply and open drains are none.
@@ -287,12 +296,27 @@ impl Worker<'_> {
         let failure = self.find_failure(outcome, plan.as_ref());
         if failure.is_none() && is_first_run {
             // After an error, the next check drops the records that the bundle agrees with.
-            self.pushes.replace(&[]).ok();
+            self.end_pushes().ok();
+        } else if let Some(plan) = &plan {
+            self.settle_pushes(plan, true).ok();
         }
         Ok((
             failure.map(cut_message).map_or(Progress::Applied, Progress::Failed),
             plan,
         ))
+    }
+
+    /// Drops the pushed changes after a release, except for managed resources that the bundle lacks.
+    fn end_pushes(&self) -> Result<()> {
+        let (mut records, ledger) = (self.pushes.read()?, self.client.read_ledger()?);
+        let declared: BTreeSet<&ResourceId> = self.catalog.entries.iter().map(|entry| &entry.id).collect();
+        for record in &mut records {
+            record
+                .resources
+                .retain(|id| ledger.owned.contains_key(id) && !declared.contains(id));
+        }
+        records.retain(|record| !record.resources.is_empty());
+        Ok(self.pushes.replace(&records)?)
     }
 
     fn confirm(&self, confirm: &Confirm) -> std::result::Result<(), String> {

@@ -4,10 +4,10 @@ use super::fixture::{FakeHost, OWN, body};
 use crate::agent::{Machinery as _, Mode, RunContext, RunOptions, execute_run};
 use crate::converge::Control;
 use crate::model::run::exchange::Exchange;
-use crate::model::{Diff, Redactor, Shown};
+use crate::model::{Catalog, Diff, Redactor, Shown};
 use crate::plan::{Plan, Planned, PlannedResource};
 use crate::pull::client::job::Findings;
-use crate::pull::format::{ObjectKind, Progress, names};
+use crate::pull::format::{BundleBody, ObjectKind, Progress, names};
 use crate::state::pushes::{PULL_USER, PushLog};
 use std::collections::BTreeMap;
 
@@ -28,7 +28,21 @@ fn edit_by_hand(host: &FakeHost) {
     std::fs::write(host.root.path().join("web/motd"), "edited").unwrap();
 }
 
+/// Returns a body with the additional file `/issue`.
+fn body_with_issue(motd: &str, issue: &str) -> BundleBody<Catalog> {
+    let mut entries = body(issue, false).catalog.entries;
+    entries.retain(|entry| !entry.is_anchor());
+    let json = serde_json::to_string(&entries[0]).unwrap().replace("/motd", "/issue");
+    let mut extended = body(motd, false);
+    extended.catalog.entries.push(serde_json::from_str(&json).unwrap());
+    extended
+}
+
 fn push(host: &FakeHost, who: &str, text: &str) {
+    push_catalog(host, who, &body(text, false).catalog);
+}
+
+fn push_catalog(host: &FakeHost, who: &str, catalog: &Catalog) {
     let system = host.system(BTreeMap::new()).unwrap();
     let context = RunContext {
         system: &*system,
@@ -43,15 +57,7 @@ fn push(host: &FakeHost, who: &str, text: &str) {
         who: who.to_owned(),
         ..RunOptions::default()
     };
-    execute_run(
-        context,
-        Mode::Apply,
-        &body(text, false).catalog,
-        &options,
-        Control::new(),
-        &mut |_| {},
-    )
-    .unwrap();
+    execute_run(context, Mode::Apply, catalog, &options, Control::new(), &mut |_| {}).unwrap();
 }
 
 #[test]
@@ -131,6 +137,30 @@ fn release_that_agrees_ends_a_push() {
         (host.report().progress, read(&host).as_str()),
         (Progress::Applied, "two")
     );
+}
+
+#[test]
+fn release_that_agrees_but_is_not_applied_keeps_a_push() {
+    let mut host = applied_host(false);
+    push_catalog(&host, "user@laptop", &body_with_issue("two", "pushed").catalog);
+    host.publish_to(OWN, &body_with_issue("two", "other"));
+    host.tick();
+    assert!(matches!(host.report().progress, Progress::Pushed(_)));
+    host.halt();
+    host.check_drift();
+    assert_eq!(read(&host), "two");
+}
+
+#[test]
+fn push_outlasts_a_release_without_its_resource() {
+    let mut host = applied_host(false);
+    push_catalog(&host, "user@laptop", &body_with_issue("one", "pushed").catalog);
+    host.publish("two");
+    host.tick();
+    assert_eq!(host.report().progress, Progress::Applied);
+    host.publish_to(OWN, &body_with_issue("two", "other"));
+    host.tick();
+    assert!(matches!(host.report().progress, Progress::Pushed(_)));
 }
 
 #[test]
