@@ -8,7 +8,7 @@ use super::state::{Attempt, State};
 use super::trust::Trust;
 use super::{ARGUMENT, Result};
 use crate::model::run::turns::Health;
-use crate::pull::format::{DAY, Enrollment, HostKeys, Pause, PrivateKey, Progress};
+use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, Pause, PrivateKey, Progress};
 use crate::state::history::{HistoryDirectory, RunOrigin};
 use crate::state::pushes::{PULL_USER, PushLog};
 use std::time::Duration;
@@ -168,9 +168,9 @@ impl<'h> Client<'h> {
                     self.fetch_agent(&header, false)?;
                 }
                 if attempt.is_join {
-                    // The bundle may be older than the release, and its login older than the join script.
                     attempt.origin = RunOrigin::new("join", PULL_USER.to_owned());
-                } else {
+                }
+                if !attempt.is_join || self.is_newer_than_join_script(attempt.bundle) {
                     self.state.untested_login = header.login.filter(|login| Some(login) != self.login());
                 }
                 self.state.bundles.adopt(*attempt);
@@ -186,6 +186,12 @@ impl<'h> Client<'h> {
             .into()),
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether a bundle of the pool was published after the join script was written, and so has the newer login.
+    fn is_newer_than_join_script(&self, bundle: Digest) -> bool {
+        let row = self.state.rows.as_ref().and_then(|rows| rows.pool.as_ref());
+        row.is_some_and(|row| row.bundle == bundle) && self.state.trust.version().release > self.settings.floor.release
     }
 
     fn act(&mut self) -> Result<TickEnd> {

@@ -260,6 +260,27 @@ fn cloned_member_joins_with_the_proven_bundle() {
 }
 
 #[test]
+fn member_takes_a_login_that_is_newer_than_its_script() {
+    for is_script_older in [true, false] {
+        let mut host = FakeHost::enrolled();
+        host.settings.pool_key = Some(key(OTHER).expose());
+        (host.row.id, host.row.place) = (key(OTHER).public().row_id(), 0);
+        host.header.login = Some(Login {
+            user: "hosts".to_owned(),
+            password: "right".to_owned(),
+        });
+        host.publish_to(OTHER, &body("one", false));
+        host.amend(|release| release.is_complete = true);
+        if !is_script_older {
+            host.settings.floor = host.head.version;
+        }
+        host.save_settings();
+        assert_eq!(host.tick().len(), 1);
+        assert_eq!(host.client().login().is_some(), is_script_older);
+    }
+}
+
+#[test]
 fn findings_of_a_newer_agent_stay_readable() {
     let json = r#"{"roles":{"app":{"new":1}},"plan":{"new":1},"unchanged":3,"new":1}"#;
     assert_eq!(
