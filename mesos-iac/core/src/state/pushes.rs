@@ -57,8 +57,10 @@ impl PushLog {
 
     /// Keeps pulls out. Returns `None` if the host does not pull.
     pub(crate) fn lock_for_push(&self) -> Result<Option<FileLock>, StateError> {
-        let Ok(mut directory) = File::open(&self.directory) else {
-            return Ok(None);
+        let mut directory = match File::open(&self.directory) {
+            Ok(directory) => directory,
+            Err(_) if !self.directory.exists() => return Ok(None),
+            Err(error) => return Err(io_error("open", &self.directory, &error)),
         };
         let started = Instant::now();
         while started.elapsed() < PUSH_PATIENCE {
