@@ -106,7 +106,7 @@ pub(super) enum Command {
     Enroll(commands::EnrollArguments),
     /// Store the definition as a release, and roll it out in waves
     Publish(commands::PublishArguments),
-    /// Keep hosts that pull from making changes for some time
+    /// Pause changes on hosts that pull
     Pause(commands::PauseArguments),
     /// End the pause of hosts
     Resume(commands::ResumeArguments),

@@ -216,7 +216,7 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
     }
     if !stopped.is_empty() {
         Environment::print_to_stderr(&format!(
-            "warning: not running in the lab: {}; run `lab up`, or select other hosts with `--limit`\n",
+            "warning: not running in the lab: {}; `lab up` starts them\n",
             fold_names(&stopped)
         ));
     }

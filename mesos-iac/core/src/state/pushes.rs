@@ -149,7 +149,7 @@ impl PushLog {
             if resources.is_empty() {
                 return Ok(());
             }
-            let origin = RunOrigin::new("apply", "a user of an earlier release".to_owned());
+            let origin = RunOrigin::new("apply", "a user of an older mesos-iac".to_owned());
             self.append(PushRecord { origin, resources })?;
         }
         self.forget_declarations();

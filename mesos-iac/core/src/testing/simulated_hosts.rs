@@ -35,6 +35,7 @@ pub enum SimulatedNews<'t> {
     Farewell,
 }
 
+#[non_exhaustive]
 pub struct SimulatedHost {
     /// Name of the host or of its pool.
     owner: HostName,
@@ -82,6 +83,7 @@ impl SimulatedHost {
     }
 }
 
+#[non_exhaustive]
 pub struct SimulatedFleet {
     reader: Reader,
     pub hosts: Vec<SimulatedHost>,

@@ -23,6 +23,7 @@ const MAX_MEMBERS: u32 = 100_000;
 /// ```
 #[derive(Clone)]
 #[must_use = "a pool has no effect until it is passed to `Cluster::new(…).pool(…)`"]
+#[non_exhaustive]
 pub struct Pool(pub(in crate::model) Hosts);
 
 /// Declares a pool. Its name must differ from those of all hosts.

@@ -4,7 +4,7 @@ use super::job::{Job, Task};
 use super::state::{Attempt, State};
 use crate::pull::format::{Progress, Release};
 
-/// Number of runs or reboots that may come to nothing before a bundle counts as failed.
+/// Number of runs or reboots that may end without a result before a bundle counts as failed.
 pub(super) const MAX_STARTS: u32 = 10;
 
 /// The result of reading the head.

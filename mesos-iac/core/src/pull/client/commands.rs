@@ -283,7 +283,7 @@ fn print_status(client: &Client<'_>, is_json: bool, output: &mut dyn Write) -> R
             .state
             .bundles
             .checked
-            .map(|(time, _)| format!("checked for drift: {} min ago", minutes(time))),
+            .map(|(time, _)| format!("checked for drift: {} min ago", time.abs_diff(now) / 60)),
     );
     if let Some(Pause { author, reason, until }) = client.current_pause() {
         lines.push(format!(

@@ -95,7 +95,7 @@ impl PullDirectory {
 
     pub(super) fn lock(&self) -> Result<FileLock> {
         let lock = self.try_lock(Duration::from_secs(60))?;
-        Ok(lock.ok_or("another pull is in progress; try again when it has finished")?)
+        Ok(lock.ok_or_else(|| format!("another pull is in progress; {}", super::LOCKED_HINT))?)
     }
 }
 

@@ -67,7 +67,12 @@ impl Client<'_> {
             machine: self.host.machine_id()?,
         };
         let ledger = Store::look(&self.directory.state, &identity, &self.takeover());
-        Ok(ledger.map_err(|error| format!("{error}; {}", error.hint()))?)
+        Ok(ledger.map_err(|error| match error {
+            crate::state::StateError::Foreign(_) if self.keys.pool.is_some() => {
+                format!("{error}; only a fresh machine can join a pool")
+            }
+            _ => format!("{error}; {}", error.hint()),
+        })?)
     }
 
     /// Returns a function that reads the head over new connections, until that succeeds or `within` has passed.

@@ -235,7 +235,11 @@ pub(super) fn leave(host: &dyn Host, directory: &PullDirectory, force: bool) -> 
     let runs = PushLog::of(&directory.state).lock_for_pull()?;
     // A revert needs the agent of its run.
     if runs.is_none() || UndoLog::of(&directory.state).armed()?.is_some() {
-        return Err("cannot leave: a run is in progress or awaits confirmation; try again when it has finished".into());
+        return Err(format!(
+            "cannot leave: a run is in progress or awaits confirmation; {}",
+            super::LOCKED_HINT
+        )
+        .into());
     }
     // A template or a clone has no key of its own, and must not report.
     if let Ok(mut client) = Client::open(host, directory)

@@ -30,3 +30,6 @@ pub(crate) use commands::{ARGUMENT, is_short_command, run};
 
 /// Every error ends as the text of a report or of a message.
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+/// End of the messages about a locked host. `enroll` derives its exit code from it.
+pub(crate) const LOCKED_HINT: &str = "try again when it has finished";

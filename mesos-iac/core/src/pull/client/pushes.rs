@@ -14,7 +14,7 @@ const MAX_RESOURCE_BYTES: usize = 16 << 10;
 
 /// Returns the pushed changes, except those that were reverted or that `plan` agrees with. If the host has the planned
 /// bundle, the log loses these too. Until then, the earlier bundle may still repair, and must not undo them.
-pub(super) fn settle_pushes(
+pub(super) fn drop_resolved_pushes(
     state: &Path,
     plan: &Plan,
     exempt: &BTreeSet<&ResourceId>,

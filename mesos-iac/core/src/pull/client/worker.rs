@@ -3,7 +3,7 @@
 use super::Result;
 use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
-use super::pushes::{find_conflict, settle_pushes};
+use super::pushes::{drop_resolved_pushes, find_conflict};
 use super::state::Attempt;
 use super::tick::Client;
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
@@ -174,7 +174,7 @@ impl Worker<'_> {
         }
         self.pushes.detect_unrecorded_push(&self.client.read_ledger()?)?;
         let plan = self.plan()?;
-        let records = self.settle_pushes(&plan, attempt.is_none())?;
+        let records = self.drop_resolved_pushes(&plan, attempt.is_none())?;
         let conflict = find_conflict(
             &records,
             &plan,
@@ -183,13 +183,13 @@ impl Worker<'_> {
         Ok((plan, conflict))
     }
 
-    fn settle_pushes(&self, plan: &Plan, is_installed: bool) -> Result<Vec<PushRecord>> {
+    fn drop_resolved_pushes(&self, plan: &Plan, is_installed: bool) -> Result<Vec<PushRecord>> {
         let steps = self
             .catalog
             .entries
             .iter()
             .filter(|entry| entry.resource.behavior().step().is_some());
-        settle_pushes(
+        drop_resolved_pushes(
             &self.client.directory.state,
             plan,
             &steps.map(|entry| &entry.id).collect(),
@@ -197,7 +197,7 @@ impl Worker<'_> {
         )
     }
 
-    /// Returns the differences between host and bundle. Commands for every apply and open drains are none.
+    /// Returns the differences between host and bundle. Ignores open drains and commands for every apply.
     fn plan(&self) -> Result<Plan> {
         let system = self.engine.system()?;
         let rules = self.engine.body.extras.turns.iter().flat_map(|updates| &updates.drains);
@@ -298,7 +298,7 @@ impl Worker<'_> {
             // After an error, the next check drops the records that the bundle agrees with.
             self.end_pushes().ok();
         } else if let Some(plan) = &plan {
-            self.settle_pushes(plan, true).ok();
+            self.drop_resolved_pushes(plan, true).ok();
         }
         Ok((
             failure.map(cut_message).map_or(Progress::Applied, Progress::Failed),

@@ -338,10 +338,9 @@ impl<F: Frontend> Publisher<'_, F> {
                     let parts = compare(old.map(|old| &old.fingerprint), &fingerprint);
                     let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
                     let describe = |(id, sign): (&Mark, &char)| {
-                        Some(format!(
-                            "{sign} {}",
-                            tables.names.get(id).or(last.tables.names.get(id))?
-                        ))
+                        let name = tables.names.get(id).or(last.tables.names.get(id))?;
+                        // Every bundle has the parts that are not resources, so only their changes matter.
+                        (old.is_some() || name.ends_with(']')).then(|| format!("{sign} {name}"))
                     };
                     tables
                         .changes

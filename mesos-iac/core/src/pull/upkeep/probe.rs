@@ -102,7 +102,7 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
         true => Ok(()),
         false => Err(SiteError::usage(
             format!("invalid rights of the hosts' login: it {}", probe.faults.join(", ")),
-            "let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3",
+            "check its name and secret; let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3",
         )),
     }
 }

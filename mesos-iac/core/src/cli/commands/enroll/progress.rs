@@ -27,7 +27,7 @@ impl Failure {
 
     /// Converts the message of an agent, which contains its own hint. The agent has only one exit code for errors.
     pub(super) fn of_agent(message: String) -> Self {
-        let is_locked = message.contains("try again when it has finished");
+        let is_locked = message.contains(crate::pull::client::LOCKED_HINT);
         Self {
             grade: if is_locked { Grade::Locked } else { Grade::Failed },
             message,

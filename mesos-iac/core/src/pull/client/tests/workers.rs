@@ -104,7 +104,7 @@ fn push_stays_until_it_is_replaced() {
     // A run with the user of pulls records nothing, like an agent of an earlier release.
     for (who, author) in [
         ("user@laptop", "user@laptop"),
-        (PULL_USER, "a user of an earlier release"),
+        (PULL_USER, "a user of an older mesos-iac"),
     ] {
         let mut host = applied_host(false);
         push(&host, who, "pushed");
