@@ -1,5 +1,6 @@
 //! Compares the time for 10,000 hosts with the time for 1,000 hosts, under a limit of 2 GB of memory:
 //! `cargo bench --bench growth`. Each case runs in a process of its own, which is this program again.
+//! With `-- review`, it only compares `diff` with `check`.
 #![expect(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -143,6 +144,7 @@ fn measure() {
 fn main() -> ExitCode {
     match std::env::args().nth(1).as_deref() {
         None | Some("--bench") => measure(),
+        Some("review") => measure_diff(tempfile::tempdir().unwrap().path()),
         // With the expression, `insta` would start `rustfmt` for each snapshot that it writes.
         Some("snapshots") => insta::with_settings!({ omit_expression => true }, {
             mesos_iac::assert_cluster_snapshot!("growth", cluster());

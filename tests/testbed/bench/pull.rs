@@ -118,7 +118,7 @@ impl Run {
     }
 
     fn storing_seconds(&self) -> f64 {
-        self.number("/cpu_seconds/compare") + self.number("/cpu_seconds/seal_and_store")
+        self.number("/cpu/compare") + self.number("/cpu/store")
     }
 
     fn number(&self, pointer: &str) -> f64 {
@@ -169,14 +169,14 @@ impl Budgets {
         )
         .unwrap();
 
-        let first = run(&format!("{PUBLISH} --no-wait"), 3);
+        let first = fleet.follow(|| run(&format!("{PUBLISH} --no-wait"), 3)).unwrap();
         let rest = fleet.follow(|| run(PUBLISH, 0)).unwrap();
         let (again, status) = (run(PUBLISH, 0), run("status --from store --detailed-exitcode", 0));
         let (hosts, storing) = (f64::from(size), first.storing_seconds());
         self.compare(
             "seal, sign, store: seconds / one compilation",
             storing,
-            first.number("/cpu_seconds/compile") / COMPILATIONS,
+            first.number("/cpu/compile") / COMPILATIONS,
             0.5,
         );
         self.compare(
