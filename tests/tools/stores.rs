@@ -38,6 +38,59 @@ fn fails(lab: &Lab, line: &str, status: i32, messages: &[&str]) {
     assert!(messages.iter().all(|message| error.contains(message)), "{error}");
 }
 
+/// Checks the login of the hosts, alone and together with the root key.
+fn assert_host_login_is_limited(lab: &Lab, server: &Seaweed) {
+    let (report, listing) = (
+        "fleet/shop/reports/now/one",
+        "fleet?list-type=2&prefix=shop%2Freports%2F",
+    );
+    for (login, method, path, status) in [
+        (HOST_LOGIN, "GET", "fleet/shop/head", 200),
+        (HOST_LOGIN, "PUT", report, 200),
+        (HOST_LOGIN, "PUT", "fleet/shop/head", 403),
+        (HOST_LOGIN, "PUT", "fleet/shop/objects/one", 403),
+        (HOST_LOGIN, "GET", report, 403),
+        (HOST_LOGIN, "GET", listing, 403),
+        // A wrong signature would give 403 too.
+        (OPERATOR_LOGIN, "GET", report, 200),
+        (OPERATOR_LOGIN, "GET", listing, 200),
+    ] {
+        assert_eq!(
+            server.request(login, method, path, ""),
+            status,
+            "{login} {method} {path}"
+        );
+    }
+    let site = lab.read(".machines/history.pull/site.json");
+    fails(lab, "rotate root --login env:HOST", 4, &["cannot write keys/2", "403"]);
+    assert_eq!(server.request(OPERATOR_LOGIN, "GET", "fleet/shop/keys/2", ""), 404);
+    assert_eq!(lab.read(".machines/history.pull/site.json"), site);
+}
+
+/// Puts a working login where the tools of AWS look for one.
+fn assert_aws_settings_are_ignored(server: &Seaweed) {
+    let (lab, endpoint) = (Lab::of_cluster("history"), server.endpoint());
+    let (key, secret) = OPERATOR_LOGIN.split_once(':').unwrap();
+    let profile = format!("[default]\naws_access_key_id = {key}\naws_secret_access_key = {secret}\n");
+    std::fs::create_dir(lab.path(".aws")).unwrap();
+    for file in [".aws/credentials", ".aws/config"] {
+        std::fs::write(lab.path(file), &profile).unwrap();
+    }
+    for (option, status, message) in [("", 1, "missing `--login`"), ("--login env:WRONG", 4, "403")] {
+        let line = format!("store init {ADDRESS} --endpoint {endpoint} --host-login env:HOST {option}");
+        let output = lab.run_with(&line.split_whitespace().collect::<Vec<_>>(), |command| {
+            command.env("HOME", lab.path("")).envs([
+                ("AWS_ACCESS_KEY_ID", key),
+                ("AWS_SECRET_ACCESS_KEY", secret),
+                ("HOST", HOST_LOGIN),
+                ("WRONG", "host:canary"),
+            ]);
+        });
+        let error = output.expect(status).stderr;
+        assert!(error.contains(message), "{error}");
+    }
+}
+
 #[test]
 #[ignore = "installs SeaweedFS"]
 fn s3_store_is_probed_rotated_and_awaited() {
@@ -72,6 +125,8 @@ fn s3_store_is_probed_rotated_and_awaited() {
     fails(&lab, "clean", 1, &["unfinished"]);
     store(&lab, &format!("{init} {LOGINS}")).expect(0);
     fails(&lab, &format!("{init} {LOGINS} --machines other"), 1, &["not empty"]);
+    assert_host_login_is_limited(&lab, &server);
+    assert_aws_settings_are_ignored(&server);
 
     fails(
         &lab,

@@ -1,5 +1,6 @@
 //! The command `store` with a directory. `tests/tools/stores.rs` has S3 and kills.
 
+use super::simulation::Simulation;
 use crate::support::Lab;
 use serde_json::Value;
 use std::fs;
@@ -169,4 +170,34 @@ fn policy_lets_hosts_write_only_reports() {
         policy["Statement"][1]["Resource"].to_string(),
         r#"["arn:aws:s3:::fleet/shop/reports/*"]"#
     );
+}
+
+/// All hosts share one login, so only the secret name of a report keeps other hosts from overwriting it.
+#[test]
+fn hosts_can_read_no_report_id_and_no_host_key() {
+    let mut site = Simulation::published();
+    site.fleet.join("workers", &["one"]).unwrap();
+    site.publish("--set simulated.release=2 --waves 100%").expect(0);
+    site.run("pause web-1,workers --for 1h --reason disk-swap").expect(0);
+    let mut hidden = Vec::new();
+    for host in &site.fleet.hosts {
+        hidden.push(host.report_name().rsplit('/').next().unwrap().to_owned());
+    }
+    for line in site.lab.read(".machines/simulated.pull/hosts").lines().skip(1) {
+        let (signing, sealing) = line.rsplit(' ').next().unwrap().split_at(64);
+        hidden.extend([signing.to_owned(), sealing.to_owned()]);
+    }
+    assert_eq!(hidden.len(), 8 + 2 * 7);
+
+    let mut objects = site.objects();
+    objects.retain(|path, _| !path.starts_with(site.object("reports")));
+    let bytes: Vec<u8> = objects.into_values().flatten().collect();
+    let text = String::from_utf8_lossy(&bytes);
+    // The search is valid only while head, index and shards are plain JSON.
+    for field in [r#""pauses":"#, r#""shards":"#, r#""rows":"#] {
+        assert!(text.contains(field), "missing {field}");
+    }
+    for digits in hidden {
+        assert!(!text.contains(&digits), "hosts can read {digits}");
+    }
 }
