@@ -43,6 +43,9 @@ impl Declares for App {
             .before_turn(command(["record", "down"]).only_if(["true"]))
             .after_turn(command(["record", "up"]).only_if(["true"]))
             .timeout(Duration::from_secs(5));
+        if variable("CASE") == "leader" {
+            return Ok(Some(update.leader_last(probe(["test", "-e", "/run/leader"])?)));
+        }
         Ok(Some(update))
     }
 
@@ -80,6 +83,10 @@ impl Declares for Base {
             let token = cx.observe(content_of("/etc/token").named("token").secret().early())?;
             cx.expose(Token(token));
         }
+        if variable("CASE") == "late-value" && cx.name().as_str() == "node-01" {
+            let token = cx.observe(content_of("/etc/extra").named("token").early())?;
+            cx.expose(Token(token));
+        }
         Ok(())
     }
 
@@ -98,6 +105,18 @@ impl Declares for Base {
                 let lock = std::fs::read_to_string("packages.lock").unwrap_or_default();
                 let package = Mirror::new("site", variable("HOME") + "/packages", &lock)?.package(cx, "pulled")?;
                 cx.add(package);
+            }
+            "extra" | "late-value" => {
+                cx.add(file("/etc/extra").content(variable("CASE")));
+            }
+            "drain" if cx.name().as_str() == "node-02" => {
+                let backend = |state| file("/etc/backend").content(state);
+                cx.add(backend("ready"));
+                for app in cx.hosts_with::<App>() {
+                    if app.name().as_str() == "node-01" {
+                        cx.during_update_of::<App>(&app, backend("drained"))?;
+                    }
+                }
             }
             "leak" => {
                 let leak = command(["sh", "-c", "echo $((6 * 7))-leaks $(cat /etc/password) >&2; exit 1"]);

@@ -11,8 +11,10 @@ use std::process::Command;
 pub(super) const TESTS: &[Test] = tests![
     release_upgrades_the_agent,
     fake_agent_that_fails_its_trial_is_not_used,
-    fake_agent_that_crashes_later_is_replaced,
+    fake_agent_that_crashes_or_hangs_is_replaced,
 ];
+
+const DROP_INS: &str = "/run/systemd/system/mesos-iac-pull.service.d";
 
 /// Returns a script that succeeds if the timer starts the agent with this name in the shared directory.
 fn uses(name: &str) -> String {
@@ -83,17 +85,25 @@ fn fake_agent_that_fails_its_trial_is_not_used(site: &mut Site<'_>) {
     }
 }
 
-fn fake_agent_that_crashes_later_is_replaced(site: &mut Site<'_>) {
+fn fake_agent_that_crashes_or_hangs_is_replaced(site: &mut Site<'_>) {
     select_fake_agent(site, "unstable");
     site.roll_out("");
     assert_all_use(site, "unstable");
-    for host in site.nodes {
-        site.bed
-            .run_on(host, "touch /run/crash-tick /run/crash-work /run/crash-rescue");
-    }
+    let (crashing, hanging) = (site.nodes[0], site.nodes[1]);
+    site.bed
+        .run_on(crashing, "touch /run/crash-tick /run/crash-work /run/crash-rescue");
+    // The drop-in must not hide the loss of the unit's own limit.
+    let hang = format!(
+        "grep -q '^WatchdogSec=[1-9]' /etc/systemd/system/mesos-iac-pull.service && mkdir -p {DROP_INS} &&
+        printf '[Service]\\nWatchdogSec=3\\nLimitCORE=0\\n' >{DROP_INS}/short.conf && systemctl daemon-reload &&
+        touch /run/hang-tick /run/hang-rescue"
+    );
+    site.bed.run_on(hanging, &hang);
     for host in site.nodes {
         site.await_success(host, &uses("agent"));
     }
+    site.bed
+        .run_on(hanging, &format!("rm -r {DROP_INS} && systemctl daemon-reload"));
     site.await_state(site.nodes, "failed");
     select_agent(site, builds::agent(), "repaired");
     site.roll_out("");

@@ -11,6 +11,7 @@ use std::fs;
 pub(super) const TESTS: &[Test] = tests![
     large_text_is_stored_once,
     value_of_another_host_is_fixed_by_publish,
+    orphan_stays_until_an_operator_prunes,
     package_of_a_mirror_comes_from_the_store,
     secret_is_in_no_object_journal_or_output,
 ];
@@ -63,6 +64,18 @@ fn value_of_another_host_is_fixed_by_publish(site: &mut Site<'_>) {
     site.publish("", 0);
     site.assert_file(&["node-02"], "/etc/text", &second);
     assert_eq!(find_copies(site, "node-02", &second), "/etc/text\n");
+}
+
+fn orphan_stays_until_an_operator_prunes(site: &mut Site<'_>) {
+    for case in ["extra", ""] {
+        site.set("CASE", case);
+        site.publish("", 0);
+    }
+    site.bed.run_on("node-01", "rm /etc/password && mesos-iac-agent pull");
+    site.assert_file(site.nodes, "/etc/password", PASSWORD);
+    site.assert_file(site.nodes, "/etc/extra", "extra");
+    site.run("apply --prune", 0);
+    site.bed.run_on("node-01", "test ! -e /etc/extra");
 }
 
 fn package_of_a_mirror_comes_from_the_store(site: &mut Site<'_>) {

@@ -11,6 +11,8 @@ pub(super) const TESTS: &[Test] = tests![
     push_stays_until_it_is_replaced,
     agreeing_release_ends_a_push,
     pauses_stop_repairs_and_releases,
+    leader_drain_and_late_value_are_refused,
+    pull_of_a_balancer_keeps_an_open_drain,
     quorum_needs_the_printed_command,
 ];
 
@@ -130,6 +132,45 @@ fn pauses_stop_repairs_and_releases(site: &mut Site<'_>) {
         site.assert_rolled_out(site.nodes);
     }
     site.enroll(&[HOST], "");
+}
+
+fn leader_drain_and_late_value_are_refused(site: &mut Site<'_>) {
+    let (head, published) = (read_head(site), site.state.definition.clone());
+    site.raise(&[HOST]);
+    for (case, reason) in [
+        ("leader", "because its leader goes last"),
+        ("drain", "because node-02 drains it"),
+        ("late-value", "is known only after apply"),
+    ] {
+        site.set("CASE", case);
+        let ran = site.publish("", 1);
+        ran.assert_output_contains(reason);
+        ran.assert_output_contains("`apply --limit node-01`");
+        assert!(read_head(site) == head, "{case}: the head has changed");
+    }
+    site.state.definition = published;
+    site.assert_rolled_out(&[]);
+}
+
+fn pull_of_a_balancer_keeps_an_open_drain(site: &mut Site<'_>) {
+    let (balancer, apply) = ("node-02", format!("apply --limit={HOST}"));
+    site.set("CASE", "drain");
+    site.publish("", 0);
+    let published = site.state.definition.clone();
+    site.set_release(&[HOST], "broken");
+    site.run(&apply, 4);
+    site.assert_file(&[balancer], "/etc/backend", "drained");
+
+    // The repaired password shows that the pull has applied the bundle.
+    site.bed.run_on(balancer, "rm /etc/password && mesos-iac-agent pull");
+    site.assert_file(&[balancer], "/etc/password", PASSWORD);
+    site.assert_file(&[balancer], "/etc/backend", "drained");
+
+    site.state.definition = published;
+    site.run(&apply, 0);
+    site.assert_file(&[balancer], "/etc/backend", "ready");
+    site.set("CASE", "");
+    site.publish("", 0);
 }
 
 fn quorum_needs_the_printed_command(site: &mut Site<'_>) {
