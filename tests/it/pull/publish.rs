@@ -187,3 +187,10 @@ fn read_key_cannot_publish() {
     site.fleet.sign_head_with_read_key().unwrap();
     assert_has(&site.status("").expect(4).stderr, &["signature does not match"]);
 }
+
+#[test]
+fn check_needs_no_usable_directory_of_machines() {
+    let site = Simulation::enrolled();
+    std::fs::write(site.lab.path("file"), "").unwrap();
+    site.run("check --machines file").expect(0);
+}

@@ -41,7 +41,11 @@ impl Session<'_> {
         machines: &Path,
         is_selected: impl Fn(&HostName) -> bool,
     ) -> Result<Problems, CliError> {
-        let enrolled = Site::new(machines, self.cluster.name()).hosts()?;
+        let site = Site::new(machines, self.cluster.name());
+        if !site.directory.is_dir() {
+            return Ok(Problems::new());
+        }
+        let enrolled = site.hosts()?;
         Ok(self
             .compiled
             .find_harm_to_clients(|host| is_selected(host) && enrolled.contains_key(host)))
