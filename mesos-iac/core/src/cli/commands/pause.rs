@@ -8,7 +8,7 @@ use crate::cli::selection::matching_hosts_and_pools;
 use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments};
 use crate::model::Cluster;
-use crate::pull::format::{DAY, Head, Id, ObjectKind, Pause};
+use crate::pull::format::{Head, Id, ObjectKind, Pause};
 use crate::pull::publisher::{abridge_names, amend_head};
 use crate::report::history::format_time;
 use crate::words::{HostName, HumanDuration};
@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// Size limit of all pauses, which leaves room in the head for a release and its halt.
 const MAX_PAUSE_BYTES: usize = ObjectKind::HEAD.max_bytes - (16 << 10);
@@ -25,7 +24,7 @@ const MAX_PAUSE_BYTES: usize = ObjectKind::HEAD.max_bytes - (16 << 10);
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct PauseArguments {
     /// Length of the pause, such as `4h`; at most `7d`
-    #[arg(long = "for", value_name = "TIME", value_parser = parse_length)]
+    #[arg(long = "for", value_name = "TIME", value_parser = Pause::parse_length)]
     length: HumanDuration,
     /// Reason for the pause, which `status` shows and the store can read
     #[arg(long, value_name = "TEXT")]
@@ -42,15 +41,6 @@ pub(in crate::cli) struct ResumeArguments {
     hosts: String,
     #[command(flatten)]
     store: StoreArguments,
-}
-
-fn parse_length(text: &str) -> Result<HumanDuration, String> {
-    match text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
-        Some(days) => Ok(HumanDuration(Duration::from_secs(u64::from(days) * DAY))),
-        None => text
-            .parse()
-            .map_err(|_| "expected a whole number and a unit (s, m, h or d), such as `4h`".to_owned()),
-    }
 }
 
 impl ResumeArguments {

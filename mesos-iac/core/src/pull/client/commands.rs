@@ -9,7 +9,7 @@ use super::{Result, units, watchdog, worker};
 use crate::agent::Machinery;
 use crate::model::short_role_name;
 use crate::pull::format::{DAY, ObjectKind, Pause, Progress};
-use crate::words::{HumanDuration, visible};
+use crate::words::visible;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -207,10 +207,7 @@ fn parse_pause(options: &BTreeMap<&str, &str>, now: u64) -> Result<Pause> {
     let (Some(&length), Some(&reason)) = (options.get("--for"), options.get("--reason")) else {
         return Err("missing end or reason of the pause: expected `--for 4h --reason 'disk swap'`".into());
     };
-    let length = match length.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
-        Some(days) => HumanDuration(Duration::from_secs(u64::from(days) * DAY)),
-        None => length.parse::<HumanDuration>().map_err(|error| error.to_string())?,
-    };
+    let length = Pause::parse_length(length).map_err(|expected| format!("invalid `--for` {length:?}: {expected}"))?;
     let user = ["SUDO_USER", "DOAS_USER"]
         .into_iter()
         .find_map(|name| std::env::var(name).ok());

@@ -123,6 +123,15 @@ pub(crate) struct Pause {
 impl Pause {
     const MAX_REASON_BYTES: usize = 200;
 
+    pub(crate) fn parse_length(text: &str) -> Result<HumanDuration, String> {
+        match text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
+            Some(days) => Ok(HumanDuration(std::time::Duration::from_secs(u64::from(days) * DAY))),
+            None => text
+                .parse()
+                .map_err(|_| "expected a whole number and a unit (s, m, h or d), such as `4h`".to_owned()),
+        }
+    }
+
     pub(crate) fn new(author: String, reason: String, length: HumanDuration, now: u64) -> Result<Self, String> {
         if !(1..=7 * DAY).contains(&length.0.as_secs()) {
             return Err(format!("invalid length of a pause {length}: expected 1s to 7d"));
