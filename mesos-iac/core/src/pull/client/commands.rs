@@ -8,7 +8,7 @@ use super::tick::{Client, TickEnd};
 use super::{Result, units, watchdog, worker};
 use crate::agent::Machinery;
 use crate::model::short_role_name;
-use crate::pull::format::{DAY, ObjectKind, Pause, Progress};
+use crate::pull::format::{ObjectKind, Pause, Progress};
 use crate::words::visible;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
