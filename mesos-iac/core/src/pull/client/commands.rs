@@ -334,7 +334,10 @@ mod tests {
     #[test]
     fn pause_needs_a_reason_and_a_near_end() {
         let end = |words: &[&str]| Some(parse_pause(&parse_options("pause", words).ok()?, 5).ok()?.until);
-        assert_eq!(end(&["--for=7d", "--reason", "a=b"]), Some(5 + 7 * DAY));
+        assert_eq!(
+            end(&["--for=7d", "--reason", "a=b"]),
+            Some(5 + 7 * crate::pull::format::DAY)
+        );
         assert_eq!(end(&["--for", "8d", "--reason", "swap"]), None);
         assert_eq!(end(&["--for", "1h"]), None);
         assert_eq!(end(&["--for", "1h", "--reason", "swap", "--force"]), None);
