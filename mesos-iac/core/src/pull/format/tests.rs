@@ -1,5 +1,4 @@
 //! Gives the readers damaged, forged and oversized objects.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use super::*;
 use crate::state::history::RunOrigin;

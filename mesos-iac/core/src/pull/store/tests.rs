@@ -1,5 +1,4 @@
 //! Tests directories, and both HTTP clients against a fake server. `tests/tools/stores.rs` uses a real one.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use super::*;
 use std::fs;
