@@ -11,7 +11,8 @@ const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 /// early, because uploading the agent also runs short sleeps.
 fn wait_for_sleep(bed: &Bed, host: &str, seconds: u32) {
     let find_sleep = format!("pgrep --full --exact 'sleep {seconds}'");
-    eventually("the slow step", Duration::from_secs(20), || {
+    // The time includes the first upload of the agent, while all other groups start too.
+    eventually("the slow step", Duration::from_secs(90), || {
         bed.succeeds_on(host, &find_sleep)
     });
 }
