@@ -9,7 +9,7 @@ use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report
 use crate::pull::reader::reports::{Received, Reporter, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
-use crate::pull::store::StoreError;
+use crate::pull::store::{StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -219,20 +219,21 @@ impl<F: Frontend> Publisher<'_, F> {
         note_pauses(&latest.head, &stored.manifest, rollout);
         stored.current = latest;
         let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
-        let reporters: Vec<_> = hosts
-            .iter()
-            .map(|host| Reporter {
+        let (reader, keys, nodes) = (self.reader, &self.read_keys, &rollout.nodes);
+        let read = |host: &usize| -> Result<_, StoreError> {
+            let reporter = Reporter {
                 key: targets[*host].key,
                 pool: targets[*host].pool.as_ref(),
-            })
-            .collect();
-        let reports = timed(&mut self.summary.cpu.reports, || {
-            self.reader.reports(&self.read_keys, &reporters, valid_report)
-        })?;
-        for (host, report) in hosts.into_iter().zip(reports) {
+            };
+            let changed = reader.changed_report(keys, reporter, nodes[*host].report_digest)?;
+            Ok(changed.map(|(digest, report)| (digest, Box::new(condense(report)))))
+        };
+        let reports = timed(&mut self.summary.cpu.reports, || in_parallel(&hosts, read))?;
+        for (host, changed) in hosts.into_iter().zip(reports) {
             let node = &mut rollout.nodes[host];
-            if let Some(report) = report {
-                node.receive(report);
+            if let Some((digest, report)) = changed {
+                node.report_digest = Some(digest);
+                node.receive(*report);
             }
             node.has_left = targets[host].pool.is_some() && node.report.as_ref().is_some_and(has_left);
         }

@@ -28,6 +28,8 @@ pub(super) struct Node {
     pub(super) class: Mark,
     pub(super) is_suspect: bool,
     pub(super) report: Option<Report>,
+    /// Digest of the object from which the latest poll has taken a report.
+    pub(super) report_digest: Option<Digest>,
     /// True if the head pauses the host.
     pub(super) has_pause: bool,
     pub(super) has_left: bool,
@@ -52,6 +54,7 @@ impl Node {
             class: 0,
             is_suspect: false,
             report: None,
+            report_digest: None,
             has_pause: false,
             has_left: false,
             is_counted: false,

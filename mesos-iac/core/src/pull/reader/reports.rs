@@ -2,9 +2,9 @@
 
 use super::Reader;
 use crate::pull::format::{
-    FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names,
+    Digest, FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names,
 };
-use crate::pull::store::{Store as _, StoreError, in_parallel};
+use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::words::HostName;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,15 +64,11 @@ impl Reader {
         kind: ObjectKind,
         senders: &[Sender],
     ) -> Result<Received<T>, StoreError> {
-        let read = || -> Result<_, StoreError> {
-            let opened = keys.open(kind, &self.store.get(name, kind)?)?;
-            let mut verified = Err(kind.error("its sender is unknown"));
-            for sender in senders {
-                verified = verified.or_else(|_| sender.verify(kind, &opened, &self.site.cluster));
-            }
-            Ok(verified?)
-        };
-        match read() {
+        match self
+            .store
+            .get(name, kind)
+            .and_then(|sealed| Ok(self.open_signed(keys, kind, &sealed, senders)?))
+        {
             Ok((key, content)) => Ok(Received::Valid(key, content)),
             Err(StoreError::Missing(_)) => Ok(Received::Missing),
             Err(StoreError::Invalid(error)) => Ok(Received::Invalid(error)),
@@ -80,17 +76,58 @@ impl Reader {
         }
     }
 
-    pub(crate) fn report(&self, keys: &ReadKeys, host: Reporter<'_>) -> Result<Received<Report>, StoreError> {
-        let id = host.key.report_id();
-        match host.pool {
-            Some(pool) => self.member_report(keys, pool, id),
-            None => self.receive(
-                keys,
-                &names::report(None, id),
-                ObjectKind::REPORT,
-                &[Sender::Host(host.key)],
-            ),
+    fn open_signed<T: DeserializeOwned>(
+        &self,
+        keys: &ReadKeys,
+        kind: ObjectKind,
+        sealed: &[u8],
+        senders: &[Sender],
+    ) -> Result<(PublicKey, T), FormatError> {
+        let opened = keys.open(kind, sealed)?;
+        let mut verified = Err(kind.error("its sender is unknown"));
+        for sender in senders {
+            verified = verified.or_else(|_| sender.verify(kind, &opened, &self.site.cluster));
         }
+        verified
+    }
+
+    /// Returns the name of a host's report, and who must have signed it.
+    fn locate_report(&self, host: Reporter<'_>) -> (String, Option<Sender>) {
+        let id = host.key.report_id();
+        let sender = match host.pool {
+            Some(pool) => self.member_sender(pool, id),
+            None => Some(Sender::Host(host.key)),
+        };
+        (names::report(host.pool, id), sender)
+    }
+
+    fn member_sender(&self, pool: &HostName, report_id: Id) -> Option<Sender> {
+        let pool = self.settings.pools.get(pool)?.key;
+        Some(Sender::Member { pool, report_id })
+    }
+
+    pub(crate) fn report(&self, keys: &ReadKeys, host: Reporter<'_>) -> Result<Received<Report>, StoreError> {
+        let (name, sender) = self.locate_report(host);
+        self.receive(keys, &name, ObjectKind::REPORT, sender.as_slice())
+    }
+
+    /// Returns a valid report with the digest of its object, unless that digest is `known`. Opening a report takes far
+    /// more processor time than reading it.
+    pub(crate) fn changed_report(
+        &self,
+        keys: &ReadKeys,
+        host: Reporter<'_>,
+        known: Option<Digest>,
+    ) -> Result<Option<(Digest, Report)>, StoreError> {
+        let (name, sender) = self.locate_report(host);
+        let sealed = if_intact(self.store.get(&name, ObjectKind::REPORT))?;
+        Ok(sealed.and_then(|sealed| {
+            let digest = Some(Digest::of(&sealed)).filter(|digest| known != Some(*digest))?;
+            let (_, report) = self
+                .open_signed(keys, ObjectKind::REPORT, &sealed, sender.as_slice())
+                .ok()?;
+            Some((digest, report))
+        }))
     }
 
     /// Reads many reports, in the order of `hosts`. `condense` can drop the plans, which would fill the memory.
@@ -104,15 +141,11 @@ impl Reader {
     }
 
     fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
-        let sender = self.settings.pools.get(pool).map(|pool| Sender::Member {
-            pool: pool.key,
-            report_id,
-        });
         self.receive(
             keys,
             &names::report(Some(pool), report_id),
             ObjectKind::REPORT,
-            sender.as_slice(),
+            self.member_sender(pool, report_id).as_slice(),
         )
     }
 

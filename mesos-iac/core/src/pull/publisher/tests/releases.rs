@@ -14,7 +14,10 @@ use crate::pull::format::{
 use crate::pull::publisher::{
     Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name,
 };
-use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
+use crate::pull::reader::{
+    CONTENTS, Reader,
+    reports::{ReadKeys, Reporter},
+};
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};
 use crate::pull::store::{Address, Store as _, StoreError, StoreOptions};
 use crate::pull::upkeep::{InitRequest, init};
@@ -138,6 +141,14 @@ impl FakeFleet {
             .unwrap()
     }
 
+    fn read_keys(&self) -> ReadKeys {
+        let found = self.reader.site.find_key(KeyRole::Read, self.reader.keys().read);
+        ReadKeys {
+            current: found.unwrap().unwrap(),
+            earlier: Vec::new(),
+        }
+    }
+
     fn publish(&mut self, text: &str) -> Result<Summary, String> {
         let app = |limit| App {
             text: text.into(),
@@ -148,18 +159,10 @@ impl FakeFleet {
             .pool(crate::pools::pool("workers").at_most(2).role(app(None)));
         self.events.clear();
         let reader = Rc::clone(&self.reader);
-        let read_keys = ReadKeys {
-            current: reader
-                .site
-                .find_key(KeyRole::Read, reader.keys().read)
-                .unwrap()
-                .unwrap(),
-            earlier: Vec::new(),
-        };
         let mut publisher = Publisher {
             reader: &reader,
             publish_key: self.publish_key(),
-            read_keys,
+            read_keys: self.read_keys(),
             host_login: None,
             request: self.request.clone(),
             frontend: self,
@@ -462,6 +465,33 @@ fn members_get_rows_up_to_the_limit_of_their_pool() {
     fleet.sleep(Duration::ZERO);
     let summary = fleet.publish("1").unwrap();
     assert_eq!((summary.bundles, summary.applied, fleet.release().2.len()), (0, 2, 6));
+}
+
+#[test]
+fn poll_returns_only_a_new_report_of_the_host() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.publish("1").unwrap();
+    let (reader, keys) = (Rc::clone(&fleet.reader), fleet.read_keys());
+    let [key, other] = [0, 1].map(|host| fleet.hosts[host].0.own.public());
+    let poll = |known| {
+        reader
+            .changed_report(&keys, Reporter { key, pool: None }, known)
+            .unwrap()
+    };
+    let known = Some(poll(None).unwrap().0);
+    assert_eq!(poll(known), None);
+    fleet.hosts[0].1.number = 7;
+    fleet.sleep(Duration::ZERO);
+    assert_eq!(poll(known).unwrap().1.number, 7);
+    let foreign = reader
+        .store
+        .get(&names::report(None, other.report_id()), ObjectKind::REPORT)
+        .unwrap();
+    reader
+        .store
+        .put(&names::report(None, key.report_id()), &foreign)
+        .unwrap();
+    assert_eq!(poll(known), None);
 }
 
 #[test]
