@@ -4,19 +4,21 @@ use super::drafts::Definition;
 use super::inquiries::Obstacles;
 use super::manifest::{Manifest, Root, store_index};
 use super::rollout::{Node, Rollout, Status, Step};
-use super::{Event, Frontend, Publisher, timed};
+use super::{Event, Frontend, Publisher, abridge_names, timed};
 use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report};
 use crate::pull::reader::reports::{Received, Reporter, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Number of times that a write of the head is repeated because another command was faster.
 const MAX_CONFLICTS: usize = 20;
 const NOTICE_INTERVAL: Duration = Duration::from_secs(30);
+/// Number of different problems that follow one notice.
+const MAX_WARNINGS: usize = 3;
 const MAX_MESSAGE_CHARACTERS: usize = 500;
 /// Limit for the ID of a push, which a host chooses and which enters the index.
 const MAX_ID_CHARACTERS: usize = 100;
@@ -167,7 +169,7 @@ impl<F: Frontend> Publisher<'_, F> {
         });
         let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4)
             .clamp(Duration::from_millis(100), Duration::from_secs(15));
-        let mut next_notice = NOTICE_INTERVAL;
+        let (mut next_notice, mut warned) = (NOTICE_INTERVAL, BTreeSet::new());
         loop {
             match rollout.step() {
                 Step::Wait(reason, hosts) => {
@@ -177,6 +179,7 @@ impl<F: Frontend> Publisher<'_, F> {
                             reason,
                             hosts: rollout.names(&hosts),
                         });
+                        self.warn_of_problems(&rollout, &hosts, &mut warned);
                     }
                     self.frontend.sleep(interval);
                     // Requests do not advance the clock, so an outage of the store is no silence of a host.
@@ -208,6 +211,23 @@ impl<F: Frontend> Publisher<'_, F> {
                 Step::Halt(reason) => return Ok(self.conclude(stored, &rollout, Some(reason))?),
                 Step::Complete => return Ok(self.conclude(stored, &rollout, None)?),
             }
+        }
+    }
+
+    /// Shows the problem of each awaited host once. A problem may pass, so only the timeout makes it a failure.
+    fn warn_of_problems(&mut self, rollout: &Rollout, hosts: &[usize], warned: &mut BTreeSet<usize>) {
+        let mut problems = BTreeMap::<&String, Vec<usize>>::new();
+        for &host in hosts.iter().filter(|host| !warned.contains(host)) {
+            let node = &rollout.nodes[host];
+            if let Some(problem) = node.problem().filter(|_| rollout.answers(node)) {
+                problems.entry(problem).or_default().push(host);
+            }
+        }
+        for (problem, hosts) in problems.into_iter().take(MAX_WARNINGS) {
+            self.frontend.notify(Event::Warning {
+                message: format!("{}: {problem}", abridge_names(&rollout.names(&hosts))),
+            });
+            warned.extend(hosts);
         }
     }
 

@@ -88,6 +88,10 @@ impl Node {
         self.report.as_ref().map(|report| &report.progress)
     }
 
+    pub(super) fn problem(&self) -> Option<&String> {
+        self.report.as_ref()?.problem.as_ref()
+    }
+
     pub(super) fn is_running(&self) -> bool {
         matches!(self.progress(), Some(Progress::Running))
     }
@@ -296,8 +300,8 @@ impl Rollout {
             }
             _ => return None,
         };
-        let problem = node.report.as_ref().and_then(|report| report.problem.as_ref());
-        Some(reason + &problem.map(|problem| format!(" ({problem})")).unwrap_or_default())
+        let problem = node.problem().map(|problem| format!(" ({problem})"));
+        Some(reason + &problem.unwrap_or_default())
     }
 
     pub(super) fn select(&self, is_selected: impl Fn(&Node) -> bool) -> Vec<usize> {

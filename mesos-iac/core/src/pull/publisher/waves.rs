@@ -123,7 +123,7 @@ impl<'r> Census<'r> {
     fn rank(&self, node: &Node, group: usize) -> Rank {
         let status = self.rollout.status(node);
         // A host that cannot read its row yet still shows the result of an earlier try.
-        let has_problem = node.report.as_ref().is_some_and(|report| report.problem.is_some());
+        let has_problem = node.problem().is_some();
         let may_start = status == Status::Working || has_problem && matches!(status, Status::Failed | Status::Pushed);
         match self.role(node, group) {
             _ if may_start || node.is_running() || !self.rollout.answers(node) => Rank::Away,

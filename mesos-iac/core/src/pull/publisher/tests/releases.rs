@@ -333,6 +333,20 @@ fn publish_after_a_halt_tries_only_the_failed_host() {
 }
 
 #[test]
+fn problem_of_an_awaited_host_is_shown_once() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.result = Progress::Running;
+    fleet.request.rules.wave_timeout = Some("2m".parse().unwrap());
+    for host in &mut fleet.hosts {
+        host.1.problem = Some("the disk is full".into());
+    }
+    assert!(fleet.publish("1").unwrap().halted.is_some());
+    fleet.events.retain(|event| matches!(event, Event::Warning { .. }));
+    let message = "web-0: the disk is full".to_owned();
+    assert_eq!(fleet.events, [Event::Warning { message }]);
+}
+
+#[test]
 fn lost_bundles_are_sealed_again() {
     let mut fleet = FakeFleet::new(None);
     fleet.request.opens_one_wave = true;
