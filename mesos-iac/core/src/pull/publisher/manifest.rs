@@ -105,12 +105,29 @@ pub(super) struct Fingerprint {
     pub(super) controlled: BTreeMap<String, Mark>,
 }
 
+impl Fingerprint {
+    pub(super) fn mark(&self) -> Mark {
+        let marks = self.parts.iter().flat_map(|part| <[Mark; 2]>::from(*part));
+        mark(Digest::of(&marks.flat_map(Mark::to_be_bytes).collect::<Vec<u8>>()))
+    }
+}
+
+/// The bundle that a host or pool had before the current rollout, and before the unfinished ones that led to it.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct FormerBundle {
+    pub(super) bundle: StoredBundle,
+    pub(super) fingerprint: Mark,
+    /// Time from which no head names the bundle.
+    pub(super) replaced: u64,
+}
+
 /// The bundle of a host or pool.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) id: Id,
     pub(super) bundle: StoredBundle,
     pub(super) proven: Option<StoredBundle>,
+    pub(super) former: Option<FormerBundle>,
     pub(super) fingerprint: Fingerprint,
     pub(super) change: Mark,
 }
@@ -176,8 +193,13 @@ impl Manifest {
             .records
             .values()
             .flat_map(|record| record.proven.into_iter().chain([record.bundle]));
-        let used: BTreeSet<Mark> = bundles
-            .map(|bundle| bundle.objects)
+        let listed: BTreeSet<Mark> = bundles.map(|bundle| bundle.objects).collect();
+        let former = self
+            .records
+            .values()
+            .filter_map(|record| Some(record.former?.bundle.objects));
+        let used: BTreeSet<Mark> = former
+            .chain(listed.iter().copied())
             .chain(self.records.values().map(|record| record.change))
             .collect();
         self.tables.objects.retain(|key, _| used.contains(key));
@@ -190,7 +212,8 @@ impl Manifest {
             behind: BTreeSet::new(),
         };
         let parts = root.records.iter().chain(&root.targets).chain([&root.tables]);
-        let mut objects: Vec<Digest> = self.tables.objects.values().flatten().chain(parts).copied().collect();
+        let sets = listed.iter().filter_map(|set| self.tables.objects.get(set));
+        let mut objects: Vec<Digest> = sets.flatten().chain(parts).copied().collect();
         objects.sort_unstable();
         objects.dedup();
         let mut contents = Vec::new();

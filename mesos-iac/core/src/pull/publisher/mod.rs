@@ -1,7 +1,7 @@
 //! Turns a definition into a release, and rolls it out in waves.
 //!
-//! `drafts` digests the definition, `release` compares it with the `manifest` of the last release, and `bundles` seals
-//! what has changed. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
+//! `drafts` digests the definition, `release` and `records` compare it with the `manifest` of the last release, and
+//! `bundles` seals what has changed. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
 
 mod bundles;
 mod damage;
@@ -10,6 +10,7 @@ mod driver;
 mod groups;
 mod inquiries;
 mod manifest;
+mod records;
 mod release;
 mod rollout;
 #[cfg(test)]

@@ -1,13 +1,12 @@
 //! Compares the definition with the last release and the reports, and makes the next release if one is needed.
 
-use super::bundles::Attachments;
 use super::drafts::Definition;
 use super::driver::{Stored, amend_head, condense, note_pauses, valid_report};
 use super::inquiries::Obstacles;
-use super::manifest::{Checkpoint, Fingerprint, Loaded, Manifest, Mark, Record, Target, mark, store_index};
+use super::manifest::{Checkpoint, Loaded, Manifest, Mark, Target, mark, store_index};
 use super::rollout::{Node, Rollout, is_healthy};
 use super::waves::{assign_places, forecast};
-use super::{Event, Frontend, Publisher, abridge_names, timed};
+use super::{Event, Frontend, Publisher, timed};
 use crate::model::Cluster;
 use crate::pull::format::{Digest, HEAD_LIFETIME, Id, Progress, Release, Report, Row};
 use crate::pull::reader::{CurrentHead, reports::Reporter, scope::member_name};
@@ -18,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_FORECAST_WAVES: usize = 50;
 
 /// A host or member, and its latest report.
-type Sighting = (Target, Option<Report>);
+pub(super) type Sighting = (Target, Option<Report>);
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Publishes the definition, or continues its rollout. The result is in `summary`.
@@ -287,98 +286,6 @@ impl<F: Frontend> Publisher<'_, F> {
         )
     }
 
-    /// Seals the bundles that have changed, and keeps the others. Moves the fingerprints out of the definition.
-    fn make_records(
-        &mut self,
-        definition: &mut Definition<'_>,
-        current: &CurrentHead,
-        last: &Manifest,
-        sightings: &[Sighting],
-    ) -> Result<(Manifest, Attachments), F::Error> {
-        // A host never runs a reverted bundle again, so another try needs another seal.
-        let reverted = sightings
-            .iter()
-            .filter(|(target, report)| matches!(result_of(last, target, report.as_ref()), Some(Progress::Reverted(_))));
-        let damaged = self.find_damaged_bundles(last, sightings)?;
-        if !damaged.is_empty() {
-            let hosts = abridge_names(&damaged.iter().cloned().collect::<Vec<_>>());
-            self.frontend.notify(Event::Warning {
-                message: format!("objects in the store are missing or damaged, so these get a new bundle: {hosts}"),
-            });
-        }
-        let unusable: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).chain(&damaged).collect();
-        let is_stale = |index: &usize| {
-            let draft = &definition.drafts[*index];
-            draft.key.is_some()
-                && last
-                    .records
-                    .get(&draft.name)
-                    .is_none_or(|old| old.fingerprint != draft.fingerprint || unusable.contains(&draft.name))
-        };
-        let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
-        let mut manifest = Manifest::default();
-        let tables = &mut manifest.tables;
-        tables.names = std::mem::take(&mut definition.names);
-        tables.changes.clone_from(&last.tables.changes);
-        tables.objects.clone_from(&last.tables.objects);
-        let (sealed, attachments) = self.seal_bundles(definition, &stale, tables)?;
-        let was_complete = current.head.release.as_ref().is_some_and(|release| release.is_complete);
-        for (index, draft) in definition.drafts.iter_mut().enumerate() {
-            let Some(id) = draft.key.map(|key| key.row_id()) else {
-                continue;
-            };
-            let old = last.records.get(&draft.name).filter(|old| old.id == id);
-            let Some(bundle) = sealed.get(&index).copied().or(old.map(|old| old.bundle)) else {
-                continue;
-            };
-            let fingerprint = std::mem::take(&mut draft.fingerprint);
-            let change = match old {
-                Some(old) if old.fingerprint == fingerprint => old.change,
-                _ => {
-                    let parts = compare(old.map(|old| &old.fingerprint), &fingerprint);
-                    let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
-                    let describe = |(id, sign): (&Mark, &char)| {
-                        let name = tables.names.get(id).or(last.tables.names.get(id))?;
-                        // Every bundle has the parts that are not resources, so only their changes matter.
-                        (old.is_some() || name.ends_with(']')).then(|| format!("{sign} {name}"))
-                    };
-                    tables
-                        .changes
-                        .entry(change)
-                        .or_insert_with(|| parts.iter().filter_map(describe).collect());
-                    change
-                }
-            };
-            let proven = old
-                .filter(|_| draft.pool_limit.is_some())
-                .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
-            if draft.pool_limit.is_some() {
-                manifest.rows.insert(
-                    id,
-                    Row {
-                        id,
-                        bundle: bundle.digest,
-                        place: 0,
-                        is_watched: false,
-                        proven: proven.map(|proven| proven.digest),
-                        replaces_push: None,
-                    },
-                );
-            }
-            manifest.records.insert(
-                draft.name.clone(),
-                Record {
-                    id,
-                    bundle,
-                    proven,
-                    fingerprint,
-                    change,
-                },
-            );
-        }
-        Ok((manifest, attachments))
-    }
-
     /// Adds the targets and their rows, in which a place is 0 or 1 for now. Returns their reports.
     fn make_rows(
         &self,
@@ -406,6 +313,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 (1..=release.open).contains(&row.place) || old.is_some_and(|old| old.is_suspect)
             });
             target.is_suspect = was_started && !is_settled || last.failed.contains(&id);
+            let has_bundle = result_of(manifest, &target, report) == Some(&Progress::Applied);
             target.class = match old {
                 Some(old) if old_row.is_some_and(|row| row.bundle == bundle) => old.class,
                 _ => {
@@ -419,10 +327,11 @@ impl<F: Frontend> Publisher<'_, F> {
                         record.change,
                         system,
                         missed,
+                        // A host that keeps its former bundle has tried nothing, so it stands for no other.
+                        has_bundle,
                     ))?))
                 }
             };
-            let has_bundle = result_of(manifest, &target, report) == Some(&Progress::Applied);
             let permitted = old_row.and_then(|row| row.replaces_push.as_ref());
             let replaces_push = push_id(report)
                 .filter(|_| self.request.replaces_pushes)
@@ -492,7 +401,7 @@ impl<F: Frontend> Publisher<'_, F> {
 }
 
 /// Returns what has become of the bundle that `manifest` has for a host.
-fn result_of<'r>(manifest: &Manifest, target: &Target, report: Option<&'r Report>) -> Option<&'r Progress> {
+pub(super) fn result_of<'r>(manifest: &Manifest, target: &Target, report: Option<&'r Report>) -> Option<&'r Progress> {
     let bundle = manifest.records.get(target.owner())?.bundle.digest;
     report
         .filter(|report| report.bundle == Some(bundle))
@@ -504,18 +413,6 @@ fn push_id(report: Option<&Report>) -> Option<&String> {
         Progress::Pushed(push) => Some(&push.id),
         _ => None,
     }
-}
-
-/// Returns the added, changed and removed parts.
-fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char> {
-    let mut old: BTreeMap<Mark, Mark> = old.into_iter().flat_map(|old| &old.parts).copied().collect();
-    let changed = new.parts.iter().filter_map(|(id, content)| match old.remove(id) {
-        Some(earlier) => (earlier != *content).then_some((*id, '~')),
-        None => Some((*id, '+')),
-    });
-    let mut parts: BTreeMap<Mark, char> = changed.collect();
-    parts.extend(old.into_keys().map(|id| (id, '-')));
-    parts
 }
 
 /// Returns a node for each target in their order, followed by the peers that are not enrolled.

@@ -181,6 +181,25 @@ impl FakeFleet {
         (release, index, rows)
     }
 
+    fn join(&mut self, members: u8) {
+        let pool = self
+            .reader
+            .site
+            .find_key(KeyRole::Pool, self.reader.settings.pools[&name("workers")].key)
+            .unwrap();
+        for seed in 10..10 + members {
+            self.hosts.push((
+                HostKeys {
+                    own: PrivateKey::from_seed(Bytes([seed; 32])),
+                    pool: pool.clone(),
+                },
+                Report::default(),
+                String::new(),
+            ));
+        }
+        self.sleep(Duration::ZERO);
+    }
+
     fn has_used_ssh(&self) -> bool {
         self.events.iter().any(|event| matches!(event, Event::Planning { .. }))
     }
@@ -333,6 +352,37 @@ fn publish_after_a_halt_tries_only_the_failed_host() {
 }
 
 #[test]
+fn going_back_changes_only_the_hosts_that_had_started() {
+    for result in [Progress::Failed("full".into()), Progress::Reverted("cut off".into())] {
+        let (mut fleet, good) = (FakeFleet::new(None), "x".repeat(40_000));
+        fleet.publish(&good).unwrap();
+        fleet.join(2);
+        fleet.publish(&good).unwrap();
+        let others = |fleet: &FakeFleet| -> Vec<_> { fleet.hosts[1..].iter().map(|host| host.1.bundle).collect() };
+        let before = others(&fleet);
+        fleet.result = result;
+        for broken in ["2", "3"] {
+            assert!(fleet.publish(broken).unwrap().halted.is_some());
+        }
+        fleet.result = Progress::Applied;
+        let summary = fleet.publish(&good).unwrap();
+        assert_eq!((summary.bundles, summary.changed, summary.applied), (1, 1, 1));
+        assert_eq!(others(&fleet), before);
+        assert_eq!(fleet.publish(&good).unwrap().release, summary.release);
+    }
+}
+
+#[test]
+fn going_back_with_a_new_secret_changes_all_hosts() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.publish("1").unwrap();
+    fleet.result = Progress::Failed("full".into());
+    fleet.publish("2").unwrap();
+    (fleet.result, fleet.secrets) = (Progress::Applied, token("two"));
+    assert_eq!(fleet.publish("1").unwrap().applied, 3);
+}
+
+#[test]
 fn problem_of_an_awaited_host_is_shown_once() {
     let mut fleet = FakeFleet::new(None);
     fleet.result = Progress::Running;
@@ -461,22 +511,7 @@ fn unenrolled_peer_counts_against_the_limit() {
 fn members_get_rows_up_to_the_limit_of_their_pool() {
     let mut fleet = FakeFleet::new(None);
     fleet.publish("1").unwrap();
-    let pool = fleet
-        .reader
-        .site
-        .find_key(KeyRole::Pool, fleet.reader.settings.pools[&name("workers")].key)
-        .unwrap();
-    for seed in 10..13 {
-        fleet.hosts.push((
-            HostKeys {
-                own: PrivateKey::from_seed(Bytes([seed; 32])),
-                pool: pool.clone(),
-            },
-            Report::default(),
-            String::new(),
-        ));
-    }
-    fleet.sleep(Duration::ZERO);
+    fleet.join(3);
     let summary = fleet.publish("1").unwrap();
     assert_eq!((summary.bundles, summary.applied, fleet.release().2.len()), (0, 2, 6));
 }

@@ -1,0 +1,170 @@
+//! Gives each host and pool its bundle for a new release: the last one, an earlier one, or a newly sealed one.
+
+use super::bundles::Attachments;
+use super::drafts::Definition;
+use super::manifest::{Fingerprint, FormerBundle, Manifest, Mark, Record, StoredBundle, mark};
+use super::release::{Sighting, result_of};
+use super::{Event, Frontend, Publisher, abridge_names};
+use crate::pull::format::{Digest, Progress, Row};
+use crate::pull::now;
+use crate::pull::reader::CurrentHead;
+use crate::pull::store::RETENTION;
+use crate::words::HostName;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl<F: Frontend> Publisher<'_, F> {
+    /// Seals the bundles that have changed, and keeps the others. Moves the fingerprints out of the definition.
+    pub(super) fn make_records(
+        &mut self,
+        definition: &mut Definition<'_>,
+        current: &CurrentHead,
+        last: &Manifest,
+        sightings: &[Sighting],
+    ) -> Result<(Manifest, Attachments), F::Error> {
+        let was_complete = current.head.release.as_ref().is_some_and(|release| release.is_complete);
+        let mut bundles = self.keep_bundles(definition, last, sightings, was_complete)?;
+        let is_stale = |index: &usize| definition.drafts[*index].key.is_some() && !bundles.contains_key(index);
+        let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
+        let mut manifest = Manifest::default();
+        let tables = &mut manifest.tables;
+        tables.names = std::mem::take(&mut definition.names);
+        tables.changes.clone_from(&last.tables.changes);
+        tables.objects.clone_from(&last.tables.objects);
+        let (sealed, attachments) = self.seal_bundles(definition, &stale, tables)?;
+        bundles.extend(sealed);
+        for (index, draft) in definition.drafts.iter_mut().enumerate() {
+            let Some(id) = draft.key.map(|key| key.row_id()) else {
+                continue;
+            };
+            let old = last.records.get(&draft.name).filter(|old| old.id == id);
+            let Some(&bundle) = bundles.get(&index) else {
+                continue;
+            };
+            let fingerprint = std::mem::take(&mut draft.fingerprint);
+            let change = match old {
+                Some(old) if old.fingerprint == fingerprint => old.change,
+                _ => {
+                    let parts = compare(old.map(|old| &old.fingerprint), &fingerprint);
+                    let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
+                    let describe = |(id, sign): (&Mark, &char)| {
+                        let name = tables.names.get(id).or(last.tables.names.get(id))?;
+                        // Every bundle has the parts that are not resources, so only their changes matter.
+                        (old.is_some() || name.ends_with(']')).then(|| format!("{sign} {name}"))
+                    };
+                    tables
+                        .changes
+                        .entry(change)
+                        .or_insert_with(|| parts.iter().filter_map(describe).collect());
+                    change
+                }
+            };
+            let proven = old
+                .filter(|_| draft.pool_limit.is_some())
+                .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
+            if draft.pool_limit.is_some() {
+                manifest.rows.insert(
+                    id,
+                    Row {
+                        id,
+                        bundle: bundle.digest,
+                        place: 0,
+                        is_watched: false,
+                        proven: proven.map(|proven| proven.digest),
+                        replaces_push: None,
+                    },
+                );
+            }
+            manifest.records.insert(
+                draft.name.clone(),
+                Record {
+                    id,
+                    bundle,
+                    proven,
+                    former: old.and_then(|old| former_bundle(old, bundle, was_complete)),
+                    fingerprint,
+                    change,
+                },
+            );
+        }
+        Ok((manifest, attachments))
+    }
+
+    /// Returns the stored bundles that fit the definition, by the index of their draft.
+    fn keep_bundles(
+        &mut self,
+        definition: &Definition<'_>,
+        last: &Manifest,
+        sightings: &[Sighting],
+        was_complete: bool,
+    ) -> Result<BTreeMap<usize, StoredBundle>, F::Error> {
+        // A host never runs a reverted bundle again, so another try needs another seal.
+        let reverted = sightings
+            .iter()
+            .filter(|(target, report)| matches!(result_of(last, target, report.as_ref()), Some(Progress::Reverted(_))));
+        let damaged = self.find_damaged_bundles(last, sightings)?;
+        if !damaged.is_empty() {
+            let hosts = abridge_names(&damaged.iter().cloned().collect::<Vec<_>>());
+            self.frontend.notify(Event::Warning {
+                message: format!("objects in the store are missing or damaged, so these get a new bundle: {hosts}"),
+            });
+        }
+        let unusable: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).chain(&damaged).collect();
+        // After a complete release, a late host may leave its former bundle at any moment.
+        let reusable = match was_complete || !damaged.is_empty() {
+            true => BTreeMap::new(),
+            false => find_reusable_bundles(last, sightings),
+        };
+        let kept = definition.drafts.iter().enumerate().filter_map(|(index, draft)| {
+            let old = last.records.get(&draft.name)?;
+            if old.fingerprint == draft.fingerprint {
+                return (!unusable.contains(&draft.name)).then_some((index, old.bundle));
+            }
+            let former = reusable.get(&draft.name)?;
+            (former.fingerprint == draft.fingerprint.mark()).then_some((index, former.bundle))
+        });
+        Ok(kept.collect())
+    }
+}
+
+/// Returns the former bundles that a host still runs. Going back to one of them leaves that host out of the rollout.
+fn find_reusable_bundles<'s>(last: &Manifest, sightings: &'s [Sighting]) -> BTreeMap<&'s HostName, FormerBundle> {
+    let (mut found, mut reverted) = (BTreeMap::new(), BTreeSet::new());
+    // `store clean` keeps the objects of a replaced head only for some days.
+    let oldest = now().saturating_sub(RETENTION / 2);
+    for (target, report) in sightings {
+        let former = last.records.get(target.owner()).and_then(|record| record.former);
+        if let Some((former, report)) = former.zip(report.as_ref())
+            && report.bundle == Some(former.bundle.digest)
+        {
+            match report.progress {
+                Progress::Applied if former.replaced > oldest => found.extend([(target.owner(), former)]),
+                Progress::Reverted(_) => reverted.extend([target.owner()]),
+                _ => {}
+            }
+        }
+    }
+    found.retain(|owner, _| !reverted.contains(owner));
+    found
+}
+
+/// Returns the former bundle of the record that follows `old` with the bundle `new`.
+fn former_bundle(old: &Record, new: StoredBundle, was_complete: bool) -> Option<FormerBundle> {
+    let former = old.former.filter(|_| !was_complete).unwrap_or_else(|| FormerBundle {
+        bundle: old.bundle,
+        fingerprint: old.fingerprint.mark(),
+        replaced: now(),
+    });
+    (former.bundle.digest != new.digest).then_some(former)
+}
+
+/// Returns the added, changed and removed parts.
+fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char> {
+    let mut old: BTreeMap<Mark, Mark> = old.into_iter().flat_map(|old| &old.parts).copied().collect();
+    let changed = new.parts.iter().filter_map(|(id, content)| match old.remove(id) {
+        Some(earlier) => (earlier != *content).then_some((*id, '~')),
+        None => Some((*id, '+')),
+    });
+    let mut parts: BTreeMap<Mark, char> = changed.collect();
+    parts.extend(old.into_keys().map(|id| (id, '-')));
+    parts
+}
