@@ -1,5 +1,6 @@
 //! Publishes real objects for many Mesos agents, whose reports are simulated, and compares the costs with their
-//! budgets: `cargo bench --bench pull [-- [--s3] SIZE…]`. The store is a directory, or `SeaweedFS` with `--s3`.
+//! budgets: `cargo bench --bench pull [-- [--s3] SIZE…]`. The store is a directory in `$TMPDIR`, or `SeaweedFS` with
+//! `--s3`.
 //!
 //! Each command runs in a process of its own, which is this program again. All times are processor times.
 #![expect(
@@ -16,12 +17,13 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::testing::simulated_hosts::SimulatedFleet;
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use seaweed::{ADDRESS, HOST_LOGIN, OPERATOR_LOGIN, Seaweed};
 use serde_json::Value;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::{Child, Command, ExitCode, Stdio};
 
 const SIZE_VARIABLE: &str = "SIMULATED_AGENTS";
 /// Simulated hosts run no agent, and the budgets leave out its fixed cost.
@@ -86,8 +88,8 @@ struct Run {
 }
 
 impl Run {
-    fn execute(directory: &Path, size: u32, line: &str, status: i32) -> Self {
-        let output = Command::new(std::env::current_exe().unwrap())
+    fn start(directory: &Path, size: u32, line: &str) -> Child {
+        Command::new(std::env::current_exe().unwrap())
             .args(line.split(' ').chain(["--format", "json"]))
             .current_dir(directory)
             .env_clear()
@@ -99,15 +101,35 @@ impl Run {
                 ("OPERATOR", OPERATOR_LOGIN),
                 ("HOST", HOST_LOGIN),
             ])
-            .output()
-            .unwrap();
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap()
+    }
+
+    /// Stops the publisher while the hosts tick. Real hosts answer within a tick at any size, but simulated ones share
+    /// one machine. The publisher would poll for as long as the simulation takes.
+    fn finish_with(fleet: &SimulatedFleet, child: Child, directory: &Path, status: i32) -> Self {
+        let process = pidfd_open(Pid::from_child(&child), PidfdFlags::empty()).unwrap();
+        let hold = |is_held| {
+            // The publisher ends after its last head.
+            pidfd_send_signal(&process, if is_held { Signal::STOP } else { Signal::CONT }).ok();
+        };
+        fleet
+            .follow_and_hold(|| Self::finish(child, directory, status), hold)
+            .unwrap()
+    }
+
+    fn finish(child: Child, directory: &Path, status: i32) -> Self {
+        let output = child.wait_with_output().unwrap();
         let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         let mut lines = stdout
             .lines()
             .rev()
             .filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let summary = lines.find(|line| line["traffic"].is_object()).unwrap_or_default();
-        assert_eq!(output.status.code(), Some(status), "{line}: {stderr}{summary}");
+        assert_eq!(output.status.code(), Some(status), "{stderr}{summary}");
         let [seconds, megabytes]: [f64; 2] =
             serde_json::from_slice(&fs::read(directory.join("usage.json")).unwrap()).unwrap();
         Self {
@@ -145,9 +167,10 @@ impl Budgets {
     }
 
     /// Returns the commands whose time must grow linearly.
-    fn measure(&mut self, size: u32, uses_s3: bool) -> [(&'static str, Run); 3] {
-        let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let run = |line: &str, status| Run::execute(directory.path(), size, line, status);
+    fn measure(&mut self, size: u32, uses_s3: bool) -> [(&'static str, Run); 4] {
+        let directory = tempfile::tempdir().unwrap();
+        let start = |line: &str| Run::start(directory.path(), size, line);
+        let run = |line: &str, status| Run::finish(start(line), directory.path(), status);
         let server = uses_s3.then(|| Seaweed::start(None));
         let address = server.as_ref().map(|server| {
             format!(
@@ -169,8 +192,8 @@ impl Budgets {
         )
         .unwrap();
 
-        let first = fleet.follow(|| run(&format!("{PUBLISH} --no-wait"), 3)).unwrap();
-        let rest = fleet.follow(|| run(PUBLISH, 0)).unwrap();
+        let first = Run::finish_with(&fleet, start(&format!("{PUBLISH} --no-wait")), directory.path(), 3);
+        let rest = Run::finish_with(&fleet, start(PUBLISH), directory.path(), 0);
         let (again, status) = (run(PUBLISH, 0), run("status --from store --detailed-exitcode", 0));
         let (hosts, storing) = (f64::from(size), first.storing_seconds());
         self.compare(
@@ -208,8 +231,9 @@ impl Budgets {
         );
         self.compare("status: peak MB / 2 GB", status.megabytes, 2000.0, 1.0);
         println!(
-            "  rollout: {} PUTs for {} waves and their roll calls",
+            "  rollout: {} PUTs and {} GETs for {} waves and their roll calls",
             rest.number("/traffic/puts"),
+            rest.number("/traffic/gets"),
             status.number("/waves")
         );
         println!(
@@ -218,6 +242,7 @@ impl Budgets {
         );
         [
             ("publish up to the first wave", first),
+            ("publish, the other waves", rest),
             ("publish without a change", again),
             ("status", status),
         ]

@@ -142,12 +142,20 @@ impl SimulatedFleet {
 
     /// Ticks at each new head until `work` has ended.
     pub fn follow<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
+        self.follow_and_hold(work, |_| {})
+    }
+
+    /// Works like [`Self::follow`], and calls `hold` with `true` before each tick and with `false` after it.
+    pub fn follow_and_hold<T: Send>(&self, work: impl FnOnce() -> T + Send, hold: impl Fn(bool)) -> Result<T> {
         std::thread::scope(|scope| {
             let (work, mut seen) = (scope.spawn(work), None);
             while !work.is_finished() {
                 let version = self.reader.head()?.head.version;
                 if seen.replace(version) != Some(version) {
-                    self.tick()?;
+                    hold(true);
+                    let ticked = self.tick();
+                    hold(false);
+                    ticked?;
                 }
                 std::thread::sleep(Duration::from_millis(20));
             }
