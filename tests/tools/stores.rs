@@ -132,7 +132,11 @@ fn s3_store_is_probed_rotated_and_awaited() {
         &lab,
         "rotate login --host-login env:WRONG",
         1,
-        &["cannot read head", "cannot write reports/"],
+        &[
+            "cannot read head",
+            "cannot write reports/",
+            "HTTP status 403 SignatureDoesNotMatch",
+        ],
     );
     for subject in ["login --host-login env:NEXT", "root", "read", "publish"] {
         store(&lab, &format!("rotate {subject}")).expect(0);
@@ -147,6 +151,34 @@ fn s3_store_is_probed_rotated_and_awaited() {
         scope.spawn(|| store(&lab, "clean --store-patience 3m").expect(0));
         server.restart();
     });
+}
+
+#[test]
+#[ignore = "installs SeaweedFS"]
+fn enroll_hands_out_no_wrong_login() {
+    let (lab, server) = (Lab::of_cluster("enrollment"), Seaweed::start(None));
+    store(
+        &lab,
+        &format!("init {ADDRESS} --endpoint {} {LOGINS}", server.endpoint()),
+    )
+    .expect(0);
+    let fake_agent = [std::fs::read("/bin/true").unwrap(), b"--pull-client".to_vec()].concat();
+    std::fs::write(lab.path("fake-agent"), fake_agent).unwrap();
+    let pool = "enroll --pool workers -o join.sh --agent fake-agent";
+    for (line, login, status, message) in [
+        // Without an agent, the command connects to no host even if it accepts the login.
+        ("enroll web-1 --agent absent", OPERATOR_LOGIN, 1, "can list the store"),
+        (pool, OPERATOR_LOGIN, 1, "can write head"),
+        (pool, "revoked:canary", 1, "HTTP status 403 InvalidAccessKeyId"),
+        (pool, HOST_LOGIN, 0, "new pool key"),
+    ] {
+        let output = lab.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
+            command.envs([("OPERATOR", OPERATOR_LOGIN), ("HOST", login)]);
+        });
+        let printed = output.expect(status).to_string();
+        assert!(printed.contains(message) && !printed.contains("canary"), "{printed}");
+        assert_eq!(lab.exists("join.sh"), status == 0);
+    }
 }
 
 #[test]

@@ -9,5 +9,5 @@ mod tests;
 
 pub(crate) use clean::clean;
 pub(crate) use init::{InitRequest, init};
-pub(crate) use probe::{host_policy, probe_host_login};
+pub(crate) use probe::{host_policy, probe_host_login, refuse_operator_login};
 pub(crate) use rotate::{Rotation, rotate_key, rotate_pool};

@@ -72,6 +72,7 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
         store,
         name: probe_name()?,
         faults: Vec::new(),
+        refusal: None,
     };
     let result = if matches!(addresses.hosts, Address::Web { .. }) {
         let host = connect_host(&addresses.hosts, login, &reader.site.private_directory(), WEB_TIMEOUT);
@@ -84,13 +85,7 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
         }
         probe.try_web_server(host.as_ref())
     } else {
-        // This machine may be unable to reach the endpoint of the hosts.
-        let options = StoreOptions {
-            login: login.cloned(),
-            session_token: None,
-            ..store.options.clone()
-        };
-        probe.try_s3(&OperatorStore::connect(&addresses.operators, options)?)
+        probe.try_s3(&connect_to_s3(reader, login)?)
     };
     if !matches!(result, Err(StoreError::Unavailable(_))) {
         for prefix in REPORT_PREFIXES.iter().chain(&PROTECTED_PREFIXES) {
@@ -98,13 +93,43 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
         }
     }
     result?;
+    let refusal = probe.refusal.map(|error| format!(" ({error})")).unwrap_or_default();
     match probe.faults.is_empty() {
         true => Ok(()),
         false => Err(SiteError::usage(
-            format!("invalid rights of the hosts' login: it {}", probe.faults.join(", ")),
+            format!(
+                "invalid rights of the hosts' login: it {}{refusal}",
+                probe.faults.join(", ")
+            ),
             "check its name and secret; let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3",
         )),
     }
+}
+
+/// Keeps an operator's S3 login away from hosts, with one request and no write. The value of a source can change after
+/// the full probe.
+pub(crate) fn refuse_operator_login(reader: &Reader, login: Option<&Login>) -> Result<(), SiteError> {
+    if !matches!(reader.settings.addresses.hosts, Address::S3 { .. }) {
+        return Ok(());
+    }
+    match connect_to_s3(reader, login)?.list("keys/", |_| ControlFlow::Break(())) {
+        Ok(()) => Err(SiteError::usage(
+            "invalid rights of the hosts' login: it can list the store, like the login of an operator",
+            "every host gets this login; check `--host-login`, MESOS_IAC_HOST_LOGIN and the value of the source",
+        )),
+        Err(StoreError::Denied(_) | StoreError::Missing(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Uses the hosts' login at the operators' endpoint. This machine may be unable to reach the endpoint of the hosts.
+fn connect_to_s3(reader: &Reader, login: Option<&Login>) -> Result<OperatorStore, StoreError> {
+    let options = StoreOptions {
+        login: login.cloned(),
+        session_token: None,
+        ..reader.store.options.clone()
+    };
+    OperatorStore::connect(&reader.settings.addresses.operators, options)
 }
 
 struct Probe<'s> {
@@ -112,13 +137,20 @@ struct Probe<'s> {
     /// Last part of the names of all test objects.
     name: String,
     faults: Vec<String>,
+    /// First refusal of a needed right. It distinguishes a wrong login from a missing right.
+    refusal: Option<StoreError>,
 }
 
 impl Probe<'_> {
     fn expect<T>(&mut self, is_needed: bool, right: &str, result: Result<T, StoreError>) -> Result<(), StoreError> {
         let is_granted = match result {
             Ok(_) | Err(StoreError::Conflict(_)) => true,
-            Err(StoreError::Denied(_) | StoreError::Missing(_)) => false,
+            Err(error @ (StoreError::Denied(_) | StoreError::Missing(_))) => {
+                if is_needed && self.refusal.is_none() {
+                    self.refusal = Some(error);
+                }
+                false
+            }
             Err(error) => return Err(error),
         };
         if is_granted != is_needed {

@@ -19,7 +19,7 @@ use crate::lint::Findings;
 use crate::model::Cluster;
 use crate::pull::format::{Enrollment, FORMAT, REPORT_INTERVAL};
 use crate::pull::site::Site;
-use crate::pull::{client, now};
+use crate::pull::{client, now, upkeep};
 use crate::words::{HostName, HumanDuration};
 use clap::{Args, ValueEnum};
 use std::collections::BTreeSet;
@@ -132,11 +132,18 @@ impl EnrollCx<'_> {
             return Err(CliError::usage("the head in the store has expired, so hosts refuse it")
                 .with_hint("run `publish --renew`"));
         }
+        let login = access.host_login()?;
+        // A named host tests the login at once. A join script may first run weeks later, and unattended.
+        if arguments.pool.is_some() {
+            upkeep::probe_host_login(&access.reader, login.as_ref())?;
+        } else {
+            upkeep::refuse_operator_login(&access.reader, login.as_ref())?;
+        }
         let enrollment = Enrollment {
             format: FORMAT,
             host: name.clone(),
             address: access.reader.settings.addresses.hosts.clone(),
-            login: access.host_login()?,
+            login,
             keys: access.reader.keys().clone(),
             floor: head.version,
             pool_key: None,
