@@ -51,6 +51,18 @@ fn release_reaches_hosts_and_history(site: &mut Site<'_>) {
 
 fn removed_host_stops_pulling(site: &mut Site<'_>) {
     let (before, others) = (site.apps(&[HOST]), site.nodes_except(&[HOST]));
+    let inputs = fs::read_to_string(site.bed.path("nodes.toml")).unwrap();
+    let swapped = format!(
+        "[host.{HOST}]\naddress = '{}'\n[host.node-02]\naddress = '{}'\n",
+        site.bed.address("node-02"),
+        site.bed.address(HOST)
+    );
+    site.bed.write_temp_file("nodes.toml", swapped);
+    let refused = site.start(&format!("enroll {HOST} --remove")).wait();
+    site.bed.write_temp_file("nodes.toml", inputs);
+    let printed = refused.expect(4).stdout;
+    assert!(printed.contains("pulls as node-02 of pulling"), "{printed}");
+
     site.run(&format!("enroll {HOST} --remove"), 0);
     let remains = "systemctl list-units --no-legend 'mesos-iac-pull*'
         find /etc/systemd /usr/local/sbin /var/lib/mesos-iac -name '*pull*' -o -name mesos-iac-agent -type l";

@@ -127,6 +127,7 @@ fn dead_and_undefined_hosts_need_force() {
     enroll(&lab, "web-1,old-* --remove", 1, "add `--force`");
     enroll(&lab, "web-[1-2] --remove", 5, "1 removed, 1 failed");
     assert_eq!(recorded(&lab), "old-3 web-2");
+    assert_eq!(lab.read("input-1"), r#"["enrollment","web-1"]"#);
     enroll(&lab, "web-2,old-* --remove --force --format json", 0, r#""removed":2"#);
     assert_eq!(recorded(&lab), "");
 }

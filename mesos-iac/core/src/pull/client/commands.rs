@@ -2,14 +2,14 @@
 
 use super::agents::READY;
 use super::directory::{CURRENT, PAUSE, PullDirectory, describe};
-use super::enroll::{ENROLLMENT, enroll, join_if_new, leave};
+use super::enroll::{ENROLLMENT, check_name, enroll, join_if_new, leave};
 use super::host::{Host, LocalHost};
 use super::tick::{Client, TickEnd};
 use super::{Result, units, watchdog, worker};
 use crate::agent::Machinery;
 use crate::model::short_role_name;
 use crate::pull::format::{ObjectKind, Pause, Progress};
-use crate::words::visible;
+use crate::words::{HostName, visible};
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -61,6 +61,10 @@ pub(crate) fn run(
     let host = &LocalHost(machinery);
     let directory = &PullDirectory::of(machinery.state_directory().ok_or("this machine stores no state")?);
     let is_json = options.get("--format") == Some(&"json");
+    if options.contains_key("--check-name") {
+        let (cluster, name): (String, HostName) = read_json(input, ENROLLMENT)?;
+        check_name(directory, &cluster, &name)?;
+    }
     match command {
         "enroll" => {
             let enrolled = enroll(
@@ -189,7 +193,11 @@ fn parse_options<'w>(command: &str, arguments: &[&'w str]) -> Result<BTreeMap<&'
             .split_once('=')
             .map_or((word, None), |(name, value)| (name, Some(value)));
         let value = match (command, name) {
-            (_, "--help" | "-h") | ("enroll", "--template") | ("leave", "--force") if value.is_none() => "",
+            (_, "--help" | "-h") | ("enroll", "--template") | ("leave", "--force" | "--check-name")
+                if value.is_none() =>
+            {
+                ""
+            }
             (_, "--format") | ("pause", "--for" | "--reason") => value
                 .or_else(|| words.next())
                 .ok_or_else(|| format!("missing value of `{name}`; {HELP_HINT}"))?,

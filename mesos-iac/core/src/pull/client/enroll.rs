@@ -14,6 +14,7 @@ use crate::pull::format::{Digest, Enrolled, Enrollment, ObjectKind, PrivateKey, 
 use crate::pull::store::Address;
 use crate::state::pushes::PushLog;
 use crate::state::{UndoLog, UnfinishedRoles};
+use crate::words::HostName;
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::path::{Path, PathBuf};
@@ -223,6 +224,19 @@ impl Client<'_> {
         // The report shows whether the store is usable.
         self.refresh(false).and_then(|()| self.upload_runs()).ok();
         self.send_report(&*self.store(), true)
+    }
+}
+
+/// Fails if the machine pulls under another name, for example because it has received the address of a former host.
+pub(super) fn check_name(directory: &PullDirectory, cluster: &str, name: &HostName) -> Result<()> {
+    match directory.load::<Enrollment>(SETTINGS) {
+        Some(found) if found.keys.cluster != cluster || found.host != *name => Err(format!(
+            "the machine at this address pulls as {} of {}, not as {name} of {cluster}; correct the address, or run \
+             `mesos-iac-agent leave` on a renamed host",
+            found.host, found.keys.cluster
+        )
+        .into()),
+        _ => Ok(()),
     }
 }
 

@@ -199,14 +199,17 @@ pub(super) fn remove_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
             }
         }
     };
-    let tasks = hosts
-        .iter()
-        .map(|host| host_task(host, &cx.arguments.connection))
-        .collect();
+    let mut tasks = Vec::new();
+    for host in &hosts {
+        tasks.push(HostTask {
+            requests: serde_json::to_vec(&(cx.cluster.name(), host.name()))?,
+            ..host_task(host, &cx.arguments.connection)
+        });
+    }
     let command: &'static [&'static str] = if is_forced {
-        &[ARGUMENT, "leave", "--force"]
+        &[ARGUMENT, "leave", "--check-name", "--force"]
     } else {
-        &[ARGUMENT, "leave"]
+        &[ARGUMENT, "leave", "--check-name"]
     };
     let grade = run_client(cx, &hosts, tasks, command, &mut remove_keys)?;
     let not_defined = || Failure::new("the host is no longer in the definition".to_owned(), LEAVE_HINT);
