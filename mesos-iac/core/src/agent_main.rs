@@ -124,7 +124,12 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
             .collect();
         return Some(without_core_dumps(|| {
             let result = client::run(&words, &LocalMachine, &mut std::io::stdin(), &mut std::io::stdout());
-            report_result(result.map_err(|error| visible(&error.to_string())))
+            let is_temporary = matches!(&result, Err(error) if error.is::<client::TemporaryFailure>());
+            let code = report_result(result.map_err(|error| visible(&error.to_string())));
+            match is_temporary {
+                true => ExitCode::from(client::TemporaryFailure::EXIT_CODE),
+                false => code,
+            }
         }));
     }
     if arguments.next().is_some() {

@@ -57,6 +57,14 @@ fn clones_join_with_their_own_keys(site: &mut Site<'_>) {
 
 fn new_pool_key_excludes_old_members(site: &mut Site<'_>) {
     let [kept, excluded, _] = MEMBERS;
+    let without_head = "mv /mnt/store/head /mnt/store/away
+        MESOS_IAC_JOIN_ATTEMPTS=2 sh /mnt/share/join.sh 2>&1
+        mv /mnt/store/away /mnt/store/head";
+    let printed = site.bed.run_on(kept, without_head);
+    assert!(
+        printed.contains("trying again in 1 s: cannot read the store"),
+        "{printed}"
+    );
     for host in [kept, excluded] {
         site.bed.run_on(host, "sh /mnt/share/join.sh");
         site.await_release(host);

@@ -9,7 +9,7 @@ use super::host::{Host, VOLATILE_SCRATCH, architecture};
 use super::state::Bundles;
 use super::tick::{Client, own_key};
 use super::trust::Trust;
-use super::{Result, units};
+use super::{Result, TemporaryFailure, units};
 use crate::pull::format::{Digest, Enrolled, Enrollment, ObjectKind, PrivateKey, REPORT_INTERVAL};
 use crate::pull::store::Address;
 use crate::state::pushes::PushLog;
@@ -124,15 +124,14 @@ fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> 
         state.bundles = Bundles::default();
     }
     (state.problem, state.rows, state.bundles.checked) = (None, None, None);
-    let hint = "check the address and the login of the store, and the network of the host";
     client
         .refresh(true)
-        .map_err(|error| format!("cannot read the store from this host: {error}; {hint}"))?;
+        .map_err(|error| TemporaryFailure(format!("cannot read the store from this host: {error}")))?;
     install_self(host, directory)?;
     let store = client.store();
     client
         .send_report(&*store, false)
-        .map_err(|error| format!("cannot store a test report: {error}; {hint}"))?;
+        .map_err(|error| TemporaryFailure(format!("cannot store a test report: {error}")))?;
     if is_new {
         save_key(host, directory, &client.keys.own)?;
     }

@@ -33,3 +33,13 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 /// End of the messages about a locked host. `enroll` derives its exit code from it.
 pub(crate) const LOCKED_HINT: &str = "try again when it has finished";
+
+/// An enrollment has failed because of the store, the network or the clock. A later attempt may succeed.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}; check the address and the login of the store, and the network of the host")]
+pub(crate) struct TemporaryFailure(String);
+
+impl TemporaryFailure {
+    /// Exit code after which `join.sh` tries again: `EX_TEMPFAIL` of `sysexits.h`.
+    pub(crate) const EXIT_CODE: u8 = 75;
+}

@@ -70,9 +70,10 @@ download() {
 }
 
 enroll() {
-    problem=$(printf '%s\n' "$enrollment" | "$work/agent" --pull-client enroll "$@" 2>&1 >/dev/null) && return
-    case $problem in
-    'cannot read the store'* | 'cannot store a test report'*) return 1 ;;
+    problem=$(printf '%s\n' "$enrollment" | "$work/agent" --pull-client enroll "$@" 2>&1 >/dev/null)
+    case $? in
+    0) ;;
+    75) return 1 ;; # a temporary failure
     *) fail "${problem:-the agent has failed without a message}" ;;
     esac
 }
@@ -113,7 +114,7 @@ main() {
     umask 077
     case $#$* in 0 | 1--template) ;; *) fail 'unknown argument: expected none, or --template' ;; esac
     attempts=${MESOS_IAC_JOIN_ATTEMPTS:-25} work=
-    case $attempts in *[!0-9]*) fail 'invalid MESOS_IAC_JOIN_ATTEMPTS: expected a number' ;; esac
+    case $attempts in *[!0-9]* | 0* | ???????*) fail 'invalid MESOS_IAC_JOIN_ATTEMPTS: expected 1-999999' ;; esac
     case $store in /*) reader='cat' ;; *) reader='curl' ;; esac
     for program in "$reader" gzip sha256sum head mktemp; do
         command -v "$program" >/dev/null || fail "missing program $program; install it"

@@ -135,6 +135,27 @@ mod tests {
     }
 
     #[test]
+    fn only_a_temporary_failure_is_retried() {
+        let (functions, _) = include_str!("join.sh").split_once("\nmain() {").unwrap();
+        let temporary = crate::pull::client::TemporaryFailure::EXIT_CODE;
+        for (code, calls) in [(0, 1), (1, 1), (temporary, 3)] {
+            let directory = tempfile::tempdir().unwrap();
+            let script = format!(
+                "{functions}
+                printf '%s\\n' '#!/bin/sh' 'echo >>calls; echo cannot read the store >&2; exit {code}' >agent
+                chmod 700 agent; sleep() {{ :; }}; work=. attempts=3; retry enroll"
+            );
+            let output = Command::new("sh")
+                .args(["-c", &script])
+                .current_dir(&directory)
+                .output()
+                .unwrap();
+            assert_eq!(output.status.success(), code == 0, "{output:?}");
+            assert_eq!(fs::read(directory.path().join("calls")).unwrap().len(), calls);
+        }
+    }
+
+    #[test]
     fn hmac_of_the_shell_handles_all_bytes() {
         let (functions, _) = include_str!("join.sh").split_once("\nmain() {").unwrap();
         for key in (0..=u8::MAX)

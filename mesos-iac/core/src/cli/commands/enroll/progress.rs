@@ -25,7 +25,7 @@ impl Failure {
         }
     }
 
-    /// Converts the message of an agent, which contains its own hint. The agent has only one exit code for errors.
+    /// Converts the message of an agent, which contains its own hint. The agent has no exit code for a lock.
     pub(super) fn of_agent(message: String) -> Self {
         let is_locked = message.contains(crate::pull::client::LOCKED_HINT);
         Self {
