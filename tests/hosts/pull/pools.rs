@@ -73,9 +73,13 @@ fn new_pool_key_excludes_old_members(site: &mut Site<'_>) {
     site.run(&format!("store rotate {POOL}"), 0);
     site.raise(&[POOL]);
     site.publish("", 0);
+    site.bed.run_on(kept, "cp /mnt/share/join.sh /root/old.sh");
     site.write_join_script();
     site.bed.run_on(kept, "sh /mnt/share/join.sh");
     site.await_release(kept);
+    site.bed.run_on(kept, "! sh /root/old.sh && mesos-iac-agent pull");
+    site.await_members(1);
+    site.await_local_status(excluded, "new join script");
     site.await_tick(&[excluded]);
     assert_eq!(site.apps(&[excluded]), before);
     site.discard();

@@ -97,7 +97,12 @@ fn check_requirements(host: &dyn Host, settings: &Enrollment, is_template: bool)
     Ok(())
 }
 
-fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> Result<Enrolled> {
+/// Reads the store with new settings, and writes nothing. Refuses settings that would harm an enrolled machine.
+pub(super) fn try_settings<'h>(
+    host: &'h dyn Host,
+    directory: &PullDirectory,
+    settings: Enrollment,
+) -> Result<Client<'h>> {
     let old: Option<Enrollment> = directory.load(SETTINGS);
     let key = own_key(host, directory)?;
     if let Some(old) = old.as_ref().filter(|_| key.is_some())
@@ -109,7 +114,12 @@ fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> 
         )
         .into());
     }
-    let is_new = key.is_none();
+    // User data can run at every boot, also after a newer script.
+    if key.is_some() && settings.pool_key.is_some() && old.as_ref().is_some_and(|old| old.floor > settings.floor) {
+        return Err(
+            "this machine has joined with a newer script; use that script, or run `mesos-iac-agent leave` first".into(),
+        );
+    }
     let mut client = Client::new(host, directory, settings, key.map_or_else(PrivateKey::generate, Ok)?)?;
     client.read_ledger()?;
     let (state, settings) = (&mut client.state, &client.settings);
@@ -120,13 +130,27 @@ fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> 
     if old.as_ref() != Some(settings) {
         (state.login, state.untested_login) = (None, None);
     }
-    if old.is_some_and(|old| old.pool_key != settings.pool_key) {
+    let has_new_pool_key = old.is_some_and(|old| old.pool_key != settings.pool_key);
+    let loses_bundle = has_new_pool_key && settings.pool_key.is_some() && state.bundles.installed().is_some();
+    if has_new_pool_key {
         state.bundles = Bundles::default();
     }
     (state.problem, state.rows, state.bundles.checked) = (None, None, None);
     client
         .refresh(true)
         .map_err(|error| TemporaryFailure(format!("cannot read the store from this host: {error}")))?;
+    if loses_bundle && client.state.rows.as_ref().is_none_or(|rows| rows.pool.is_none()) {
+        return Err(
+            "the release has no bundle for the pool key of this script; run `publish`, and use the newest script"
+                .into(),
+        );
+    }
+    Ok(client)
+}
+
+fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> Result<Enrolled> {
+    let is_new = own_key(host, directory)?.is_none();
+    let mut client = try_settings(host, directory, settings)?;
     install_self(host, directory)?;
     let store = client.store();
     client

@@ -59,14 +59,15 @@ impl Client<'_> {
             let shard: Shard = ObjectKind::SHARD.decode(&store.get_object(index.shard_for(id)?, ObjectKind::SHARD)?)?;
             Ok(shard.rows.into_iter().find(|row| row.id == id))
         };
+        let own = find(&self.keys.own)?;
         let pool = self
             .keys
             .pool
             .as_ref()
-            .filter(|_| self.state.bundles.installed().is_none());
+            .filter(|_| own.is_none() || self.state.bundles.installed().is_none());
         Ok(Rows {
             index: digest,
-            own: find(&self.keys.own)?,
+            own,
             pool: pool.map_or(Ok(None), find)?,
         })
     }

@@ -177,10 +177,13 @@ impl<'h> Client<'h> {
                 self.test_login()?;
             }
         }
-        let is_joined = self.keys.pool.is_some() && self.state.bundles.installed().is_some();
+        let hint = match self.keys.pool {
+            Some(_) => "run `publish`, or the new join script if the pool's key was rotated",
+            None => "run `publish`",
+        };
         match &self.state.rows {
-            Some(rows) if rows.own.is_none() && rows.pool.is_none() && !is_joined => Err(format!(
-                "the release does not contain {} with this key; run `publish`",
+            Some(rows) if rows.own.is_none() && rows.pool.is_none() => Err(format!(
+                "the release does not contain {} with this key; {hint}",
                 self.settings.host
             )
             .into()),

@@ -5,7 +5,7 @@ use crate::model::run::turns::RoleStatus;
 use crate::pull::client::agents::MAX_CRASHES;
 use crate::pull::client::choice::MAX_STARTS;
 use crate::pull::client::directory::STATE;
-use crate::pull::client::enroll::join_if_new;
+use crate::pull::client::enroll::{join_if_new, try_settings};
 use crate::pull::client::job::{Findings, Job, JobResult, Task};
 use crate::pull::format::{Pause, Progress};
 use crate::pull::store::Login;
@@ -278,6 +278,36 @@ fn member_takes_a_login_that_is_newer_than_its_script() {
         assert_eq!(host.tick().len(), 1);
         assert_eq!(host.client().login().is_some(), is_script_older);
     }
+}
+
+#[test]
+fn member_keeps_its_bundle_until_a_script_has_another() {
+    const ROTATED: u8 = 6;
+    let mut host = FakeHost::enrolled();
+    let publish = |host: &mut FakeHost, pool: u8| {
+        (host.row.id, host.row.place) = (key(pool).public().row_id(), 0);
+        host.publish_to(pool, &body("one", false));
+        host.amend(|release| release.is_complete = true);
+        host.tick();
+        host.client().state.problem
+    };
+    host.settings.pool_key = Some(key(OTHER).expose());
+    host.save_settings();
+    assert_eq!(publish(&mut host, OTHER), None);
+    assert_eq!(publish(&mut host, OTHER), None, "a member needs no row of its own");
+
+    let refusal = |host: &FakeHost, pool: u8, step: u64| {
+        let mut script = host.settings.clone();
+        (script.pool_key, script.floor.step) = (Some(key(pool).expose()), step);
+        try_settings(host, &host.directory, script)
+            .err()
+            .map(|error| error.to_string())
+    };
+    assert_eq!(refusal(&host, OTHER, 1), None);
+    assert!(refusal(&host, OTHER, 0).unwrap().contains("a newer script"));
+    assert!(refusal(&host, ROTATED, 1).unwrap().contains("no bundle"));
+    assert!(publish(&mut host, ROTATED).unwrap().contains("new join script"));
+    assert_eq!(refusal(&host, ROTATED, 1), None);
 }
 
 #[test]
