@@ -195,7 +195,11 @@ fn fake_s3_that_ignores_conditions_is_refused() {
             if request.starts_with("PUT") {
                 stream.read_exact(&mut [0]).unwrap();
             }
-            let status = if request.contains("/keys/") { 404 } else { 200 };
+            let status = if request.contains("/keys/") || request.contains("/absent") {
+                404
+            } else {
+                200
+            };
             let body = r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></ListBucketResult>"#;
             write!(
                 stream.get_mut(),
@@ -205,6 +209,12 @@ fn fake_s3_that_ignores_conditions_is_refused() {
         }
     });
     fails(&lab, &line, 1, &["ignores their conditions"]);
+    fails(
+        &lab,
+        &line.replace(ADDRESS, "s3://absent"),
+        1,
+        &["HTTP status 404", "--endpoint"],
+    );
     assert!(!lab.exists(".machines/history.pull/site.json"));
 }
 

@@ -78,6 +78,8 @@ fn bad_input_reaches_no_host_and_changes_no_file() {
         ("--pool workers", "-o join.sh"),
         ("--pool web-1 -o join.sh", "choose from workers"),
         ("--pool workers -o notes", "not a join script"),
+        ("--pool workers -o -", "the name of a file"),
+        ("--pool workers -o absent/", "the name of a file"),
         ("--pool workers -o link", "not a join script"),
         ("--pool workers -o absent/join.sh", "existing directory"),
     ] {
@@ -170,4 +172,19 @@ fn join_script_is_private_and_checks_its_pinned_agent() {
     let output = join();
     assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("damaged"));
     assert_eq!(fs::read_dir(lab.path("work")).unwrap().count(), 0);
+}
+
+#[test]
+fn init_records_only_a_source_with_the_current_pool_key() {
+    let lab = with_store();
+    enroll(&lab, "--pool workers -o join.sh", 0, "new pool key");
+    let rotate = || {
+        let output = lab.run(&["store", "rotate", "workers", "--format", "json"]).expect(0);
+        let rotated: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
+        format!("--pool-keys=file:{}", rotated["key_file"].as_str().unwrap())
+    };
+    let (old, current) = (rotate(), rotate());
+    let error = lab.run(&["store", "init", old.as_str()]).expect(1).stderr;
+    assert!(error.contains("lacks the current key of the pool workers"), "{error}");
+    lab.run(&["store", "init", current.as_str()]).expect(0);
 }

@@ -23,16 +23,27 @@ impl fmt::Debug for Login {
 
 /// Returns whether a URL names this machine, which a proxy could not reach.
 pub(super) fn is_loopback(url: &str) -> bool {
-    let server = Url::parse(url).map_or("", |url| url.server);
-    let host = server
-        .rsplit_once(':')
-        .filter(|_| !server.ends_with(']'))
-        .map_or(server, |(host, _)| host);
+    let (host, _) = split_port(Url::parse(url).map_or("", |url| url.server));
     host == "localhost"
         || host
             .trim_matches(['[', ']'])
             .parse::<IpAddr>()
             .is_ok_and(|address| address.is_loopback())
+}
+
+fn split_port(server: &str) -> (&str, Option<&str>) {
+    let parts = server.rsplit_once(':').filter(|_| !server.ends_with(']'));
+    parts.map_or((server, None), |(host, port)| (host, Some(port)))
+}
+
+#[cfg(feature = "controller")]
+fn is_valid_server(server: &str) -> bool {
+    let (host, port) = split_port(server);
+    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+        None => super::is_plain_name(host),
+    };
+    is_host && port.is_none_or(|port| !port.starts_with('+') && port.parse::<std::num::NonZeroU16>().is_ok())
 }
 
 #[cfg(feature = "controller")]
@@ -79,11 +90,7 @@ impl Address {
         };
         let is_valid = Url::parse_http(url).is_some_and(|url| {
             url.login.is_none()
-                && !url.server.is_empty()
-                && url
-                    .server
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte))
+                && is_valid_server(url.server)
                 && url
                     .path
                     .strip_prefix('/')

@@ -303,3 +303,19 @@ fn dates_of_signatures_match_the_calendar() {
         assert_eq!(signature::format_date(time.cast_unsigned()), expected[..8]);
     }
 }
+
+#[test]
+fn url_needs_a_valid_host_and_port() {
+    let is_valid = |server: &str| {
+        let url = format!("http://{server}");
+        Address::Web { url, ca: None }.check().is_ok()
+    };
+    for server in ["s3.example", "a_b:65535/path", "127.0.0.1:1", "[::1]", "[::1]:80"] {
+        assert!(is_valid(server), "{server}");
+    }
+    for server in [
+        "", ":80", "[", "[a]", "::1", "a:", "a:0", "a:x", "a:+1", "a:65536", "a:1:2",
+    ] {
+        assert!(!is_valid(server), "{server}");
+    }
+}

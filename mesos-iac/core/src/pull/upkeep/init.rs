@@ -3,11 +3,12 @@
 //! The site is saved before its keys enter the store. After a kill, the next run thus recognizes the store as its own.
 
 use super::probe::{probe_conditional_writes, probe_host_login};
-use crate::pull::format::{FORMAT, Head, KeyList, ObjectKind, PrivateKey, Version, names};
+use crate::pull::format::{FORMAT, Head, KeyList, ObjectKind, PrivateKey, PublicKey, Version, names};
 use crate::pull::reader::Reader;
 use crate::pull::site::{Addresses, KeyChain, KeyRole, Settings, SignedList, Site, SiteError, Sources};
 use crate::pull::store::{
-    Address, Login, OperatorStore, Store as _, StoreOptions, create_directory_store, if_intact, is_temporary,
+    Address, Login, OperatorStore, Store as _, StoreError, StoreOptions, create_directory_store, if_intact,
+    is_temporary,
 };
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -64,7 +65,7 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
         pools,
     };
     let mut reader = Reader::open(site.clone(), settings, store)?;
-    check_given_keys(reader.keys(), request)?;
+    check_given_keys(&reader, request)?;
     if is_ready {
         // Only the head shows that a new address leads to the same store.
         reader.head().map_err(|error| match error {
@@ -94,7 +95,7 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
 /// Refuses the store of another site, and any other data, which `store clean` might delete.
 fn require_empty(store: &OperatorStore, address: &Address) -> Result<(), SiteError> {
     let mut result = Ok(());
-    store.list("", |entry| {
+    let listed = store.list("", |entry| {
         if is_temporary(&entry.name) {
             return ControlFlow::Continue(());
         }
@@ -106,7 +107,14 @@ fn require_empty(store: &OperatorStore, address: &Address) -> Result<(), SiteErr
             "use an empty directory or prefix; if the store belongs to this cluster, get its site.json from Git",
         ));
         ControlFlow::Break(())
-    })?;
+    });
+    if matches!((&listed, address), (Err(StoreError::Missing(_)), Address::S3 { .. })) {
+        return Err(SiteError::usage(
+            format!("cannot list {address}: HTTP status 404"),
+            "check that `--endpoint` has the host and port of the S3 API, and that the bucket exists",
+        ));
+    }
+    listed?;
     result
 }
 
@@ -141,16 +149,27 @@ fn create_keys(site: &Site, request: &InitRequest) -> Result<KeyChain, SiteError
 }
 
 /// Refuses to record a wrong source, because the user may delete the file of the key next.
-fn check_given_keys(keys: &KeyList, request: &InitRequest) -> Result<(), SiteError> {
+fn check_given_keys(reader: &Reader, request: &InitRequest) -> Result<(), SiteError> {
+    const HINT: &str = "copy the key to that source; `store rotate` replaces a key";
+    let lacks = |role: KeyRole, public: PublicKey| {
+        request.keys_of(role).next().is_some() && request.keys_of(role).all(|key| key.public() != public)
+    };
+    for (name, pool) in &reader.settings.pools {
+        if lacks(KeyRole::Pool, pool.key) {
+            let message = format!("the source in `--pool-keys` lacks the current key of the pool {name}");
+            return Err(SiteError::usage(message, HINT));
+        }
+    }
+    let keys = reader.keys();
     for (role, public) in [
         (KeyRole::Root, keys.root),
         (KeyRole::Publish, keys.publish),
         (KeyRole::Read, keys.read),
     ] {
-        if request.keys_of(role).next().is_some() && request.keys_of(role).all(|key| key.public() != public) {
+        if lacks(role, public) {
             return Err(SiteError::usage(
                 format!("the source in `--{role}-key` lacks the current {role} key"),
-                "copy the key to that source; `store rotate` replaces a key",
+                HINT,
             ));
         }
     }

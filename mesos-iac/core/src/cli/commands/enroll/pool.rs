@@ -99,6 +99,11 @@ pub(super) fn enroll_pool(cx: &EnrollCx<'_>, name: &HostName) -> Result<ExitCode
 
 /// Accepts a new or empty file, and an earlier script of the same pool.
 fn check_replaceable(path: &Path, header: &str) -> Result<(), CliError> {
+    // `-` usually means standard output, so a file of that name would hold the secrets unnoticed.
+    if matches!(path.as_os_str().as_encoded_bytes(), [b'-'] | [.., b'/']) {
+        let error = CliError::usage(format!("invalid `-o {}`: expected the name of a file", path.display()));
+        return Err(error.with_hint("use `-o join.sh`; the script contains secrets, and is never printed"));
+    }
     let is_replaceable = || -> io::Result<bool> {
         match fs::symlink_metadata(path) {
             Ok(found) if found.is_file() => {

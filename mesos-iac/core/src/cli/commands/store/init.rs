@@ -81,7 +81,7 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
         lines.push(format!("next: run `enroll`, and commit {directory}"));
     } else if old_addresses.is_some_and(|old| old.hosts != *hosts) {
         lines.push(format!(
-            "next: run `enroll` again to give hosts the new address, and commit {directory}"
+            "next: run `enroll` again to give hosts and join scripts the new address, and commit {directory}"
         ));
     }
     let json = json!({
