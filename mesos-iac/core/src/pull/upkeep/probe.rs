@@ -112,7 +112,7 @@ pub(crate) fn refuse_operator_login(reader: &Reader, login: Option<&Login>) -> R
     if !matches!(reader.settings.addresses.hosts, Address::S3 { .. }) {
         return Ok(());
     }
-    match connect_to_s3(reader, login)?.list("keys/", |_| ControlFlow::Break(())) {
+    match connect_to_s3(reader, login)?.list("reports/", |_| ControlFlow::Break(())) {
         Ok(()) => Err(SiteError::usage(
             "invalid rights of the hosts' login: it can list the store, like the login of an operator",
             "every host gets this login; check `--host-login`, MESOS_IAC_HOST_LOGIN and the value of the source",
