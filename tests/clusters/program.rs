@@ -69,6 +69,7 @@ fn selected_cluster() -> Result<Cluster> {
         "reports" => reports::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
+        "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
         "verdicts" => verdicts::cluster(),

@@ -28,9 +28,13 @@ impl Declares for Simulated {
 }
 
 pub(crate) fn cluster() -> Result<Cluster> {
+    with_workers(2)
+}
+
+pub(crate) fn with_workers(at_most: u32) -> Result<Cluster> {
     Cluster::new("simulated")
         .hosts(hosts("web-[0-7]").connect("127.0.0.1").port(1).role(Simulated))
-        .pool(pool("workers").at_most(2).role(Simulated))
+        .pool(pool("workers").at_most(at_most).role(Simulated))
         .pool(pool("builders").at_most(2).role(Simulated))
         .build()
 }

@@ -19,7 +19,20 @@ pub(super) struct Simulation {
 
 impl Simulation {
     pub(super) fn enrolled() -> Self {
-        let lab = Lab::of_cluster("simulated_pull");
+        Self::of_cluster("simulated_pull")
+    }
+
+    /// Adds 30 members, which have the indexes 7 to 36.
+    pub(super) fn crowded() -> Self {
+        let mut simulation = Self::of_cluster("simulated_crowd");
+        let names: Vec<_> = (0..30).map(|index| format!("node-{index}")).collect();
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        simulation.fleet.join("workers", &names).unwrap();
+        simulation
+    }
+
+    fn of_cluster(name: &'static str) -> Self {
+        let lab = Lab::of_cluster(name);
         lab.run(&["store", "init", "shared"]).expect(0);
         let names: Vec<_> = (0..7).map(|index| format!("web-{index}")).collect();
         let mut fleet = SimulatedFleet::enroll(&lab.path(".machines"), "simulated", None, &names).unwrap();

@@ -2,6 +2,7 @@
 
 mod batches;
 mod declared;
+mod detail;
 mod graph;
 mod groups;
 pub(crate) mod history;
@@ -27,6 +28,7 @@ mod unfinished;
 
 pub(crate) use batches::record_planned_turn;
 pub use declared::Declared;
+pub(crate) use detail::Detail;
 pub use graph::{dot, mermaid};
 pub use json::JsonReporter;
 pub(crate) use live::print_above_live_lines;

@@ -1,5 +1,6 @@
 //! Human-readable output of the command `status`.
 
+use super::detail::Detail;
 use super::groups::group_hosts;
 use super::paint::Paint;
 use super::plan::format_change;
@@ -15,11 +16,11 @@ use std::io::{self, Write};
 const MAX_FINDINGS: usize = 5;
 
 /// Maximum length of the host names that widen their column.
-const MAX_ALIGNED_WIDTH: usize = 40;
+pub(super) const MAX_ALIGNED_WIDTH: usize = 40;
 
 /// A resource or restart that needs attention.
 #[derive(PartialEq, Eq, Hash)]
-struct Finding {
+pub(super) struct Finding {
     label: &'static str,
     text: String,
     details: Vec<String>,
@@ -54,7 +55,6 @@ pub(super) fn write_status(
         .filter(|width| *width <= MAX_ALIGNED_WIDTH)
         .max()
         .unwrap_or(0);
-    let limit = if verbose { usize::MAX } else { MAX_FINDINGS };
     for (((state, summary, findings), _), names) in groups.iter().zip(names) {
         let summary = match state {
             HostState::UpToDate => paint.green("up to date"),
@@ -63,22 +63,34 @@ pub(super) fn write_status(
             HostState::Drifted | HostState::Failed | HostState::Unreachable => paint.red(summary),
         };
         writeln!(out, "{names:width$}  {summary}")?;
-        for similar in findings.chunk_by(|a, b| a.label == b.label) {
-            for Finding { label, text, details } in similar.iter().take(limit) {
-                writeln!(out, "    {label:8}  {}", visible(text))?;
-                for line in details {
-                    writeln!(out, "        {}", paint.diff_line(line))?;
-                }
+        write_findings(out, paint, findings, verbose, Detail::Full)?;
+    }
+    Ok(())
+}
+
+pub(super) fn write_findings(
+    out: &mut dyn Write,
+    paint: Paint,
+    findings: &[Finding],
+    verbose: bool,
+    detail: Detail,
+) -> io::Result<()> {
+    let limit = if verbose { usize::MAX } else { MAX_FINDINGS };
+    for similar in findings.chunk_by(|a, b| a.label == b.label) {
+        for Finding { label, text, details } in similar.iter().take(limit) {
+            writeln!(out, "    {label:8}  {}", detail.cut_line(&visible(text)))?;
+            for line in details {
+                writeln!(out, "        {}", paint.diff_line(line))?;
             }
-            if let Some(Finding { label, .. }) = similar.get(limit) {
-                writeln!(out, "    {label:8}  {} more; `-v` lists all", similar.len() - limit)?;
-            }
+        }
+        if let Some(Finding { label, .. }) = similar.get(limit) {
+            writeln!(out, "    {label:8}  {} more; `-v` lists all", similar.len() - limit)?;
         }
     }
     Ok(())
 }
 
-fn count_differences(plan: &Plan) -> Option<String> {
+pub(super) fn count_differences(plan: &Plan) -> Option<String> {
     let count = |state| {
         plan.resources
             .iter()
@@ -101,7 +113,7 @@ fn count_differences(plan: &Plan) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", ") + suffix)
 }
 
-fn list_findings(plan: &Plan, verbose: bool) -> Vec<Finding> {
+pub(super) fn list_findings(plan: &Plan, verbose: bool) -> Vec<Finding> {
     let brief = |label, text| Finding {
         label,
         text,

@@ -6,9 +6,10 @@ use crate::model::{Diff, short_role_name};
 use crate::plan::{Plan, Planned};
 use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, SILENCE};
 use crate::pull::reader::reports::Received;
+use crate::report::detail::cut_text;
 use crate::report::page::{Label, Tone};
 use crate::report::results::{HostMessage, HostState, ResourceState};
-use crate::words::{HostName, join_list};
+use crate::words::{HostName, join_list, visible};
 use serde::Serialize;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -17,13 +18,15 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 const MAX_DETAIL_BYTES: usize = 128 << 20;
 const SMALL_REPORT_BYTES: usize = 1500;
 const SHORT_TEXT_CHARACTERS: usize = 200;
+/// Length to which an intact agent cuts its messages.
+const MAX_MESSAGE_CHARACTERS: usize = 2000;
 /// Seconds by which clocks may differ, or a report may be late, without a remark.
 const TOLERANCE: u64 = 10 * 60;
 
 const ASK_HOST: &str = "run `mesos-iac-agent status` on the host; if many hosts are affected, check the store";
 
 /// The state of a host that pulls. If several apply, the last one wins.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum PullState {
     Current,
@@ -92,7 +95,7 @@ pub(super) struct PulledHost {
 pub(super) struct Assessment {
     pub(super) host: PulledHost,
     pub(super) plan: Option<Plan>,
-    /// The message about the state comes last, because the text shows the last one next to the host.
+    /// The message about the state comes last, because JSON has the last one as the error of the host.
     pub(super) messages: Vec<HostMessage>,
 }
 
@@ -127,11 +130,16 @@ impl Assessment {
             .roles
             .iter()
             .filter(|(_, role)| matches!(role.health, Health::Unhealthy | Health::Stopped));
-        self.host.unhealthy_roles = unhealthy.map(|(name, _)| short_role_name(name).to_owned()).collect();
+        self.host.unhealthy_roles = unhealthy
+            .map(|(name, _)| cut_text(short_role_name(name), SHORT_TEXT_CHARACTERS))
+            .collect();
         if !self.host.unhealthy_roles.is_empty() {
             self.remark(
                 "unhealthy",
-                format!("a health check of {} fails", join_list(&self.host.unhealthy_roles)),
+                format!(
+                    "a health check of {} fails",
+                    visible(&join_list(&self.host.unhealthy_roles))
+                ),
                 None,
             );
         }
@@ -174,7 +182,7 @@ impl Assessment {
             Progress::Pushed(push) => {
                 let text = format!(
                     "{} changed {} at {}",
-                    push.author,
+                    visible(&push.author),
                     join_list(&push.resources),
                     format_time(push.time)
                 );
@@ -212,6 +220,7 @@ impl<'h> Assessor<'h> {
     /// Bounds the memory of all reports, and the numbers that are added up.
     pub(super) fn condense(&self, mut report: Report) -> Report {
         [report.unchanged, report.omitted] = [report.unchanged, report.omitted].map(|count| count.min(1 << 30));
+        cut_texts(&mut report, MAX_MESSAGE_CHARACTERS);
         let bytes = serde_json::to_vec(&report).map_or(0, |json| json.len());
         if bytes > SMALL_REPORT_BYTES && self.detail_bytes.fetch_add(bytes, Relaxed) > MAX_DETAIL_BYTES {
             shorten(&mut report);
@@ -250,7 +259,11 @@ impl<'h> Assessor<'h> {
         let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
         match received {
             Received::Missing => result.enter(PullState::Silent, "the store has no report".to_owned(), Some(ASK_HOST)),
-            Received::Invalid(error) => result.enter(PullState::Silent, error.to_string(), Some(ASK_HOST)),
+            Received::Invalid(error) => result.enter(
+                PullState::Silent,
+                cut_text(&error.to_string(), MAX_MESSAGE_CHARACTERS),
+                Some(ASK_HOST),
+            ),
             Received::Valid(_, report) => {
                 self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now);
             }
@@ -305,7 +318,10 @@ impl<'h> Assessor<'h> {
     /// Returns why the host has no result for the bundle of its row.
     fn explain_delay(&self, report: &Report, row: Option<&Row>) -> Option<&'static str> {
         let Some((release, row)) = self.head.release.as_ref().zip(row) else {
-            return Some("no release includes the host; run `publish`");
+            return Some(match self.head.release {
+                Some(_) => "no release includes the host; run `publish`",
+                None => "the host waits for the first release",
+            });
         };
         if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting {
             return (report.progress == Progress::Running).then_some("the host is applying the release");
@@ -325,10 +341,27 @@ impl<'h> Assessor<'h> {
 fn describe_pause(pause: &Pause) -> String {
     format!(
         "by {} until {}: {}",
-        pause.author,
+        visible(&pause.author),
         format_time(pause.until),
         pause.reason
     )
+}
+
+/// Cuts the free texts outside of the plan.
+fn cut_texts(report: &mut Report, max_characters: usize) {
+    let mut texts: Vec<&mut String> = vec![&mut report.arch, &mut report.system];
+    texts.extend(report.problem.as_mut());
+    if let Some(pause) = &mut report.pause {
+        texts.extend([&mut pause.author, &mut pause.reason]);
+    }
+    match &mut report.progress {
+        Progress::Failed(reason) | Progress::Reverted(reason) => texts.push(reason),
+        Progress::Pushed(push) => texts.extend([&mut push.id, &mut push.author]),
+        Progress::Waiting | Progress::Running | Progress::Applied => {}
+    }
+    for text in texts {
+        *text = cut_text(text, max_characters);
+    }
 }
 
 /// Keeps one difference of each type, without its values, so that the state of the host stays the same.
@@ -339,14 +372,9 @@ fn shorten(report: &mut Report) {
         list.shrink_to_fit();
         omitted
     }
-    let cut = |text: &mut String| *text = text.chars().take(SHORT_TEXT_CHARACTERS).collect();
-    report.problem.iter_mut().for_each(cut);
-    match &mut report.progress {
-        Progress::Failed(reason) | Progress::Reverted(reason) => cut(reason),
-        Progress::Pushed(push) => {
-            keep_first(&mut push.resources);
-        }
-        _ => {}
+    cut_texts(report, SHORT_TEXT_CHARACTERS);
+    if let Progress::Pushed(push) = &mut report.progress {
+        keep_first(&mut push.resources);
     }
     let Some(plan) = &mut report.plan else { return };
     let all = std::mem::take(&mut plan.resources);
@@ -370,7 +398,7 @@ fn shorten(report: &mut Report) {
         match planned {
             Planned::WouldChange(diff) => *diff = Diff::default(),
             Planned::Unknown { as_it_stands, .. } => *as_it_stands = None,
-            Planned::Failed(reason) => cut(reason),
+            Planned::Failed(reason) => *reason = cut_text(reason, SHORT_TEXT_CHARACTERS),
             Planned::NoChange | Planned::Skipped { .. } => {}
         }
     }

@@ -3,6 +3,7 @@
 mod host;
 mod metrics;
 mod output;
+mod text;
 
 use super::results::{FleetResults, HostState};
 use super::tally::Tally;
@@ -146,6 +147,9 @@ impl PullStatus {
 
 /// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
 fn format_age(seconds: u64) -> String {
+    if seconds > 999 * 86_400 {
+        return "over 999d".to_owned();
+    }
     let units = [(86_400, 'd'), (3600, 'h'), (60, 'm')];
     let (length, unit) = units
         .into_iter()

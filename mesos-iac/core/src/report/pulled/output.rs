@@ -2,13 +2,12 @@
 
 use super::host::PullState;
 use super::{PullStatus, format_age, format_time};
-use crate::pull::format::DAY;
+use crate::pull::format::{DAY, SILENCE};
 use crate::report::history::describe_origin;
 use crate::report::markdown::write_review;
 use crate::report::run::format_summary;
-use crate::report::status::write_status;
-use crate::report::{JsonReporter, Language, Paint, Reporter as _, Review};
-use crate::words::{fold_names, visible};
+use crate::report::{Detail, JsonReporter, Language, Paint, Reporter as _, Review, Tally};
+use crate::words::visible;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::io::{self, Write};
@@ -20,7 +19,7 @@ const EXPIRY_WARNING: u64 = 7 * DAY;
 pub(super) const ROLLOUT_STATES: [&str; 4] = ["none", "unfinished", "halted", "complete"];
 
 impl PullStatus {
-    /// Writes the status. Only text uses the arguments after `language`.
+    /// Writes the status. Only text uses `paint` and `elapsed`.
     pub(crate) fn write(
         &self,
         out: &mut dyn Write,
@@ -29,7 +28,8 @@ impl PullStatus {
         verbose: bool,
         elapsed: Duration,
     ) -> io::Result<()> {
-        let notes = self.notes();
+        let detail = Detail::new(verbose);
+        let notes = self.notes(detail);
         let review = Review {
             title: "Status",
             cluster: &self.head.cluster,
@@ -40,11 +40,17 @@ impl PullStatus {
         };
         match language {
             Language::Text => {
-                write_hosts(out, &review, paint, verbose)?;
+                self.write_hosts(out, paint, verbose)?;
                 notes.iter().try_for_each(|note| writeln!(out, "{}", visible(note)))?;
+                // The line `hosts:` has these numbers.
+                let tally = Tally {
+                    hosts_failed: 0,
+                    hosts_unreachable: 0,
+                    ..self.tally
+                };
                 let totals = format!(
                     "status: {}; {:.2} s",
-                    format_summary(&self.tally, true),
+                    format_summary(&tally, true),
                     elapsed.as_secs_f64()
                 );
                 writeln!(out, "hosts: {}\n{}", self.count_states(), paint.bold(&totals))
@@ -135,7 +141,7 @@ impl PullStatus {
     }
 
     /// Returns the lines about the release, the pools and the reports as a whole.
-    fn notes(&self) -> Vec<String> {
+    fn notes(&self, detail: Detail) -> Vec<String> {
         let (head, mut notes) = (&self.head, Vec::new());
         if let Some(release) = &head.release {
             notes.push(format!(
@@ -144,14 +150,14 @@ impl PullStatus {
                 describe_origin(&release.origin)
             ));
             notes.extend(release.origin.note.iter().map(|note| format!("release note: {note}")));
-            let progress = format!(
-                "wave {}, open to {} of {} hosts",
-                release.waves, self.opened, self.places
-            );
+            let progress = match release.waves {
+                0 => "before the first wave".to_owned(),
+                wave => format!("in wave {wave}, open to {} of {} hosts", self.opened, self.places),
+            };
             notes.push(match &release.halted {
-                Some(reason) => format!("rollout: halted in {progress}: {reason}"),
+                Some(reason) => format!("rollout: halted {progress}: {reason}"),
                 None if release.is_complete => "rollout: complete".to_owned(),
-                None => format!("rollout: unfinished in {progress}; `publish` continues it"),
+                None => format!("rollout: unfinished {progress}; `publish` continues it"),
             });
         } else {
             notes.push("release: none; run `publish`".to_owned());
@@ -184,40 +190,23 @@ impl PullStatus {
         if !self.unenrolled.is_empty() {
             notes.push(format!(
                 "not enrolled, so not checked: {}",
-                fold_names(&self.unenrolled)
+                detail.format_names(&self.unenrolled)
             ));
         }
-        let ages = || self.hosts.iter().filter_map(|host| host.age);
-        if let Some((newest, oldest)) = ages().min().zip(ages().max()) {
+        // A report from the far future has no known age.
+        let dated = self
+            .hosts
+            .iter()
+            .filter(|host| host.reported < Some(self.now + SILENCE));
+        let ages = dated.filter_map(|host| host.age);
+        if let Some((newest, oldest)) = ages.clone().min().zip(ages.max()) {
+            let mut range = vec![format_age(newest), format_age(oldest)];
+            range.dedup();
             notes.push(format!(
-                "age of reports: {} to {}; a host without news reports hourly",
-                format_age(newest),
-                format_age(oldest)
+                "age of reports: {}; a host without news reports hourly",
+                range.join(" to ")
             ));
         }
         notes
     }
-}
-
-fn write_hosts(out: &mut dyn Write, review: &Review<'_>, paint: Paint, verbose: bool) -> io::Result<()> {
-    let groups = review.group_messages();
-    for (message, hosts) in &groups {
-        let (names, lines) = (
-            fold_names(hosts.iter().copied()),
-            message.text.lines().map(visible).collect::<Vec<_>>(),
-        );
-        writeln!(
-            out,
-            "{names}  {}: {}",
-            paint.cyan(message.subject),
-            lines.join("\n    ")
-        )?;
-        if let Some(hint) = &message.hint {
-            writeln!(out, "    {} {hint}", paint.cyan("hint:"))?;
-        }
-    }
-    if !groups.is_empty() {
-        writeln!(out)?;
-    }
-    write_status(out, paint, review.plans, review.messages, verbose)
 }

@@ -1,0 +1,65 @@
+//! The wording and the length of the output about hosts that pull, with simulated hosts.
+
+use super::simulation::{Simulation, assert_has};
+use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+
+#[test]
+fn status_states_each_fact_once() {
+    let site = Simulation::published();
+    site.report(1, News::Age(5400));
+    site.report(2, News::Failure("no space\nhint: forged"));
+    site.report(2, News::UnhealthyRole("web\nshop"));
+    site.report(3, News::Age(4 * 3600));
+    site.report(4, News::Age(-i64::MAX));
+    let text = site.status("web-[0-4]").expect(5).stdout;
+    let expected = r"web-0  current
+web-1  current
+    overdue: the latest report is 90m old
+web-2  failed: no space
+    | hint: forged
+    unhealthy: a health check of web\u{a}shop fails
+web-3  silent: the latest report is 4h old
+web-4  silent: the latest report is dated over 999d ahead of this machine's clock
+
+hint: if overdue or silent, run ";
+    assert!(text.starts_with(expected), "{text}");
+    for fact in ["mesos-iac-agent status", "1 failed", "hosts: 2"] {
+        assert_eq!(text.matches(fact).count(), 1, "{fact} in:\n{text}");
+    }
+    assert_has(&site.status("web-[3-4]").stdout, &["age of reports: 4h;"]);
+}
+
+#[test]
+fn long_texts_of_hosts_are_cut_in_each_format() {
+    let (site, long) = (Simulation::published(), "é".repeat(50_000));
+    site.report(0, News::Failure(&long));
+    site.report(1, News::PushBy(&long));
+    site.report(2, News::Problem(&long));
+    site.report(3, News::UnhealthyRole(&long));
+    for (option, limit) in [
+        ("", 500),
+        ("-v", 2000),
+        ("--as markdown", 2000),
+        ("--as html", 2000),
+        ("--format json", 2000),
+    ] {
+        let text = site.status(option).expect(4).stdout;
+        let longest = text.split(|c: char| c != 'é').map(|part| part.chars().count()).max();
+        assert_eq!(longest, Some(limit), "{option}");
+    }
+}
+
+#[test]
+fn status_lists_ten_groups_of_each_topic() {
+    let site = Simulation::crowded();
+    site.publish("--waves 100%").expect(0);
+    (7..37).for_each(|host| site.report(host, News::Problem(&format!("trouble {host}"))));
+    site.report(36, News::UnhealthyRole("rare"));
+    let text = site.status("").expect(0).stdout;
+    assert_eq!(text.matches("trouble").count(), 10 + 1, "{text}");
+    assert_has(
+        &text,
+        &["rare fails", " more  current, problem; `-v` lists the details"],
+    );
+    assert_eq!(site.status("-v").stdout.matches("trouble").count(), 30);
+}
