@@ -63,3 +63,18 @@ fn status_lists_ten_groups_of_each_topic() {
     );
     assert_eq!(site.status("-v").stdout.matches("trouble").count(), 30);
 }
+
+#[test]
+fn pauses_pushes_and_waiting_hosts_are_no_problems() {
+    let site = Simulation::enrolled();
+    site.run("pause web-1 --for 1h --reason confirmed").expect(0);
+    site.fleet.tick().unwrap();
+    site.run("pause web-3 --for 1h --reason unconfirmed").expect(0);
+    site.report(2, News::PushBy("operator"));
+    let page = site.status("--as html").expect(0).stdout;
+    assert!(page.contains("\"Pauses\"") && !page.contains("Problems"), "{page}");
+    site.report(4, News::Failure("no space"));
+    let text = site.status("--as markdown").expect(4).stdout;
+    let sections: Vec<_> = text.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+    assert_eq!(sections, ["Problems", "Pauses", "Pushes", "Rollout"]);
+}

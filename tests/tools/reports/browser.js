@@ -73,7 +73,7 @@ const scenarios = {
 
   async diff() {
     await expectTexts('.added', [`+${markup}\n`]);
-    assert((await texts('#notes li, summary code')).some(text => text.includes('orders, batch 3')));
+    assert((await texts('#notes li, #entries code')).some(text => text.includes('orders, batch 3')));
     await page.selectOption('#host', 'db-1');
     assert((await texts('.node title')).some(title => title.startsWith(`file[/etc/${markup}]\n`)));
     await expectCount('img, script', 2);
@@ -133,6 +133,7 @@ async function main() {
     page.on('console', message => errors.push(message.text()));
     await page.goto(url);
     assert.deepEqual(errors, []);
+    await expectCount('details[open]:not(:has(pre))', 0);
     await scenarios[basename(file, '.html')]();
     assert.deepEqual({ requests, errors }, { requests: [url], errors: [] });
     await page.screenshot({ path: file.replace(/html$/, 'png'), fullPage: true });

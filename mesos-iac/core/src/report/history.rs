@@ -1,5 +1,6 @@
 //! Joins the records of many hosts to one list of runs, and prints it.
 
+use super::detail::Detail;
 use super::groups::group_hosts;
 use super::page::{Page, PageEntry, Tone};
 use super::paint::Paint;
@@ -139,6 +140,7 @@ impl Timeline {
             hosts: states.into_iter().collect(),
             entries,
             catalogs: &[],
+            names: Detail::Full,
         };
         page.write_html(out)
     }

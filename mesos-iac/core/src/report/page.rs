@@ -1,5 +1,6 @@
 //! The content of a report about many hosts, apart from its format. All texts are plain: the writers escape them.
 
+use super::detail::Detail;
 use crate::model::Catalog;
 use crate::words::{HostName, ResourceId};
 use serde::Serialize;
@@ -16,6 +17,8 @@ pub(crate) struct Page<'p> {
     pub(crate) entries: Vec<PageEntry<'p>>,
     /// Catalogs of the hosts that get a resource graph. The page contains only their IDs and edges.
     pub(crate) catalogs: &'p [&'p Catalog],
+    /// Detail of the host names beside each entry.
+    pub(crate) names: Detail,
 }
 
 /// A change, an event or a message that is equal on some hosts.

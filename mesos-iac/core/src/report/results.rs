@@ -56,9 +56,14 @@ impl FleetResults {
     }
 }
 
+pub(super) const PROBLEMS: &str = "Problems";
+pub(super) const NOTES: &str = "Notes";
+
 /// An error or a note that is not part of the plan of its host.
 #[derive(PartialEq, Eq, Hash)]
 pub(crate) struct HostMessage {
+    /// Heading in Markdown and HTML.
+    pub(super) section: &'static str,
     pub(super) subject: &'static str,
     /// State that the message gives its host. `None` for a note.
     pub(super) state: Option<HostState>,
@@ -94,6 +99,7 @@ impl HostMessage {
         Some((
             event.host().clone(),
             Self {
+                section: if state.is_some() { PROBLEMS } else { NOTES },
                 subject,
                 state,
                 text,

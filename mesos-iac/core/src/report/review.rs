@@ -1,6 +1,7 @@
 //! Writes the plans of many hosts as one document.
 
 use super::batches::format_remarks;
+use super::detail::Detail;
 use super::groups::group_hosts;
 use super::markdown::write_review;
 use super::overview::Overview;
@@ -10,7 +11,7 @@ use super::plan::{
     format_host_names, group_changes, group_orphans, group_package_waits, group_refreshes, group_transactions,
     write_plans,
 };
-use super::results::{HostMessage, host_states};
+use super::results::{HostMessage, PROBLEMS, host_states};
 use crate::model::Catalog;
 use crate::plan::{Plan, PlannedBatch};
 use crate::words::{HostName, visible};
@@ -127,21 +128,21 @@ impl<'r> Review<'r> {
             hosts: states.map(|(host, state)| (host, state.label())).collect(),
             entries: self.entries().into_iter().chain(batches).collect(),
             catalogs: self.catalogs,
+            names: Detail::Full,
         }
     }
 
-    pub(super) fn group_messages(&self) -> Vec<(&'r HostMessage, Vec<&'r HostName>)> {
+    fn group_messages(&self) -> Vec<(&'r HostMessage, Vec<&'r HostName>)> {
         group_hosts(self.messages.iter().map(|(host, message)| (host, message)))
     }
 
     /// Returns all entries except the batches.
     pub(super) fn entries(&self) -> Vec<PageEntry<'r>> {
-        let (mut entries, mut notes) = (Vec::new(), Vec::new());
+        let (mut entries, mut notes) = (Vec::new(), Vec::<PageEntry<'r>>::new());
         for (message, hosts) in self.group_messages() {
-            let (list, section, tone) = match message.state {
-                Some(state) => (&mut entries, "Problems", state.label().tone),
-                None => (&mut notes, "Notes", Tone::Neutral),
-            };
+            let section = message.section;
+            let list = if section == PROBLEMS { &mut entries } else { &mut notes };
+            let tone = message.state.map_or(Tone::Neutral, |state| state.label().tone);
             let mut lines = message.text.lines().map(visible);
             list.push(PageEntry {
                 section,
@@ -218,6 +219,7 @@ impl<'r> Review<'r> {
                     resource: None,
                 }),
         );
+        notes.sort_by_key(|note| note.section);
         entries.extend(notes);
         entries
     }

@@ -5,7 +5,6 @@
 
 use super::groups::Pool;
 use super::page::{Label, Page};
-use super::plan::format_host_names;
 use crate::model::{Catalog, Edge};
 use crate::words::visible;
 use base64::Engine as _;
@@ -53,10 +52,10 @@ impl Page<'_> {
                 .map(|(line, is_diff)| tables.lines.add((visible(line), is_diff)));
             let lines = encode_runs(lines);
             let resource = entry.resource.as_ref().map(|id| tables.add_text(&id.to_string()));
-            let names = if entry.hosts.is_empty() {
-                String::new()
-            } else {
-                format_host_names(&entry.hosts)
+            let names = self.names.format_names(entry.hosts.iter().copied());
+            let names = match entry.hosts.len() {
+                0 | 1 => names,
+                many => format!("{many} hosts: {names}"),
             };
             let [section, heading, names] = [entry.section, &entry.heading, &names].map(|text| tables.add_text(text));
             entries.push(json!([

@@ -158,17 +158,21 @@ function drawMoreEntries() {
 
 function drawEntry(entry) {
   const isShort = entry.lines.length <= MAX_OPEN_LINES;
-  const details = html('details', { class: worstTone(entry.tags) ?? 'neutral' }, html('summary', { class: 'row' }, [
+  const tone = worstTone(entry.tags) ?? 'neutral';
+  const heading = [
     html('code', {}, entry.heading),
     ...entry.tags.map(tag => html('span', { class: `tag ${tag.tone}` }, tag.text)),
     isShort ? '' : `${formatNumber(entry.lines.length)} lines`,
     html('span', { class: 'aside' }, entry.names),
-  ]));
+  ];
+  // "Show more" moves the focus to a heading, even if it has nothing to expand.
+  if (!entry.lines.length) return html('div', { class: `plain ${tone}` }, html('div', { class: 'row', tabindex: -1 }, heading));
+  const details = html('details', { class: tone }, html('summary', { class: 'row' }, heading));
   const drawLine = ([text, isDiff]) => html('span', { class: (isDiff && LINE_CLASSES[text[0]]) || '' }, `${text}\n`);
   const drawLines = () => details.append(html('pre', {}, entry.lines.map(line => drawLine(data.lines[line]))));
   details.open = isShort;
   if (!isShort) details.addEventListener('toggle', drawLines, { once: true });
-  else if (entry.lines.length) drawLines();
+  else drawLines();
   return details;
 }
 

@@ -8,7 +8,7 @@ use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INT
 use crate::pull::reader::reports::Received;
 use crate::report::detail::cut_text;
 use crate::report::page::{Label, Tone};
-use crate::report::results::{HostMessage, HostState, ResourceState};
+use crate::report::results::{HostMessage, HostState, NOTES, PROBLEMS, ResourceState};
 use crate::words::{HostName, join_list, visible};
 use serde::Serialize;
 use std::collections::HashMap;
@@ -104,6 +104,7 @@ impl Assessment {
         self.messages.insert(
             0,
             HostMessage {
+                section: choose_section(subject),
                 subject,
                 state: Some(HostState::Unknown),
                 text,
@@ -118,6 +119,7 @@ impl Assessment {
             (self.host.state, self.host.reason) = (state, Some(text.clone()));
         }
         self.messages.push(HostMessage {
+            section: choose_section(subject),
             subject,
             state: Some(severity),
             text,
@@ -335,6 +337,17 @@ impl<'h> Assessor<'h> {
         } else {
             "the release is due, but the host has not reported it"
         })
+    }
+}
+
+/// Separates the normal course of operations from problems.
+fn choose_section(subject: &str) -> &'static str {
+    match subject {
+        "paused" | "pause not confirmed" => "Pauses",
+        "pushed" => "Pushes",
+        "behind" => "Rollout",
+        "shortened" => NOTES,
+        _ => PROBLEMS,
     }
 }
 

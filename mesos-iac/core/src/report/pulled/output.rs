@@ -58,6 +58,7 @@ impl PullStatus {
             Language::Markdown => write_review(out, &review, &self.count_states()),
             Language::Html => {
                 let mut page = review.page();
+                page.names = detail;
                 page.summary = self.count_states();
                 page.hosts = self.hosts.iter().map(|host| (&host.host, host.state.label())).collect();
                 page.write_html(out)
