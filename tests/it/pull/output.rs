@@ -78,3 +78,27 @@ fn pauses_pushes_and_waiting_hosts_are_no_problems() {
     let sections: Vec<_> = text.lines().filter_map(|line| line.strip_prefix("### ")).collect();
     assert_eq!(sections, ["Problems", "Pauses", "Pushes", "Rollout"]);
 }
+
+#[test]
+fn history_names_hosts_with_the_same_loss_together() {
+    let site = Simulation::enrolled();
+    for name in site.fleet.store_run(&[0, 1, 2], 0, "operator", "file[/a]").unwrap() {
+        std::fs::remove_file(site.object(&name)).unwrap();
+    }
+    let errors = site.run("history --from store").expect(4).stderr;
+    assert_has(&errors, &["web-[0-2]  FAILED lost runs"]);
+    assert_eq!(errors.matches("hint:").count(), 1, "{errors}");
+}
+
+#[test]
+fn names_of_many_members_are_complete_only_if_verbose() {
+    let (site, members) = (Simulation::crowded(), (7..37).collect::<Vec<usize>>());
+    site.fleet.store_run(&members, 0, "operator", "file[/a]").unwrap();
+    for command in ["status", "status --as html", "history", "history --as html"] {
+        let [brief, full] = ["", "-v"].map(|option| {
+            let output = site.run(&format!("{command} workers --from store {option}")).expect(0);
+            output.stdout.matches(",workers.node-").count() + 1
+        });
+        assert_eq!([brief, full], [7, 30], "{command}");
+    }
+}

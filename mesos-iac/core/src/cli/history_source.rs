@@ -17,16 +17,19 @@ use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, ru
 use crate::lint::Findings;
 use crate::model::{CATALOG_FORMAT, Catalog, Cluster, DeclaredFacts, Host};
 use crate::pull::reader::runs::read_runs;
-use crate::report::history::Timeline;
+use crate::report::Detail;
+use crate::report::history::{Timeline, format_stored_problems};
 use crate::state::history::{HistoryDirectory, HistoryItem, HistoryQuery, RunFilter};
 use crate::system::Sandbox;
 use crate::transport::SshThreadError;
-use crate::words::{HostName, fold_names, visible};
+use crate::words::{HostName, visible};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc::channel;
+
+const STORE_HINT: &str = "the readable records are listed; without `--from`, `history` reads the copies on named hosts";
 
 /// A reason why the answer of a host is missing or incomplete.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -77,21 +80,31 @@ pub(super) fn read_stored_runs(
     if !scope.unenrolled.is_empty() {
         Environment::print_to_stderr(&format!(
             "warning: not enrolled, so not listed: {}\n",
-            fold_names(&scope.unenrolled)
+            timeline.detail.format_names(&scope.unenrolled)
         ));
     }
     let problems = read_runs(reader, keys, scope, filter, &mut |host, record| {
         timeline.add(host, record);
         timeline.has_older_runs
     })?;
-    let hint = "the readable records are listed; without `--from`, `history` reads the copies on named hosts";
     let problem = |(host, error)| ReadProblem {
         host,
         error,
-        hint: Some(hint.to_owned()),
+        hint: Some(STORE_HINT.to_owned()),
         is_unreachable: false,
     };
     Ok(problems.into_iter().map(problem).collect())
+}
+
+/// Prints the problems of [`read_stored_runs`] to standard error, and returns the exit code.
+pub(super) fn report_stored_problems(terminal: OutputSettings<'_>, problems: &[(&HostName, &str)]) -> ExitCode {
+    let (paint, mut verdict) = (terminal.environment.stderr_style(), Verdict::new());
+    if !problems.is_empty() {
+        verdict.add(Grade::Failed);
+        let lines = format_stored_problems(problems, paint, Detail::new(terminal.verbose));
+        Environment::print_to_stderr(&format!("{lines}{} {STORE_HINT}\n", paint.cyan("hint:")));
+    }
+    verdict.exit(false)
 }
 
 /// Prints the problems to standard error, and returns the exit code.

@@ -5,7 +5,7 @@ use super::groups::group_hosts;
 use super::page::{Page, PageEntry, Tone};
 use super::paint::Paint;
 use crate::state::history::{RecordedChange, RunOrigin, RunRecord, RunResult};
-use crate::words::{HostName, fold_names, visible};
+use crate::words::{HostName, visible};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -23,6 +23,7 @@ pub(crate) struct Timeline {
     /// The runs, oldest first.
     pub(crate) runs: BTreeMap<RunOrigin, HostGroups>,
     pub(crate) has_older_runs: bool,
+    pub(crate) detail: Detail,
 }
 
 /// The hosts of a run, grouped by equal outcome. Problems come last.
@@ -51,6 +52,7 @@ impl Timeline {
             max_runs,
             runs: BTreeMap::new(),
             has_older_runs: false,
+            detail: Detail::Full,
         }
     }
 
@@ -83,14 +85,34 @@ impl Timeline {
             separator = "\n";
         }
         for (origin, groups) in &self.runs {
-            writeln!(out, "{separator}{}", paint.bold(&describe_origin(origin)))?;
+            writeln!(
+                out,
+                "{separator}{}",
+                paint.bold(&self.detail.cut_line(&describe_origin(origin)))
+            )?;
             separator = "\n";
-            for line in origin.note.iter().flat_map(|note| note.lines()) {
-                writeln!(out, "  note: {}", visible(line))?;
+            let note = origin.note.iter().flat_map(|note| note.lines());
+            for line in self.detail.cut_lines(note.map(visible)) {
+                writeln!(out, "  note: {line}")?;
             }
-            for (outcome, hosts) in groups {
-                write!(out, "  {}  ", fold_names(hosts.keys()))?;
-                outcome.write_text(out, paint, verbose)?;
+            self.write_groups(out, groups, paint, verbose)?;
+        }
+        Ok(())
+    }
+
+    fn write_groups(&self, out: &mut impl Write, groups: &HostGroups, paint: Paint, verbose: bool) -> io::Result<()> {
+        let (detail, groups) = (self.detail, groups.iter().collect::<Vec<_>>());
+        for similar in groups.chunk_by(|(a, _), (b, _)| a.result == b.result) {
+            let (listed, others) = detail.split_groups(similar);
+            for (outcome, hosts) in listed {
+                let mut text = Vec::new();
+                outcome.write_text(&mut text, paint, verbose)?;
+                let lines = detail.cut_lines(String::from_utf8_lossy(&text).lines().map(str::to_owned));
+                writeln!(out, "  {}  {}", detail.format_names(hosts.keys()), lines.join("\n"))?;
+            }
+            if let Some((outcome, _)) = others.first() {
+                let names = detail.format_names(others.iter().flat_map(|(_, hosts)| hosts.keys()));
+                writeln!(out, "  {names}  {}; `-v` lists the details", outcome.result.name())?;
             }
         }
         Ok(())
@@ -98,14 +120,18 @@ impl Timeline {
 
     /// Writes a page with the newest run first. A host has the color of its last listed run, or of its problem.
     pub(crate) fn write_html(&self, out: &mut impl Write, problems: &[(&HostName, &str)]) -> io::Result<()> {
-        let titles: Vec<String> = self.runs.keys().map(describe_origin).collect();
+        let titles: Vec<String> = self
+            .runs
+            .keys()
+            .map(|origin| self.detail.cut_line(&describe_origin(origin)))
+            .collect();
         let (mut states, mut entries) = (BTreeMap::new(), Vec::new());
         for (problem, hosts) in group_hosts(problems.iter().copied()) {
             let label = Tone::Missing.label("incomplete history");
             states.extend(hosts.iter().map(|host| (*host, label.clone())));
             entries.push(PageEntry {
                 section: "Problems",
-                heading: visible(problem),
+                heading: self.detail.cut_line(&visible(problem)),
                 tags: vec![label],
                 hosts,
                 ..PageEntry::default()
@@ -125,8 +151,13 @@ impl Timeline {
                 outcome.write_text(&mut text, Paint::plain(), true)?;
                 entries.push(PageEntry {
                     section,
-                    heading: visible(&origin.note.clone().unwrap_or_else(|| origin.command.clone())),
-                    tags: vec![label, Tone::Neutral.label(visible(&origin.person))],
+                    heading: self
+                        .detail
+                        .cut_line(&visible(origin.note.as_ref().unwrap_or(&origin.command))),
+                    tags: vec![
+                        label,
+                        Tone::Neutral.label(self.detail.cut_line(&visible(&origin.person))),
+                    ],
                     hosts: hosts.keys().collect(),
                     lines: String::from_utf8_lossy(&text).lines().map(str::to_owned).collect(),
                     resource: None,
@@ -140,7 +171,7 @@ impl Timeline {
             hosts: states.into_iter().collect(),
             entries,
             catalogs: &[],
-            names: Detail::Full,
+            names: self.detail,
         };
         page.write_html(out)
     }
@@ -211,6 +242,25 @@ impl RunOutcome {
     }
 }
 
+/// Formats the problems of the runs in a store. Hosts with the same problem share a line.
+pub(crate) fn format_stored_problems(problems: &[(&HostName, &str)], paint: Paint, detail: Detail) -> String {
+    let line = |names: String, text: &str| format!("{names}  {} {}\n", paint.red("FAILED"), detail.quote(text));
+    let groups = group_hosts(problems.iter().copied());
+    let (listed, others) = detail.split_groups(&groups);
+    let mut text = String::new();
+    for (problem, hosts) in listed {
+        text += &line(detail.format_names(hosts.iter().copied()), problem);
+    }
+    if !others.is_empty() {
+        let hosts = others.iter().flat_map(|(_, hosts)| hosts.iter().copied());
+        text += &line(
+            detail.format_names(hosts),
+            "lost or invalid runs; `-v` lists the details",
+        );
+    }
+    text
+}
+
 pub(super) fn describe_origin(origin: &RunOrigin) -> String {
     let commit = origin
         .commit
@@ -239,4 +289,36 @@ fn describe_change(change: &RecordedChange) -> String {
 pub(crate) fn format_time(milliseconds: u64) -> String {
     let time = Timestamp::from_second((milliseconds / 1000).cast_signed());
     time.unwrap_or(Timestamp::MAX).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brief_run_of_ten_thousand_distinct_hosts_keeps_failures() {
+        let (mut timeline, origin) = (Timeline::new("shop", 1), RunOrigin::new("publish", "x".repeat(1000)));
+        for index in 0..10_000 {
+            let host = HostName::new(&format!("web-{index}")).unwrap();
+            let record = RunRecord {
+                result: if index == 5000 {
+                    RunResult::Failed
+                } else {
+                    RunResult::Succeeded
+                },
+                omitted: index + 1,
+                ..RunRecord::new(origin.clone(), "shop".to_owned(), host.clone())
+            };
+            timeline.add(&host, record);
+        }
+        let [full, brief] = [Detail::Full, Detail::Brief].map(|detail| {
+            let mut text = Vec::new();
+            timeline.detail = detail;
+            timeline.write_text(&mut text, Paint::plain(), false).unwrap();
+            String::from_utf8(text).unwrap()
+        });
+        assert_eq!([full.lines().count(), brief.lines().count()], [20_001, 24]);
+        let rest = "  web-[10-4999,5001-9999]  succeeded; `-v` lists the details\n  web-5000  failed\n";
+        assert!(brief.contains(rest) && brief.contains("x…\n"), "{brief}");
+    }
 }

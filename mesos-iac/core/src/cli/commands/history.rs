@@ -1,10 +1,11 @@
 use crate::cli::args::{Format, HostArgument, TargetArguments, parse_positive_count};
 use crate::cli::error::CliError;
-use crate::cli::history_source::{read_histories, read_stored_runs, report_problems};
+use crate::cli::history_source::{read_histories, read_stored_runs, report_problems, report_stored_problems};
 use crate::cli::session::OutputSettings;
 use crate::cli::store_access::StoreArguments;
 use crate::cli::store_source::StoreSource;
 use crate::model::Cluster;
+use crate::report::Detail;
 use crate::report::history::{Timeline, format_time};
 use crate::state::history::{HistoryItem, HistoryQuery, RunFilter, now};
 use crate::words::ResourceId;
@@ -109,10 +110,12 @@ pub(in crate::cli) fn show_history(
     terminal.format.reject_json_if(is_page)?;
     let filter = arguments.to_filter()?;
     let hides_idle = !filter.includes_idle && filter.resources.is_empty() && arguments.from.is_none();
+    let verbose = terminal.verbose || arguments.run.is_some();
     let mut timeline = Timeline::new(cluster.name(), arguments.max_runs());
     let problems = match &arguments.from {
         Some(from) => {
             let source = StoreSource::open(&arguments.store, from, machines, &cluster, &arguments.target.selection)?;
+            timeline.detail = Detail::new(verbose);
             read_stored_runs(&source, &filter, &mut timeline)?
         }
         None => read_histories(
@@ -127,6 +130,10 @@ pub(in crate::cli) fn show_history(
             },
         )?,
     };
+    let errors: Vec<_> = problems
+        .iter()
+        .map(|problem| (&problem.host, problem.error.as_str()))
+        .collect();
     let mut out = BufWriter::new(std::io::stdout().lock());
     match terminal.format {
         Format::Json => {
@@ -135,11 +142,7 @@ pub(in crate::cli) fn show_history(
             writeln!(out, "{json:#}")?;
         }
         Format::Human if is_page => {
-            let problems: Vec<_> = problems
-                .iter()
-                .map(|problem| (&problem.host, problem.error.as_str()))
-                .collect();
-            timeline.write_html(&mut out, &problems)?;
+            timeline.write_html(&mut out, &errors)?;
         }
         Format::Human if timeline.runs.is_empty() && problems.is_empty() => {
             let hint = if hides_idle {
@@ -150,12 +153,14 @@ pub(in crate::cli) fn show_history(
             writeln!(out, "no matching runs are recorded{hint}")?;
         }
         Format::Human => {
-            let verbose = terminal.verbose || arguments.run.is_some();
             timeline.write_text(&mut out, terminal.stdout_style(), verbose)?;
         }
     }
     out.flush()?;
-    Ok(report_problems(terminal, &problems))
+    Ok(match arguments.from {
+        Some(_) => report_stored_problems(terminal, &errors),
+        None => report_problems(terminal, &problems),
+    })
 }
 
 fn parse_time(text: &str) -> Result<u64, String> {

@@ -163,6 +163,11 @@ fn find_owners<'s>(reader: &Reader, scope: &'s Scope) -> Result<HashMap<Id, Owne
     Ok(owners)
 }
 
+/// Returns tomorrow, because the clock of another machine may be ahead.
+fn last_listed_day() -> u64 {
+    crate::pull::now() / DAY + 1
+}
+
 fn stop_if(is_done: bool) -> ControlFlow<()> {
     if is_done {
         ControlFlow::Break(())
@@ -188,8 +193,7 @@ impl<'s> Search<'s> {
     fn read_days(&mut self, visit: RunVisitor<'_>) -> Result<bool, SiteError> {
         let [first, last] =
             [self.filter.since.unwrap_or(0), self.filter.until.unwrap_or(u64::MAX)].map(|time| time / 1000 / DAY);
-        // The clock of another machine may be ahead.
-        let mut days = first..=last.min(crate::pull::now() / DAY + 1);
+        let mut days = first..=last.min(last_listed_day());
         for day in days.by_ref().rev().take(SINGLE_DAYS) {
             let runs = self.list(&names::runs_of_day(day * DAY), |run| run.day == day)?;
             if self.read_day(&runs, visit)? {
@@ -364,10 +368,18 @@ impl<'s> Search<'s> {
             let verified = in_parallel(&runs, |run| {
                 if_intact(self.read_run(*run)).map(|found| found.map(|_| *run))
             })?;
+            let (last_day, mut early) = (last_listed_day(), BTreeSet::new());
             for run in verified.into_iter().flatten() {
-                sequences
-                    .entry(run.id)
-                    .and_modify(|sequence| sequence.found.extend([run.number]));
+                if let Some(sequence) = sequences.get_mut(&run.id) {
+                    sequence.found.insert(run.number);
+                    early.extend((run.day > last_day).then(|| sequence.host.clone()));
+                }
+            }
+            if !early.is_empty() {
+                self.reader.store.warn(&format!(
+                    "runs with a date after tomorrow are not listed; check the clock here and on {}",
+                    join_list(early)
+                ));
             }
         }
         let losses = sequences.into_values().filter_map(|sequence| {
