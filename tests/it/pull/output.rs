@@ -1,6 +1,6 @@
 //! The wording and the length of the output about hosts that pull, with simulated hosts.
 
-use super::simulation::{Simulation, assert_has};
+use super::simulation::{PUBLISH, Simulation, assert_has};
 use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
 
 #[test]
@@ -101,4 +101,42 @@ fn names_of_many_members_are_complete_only_if_verbose() {
         });
         assert_eq!([brief, full], [7, 30], "{command}");
     }
+}
+
+#[test]
+fn release_for_an_empty_pool_counts_no_hosts() {
+    let site = Simulation::published();
+    site.run("store rotate workers").expect(0);
+    assert_has(
+        &site
+            .run_with_secret(&format!("{PUBLISH} --roll-call 1s"))
+            .expect(0)
+            .stdout,
+        &["publish: release 2 is complete; no host changes now, and new members of pools get it\n"],
+    );
+}
+
+#[test]
+fn renewal_before_the_first_release_names_no_release() {
+    let site = Simulation::enrolled();
+    assert_has(
+        &site.run("publish --renew").expect(0).stdout,
+        &["publish: no release yet;"],
+    );
+}
+
+#[test]
+fn publish_lists_twenty_failures_with_their_lines() {
+    let mut site = Simulation::crowded();
+    site.fleet.failure = Some("no space\non /var".to_owned());
+    (0..37).for_each(|host| site.report(host, News::Problem(&host.to_string())));
+    let line = format!("{PUBLISH} --max-failures 20");
+    let text = site
+        .fleet
+        .follow(|| site.run_with_secret(&line))
+        .unwrap()
+        .expect(4)
+        .stdout;
+    assert_eq!(text.matches("no space\n    | on /var").count(), 20, "{text}");
+    assert_has(&text, &["and more failures"]);
 }

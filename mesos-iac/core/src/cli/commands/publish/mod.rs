@@ -179,6 +179,10 @@ pub(in crate::cli) fn publish(
             exit_code::SUCCESS,
             format!("nothing was written; hosts to change: {changed}, new bundles: {bundles}"),
         ),
+        None if complete && changed == 0 => (
+            exit_code::SUCCESS,
+            format!("release {release} is complete; no host changes now, and new members of pools get it"),
+        ),
         None if complete => (
             exit_code::SUCCESS,
             format!("release {release} is complete; applied on {applied} of {changed} changed hosts"),
@@ -206,11 +210,11 @@ fn renew(terminal: OutputSettings<'_>, access: &StoreAccess) -> Result<ExitCode,
         halted: head.release.and_then(|release| release.halted),
         ..Summary::default()
     };
-    let text = format!(
-        "release {} is renewed until {}",
-        summary.release,
-        format_time(head.expires * 1000)
-    );
+    let until = format_time(head.expires * 1000);
+    let text = match summary.release {
+        0 => format!("no release yet; hosts can enroll until {until}"),
+        release => format!("release {release} is renewed until {until}"),
+    };
     Output::new(terminal).finish(&summary, access.reader.store.traffic(), &text)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -6,16 +6,18 @@ use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
 use crate::pull::publisher::{Event, Summary, abridge_names};
 use crate::pull::store::Traffic;
+use crate::report::Detail;
 use crate::words::visible;
 use serde_json::{Value, json};
 use std::io::{self, Write as _};
 
-/// Number of distinct changes, and of resources in each, that are shown without `-v`.
+/// Number of distinct failures, of distinct changes, and of resources in each change that are shown without `-v`.
 const MAX_LISTED: usize = 20;
 
 pub(super) struct Output<'e> {
     terminal: OutputSettings<'e>,
     changes: usize,
+    failures: usize,
     /// First write error, which must not stop a rollout.
     error: Option<io::Error>,
 }
@@ -25,6 +27,7 @@ impl<'e> Output<'e> {
         let mut output = Self {
             terminal,
             changes: 0,
+            failures: 0,
             error: None,
         };
         if terminal.format == Format::Json {
@@ -53,12 +56,7 @@ impl<'e> Output<'e> {
             Event::WaveOpened { wave, hosts } => format!("wave {wave}: {}", abridge_names(hosts)),
             Event::Waiting { reason, hosts } if hosts.is_empty() => format!("  waiting for {reason}"),
             Event::Waiting { reason, hosts } => format!("  waiting for {reason}: {}", abridge_names(hosts)),
-            Event::HostsFailed { hosts, reason } => format!(
-                "{} {}: {}",
-                self.terminal.stdout_style().red("failed:"),
-                abridge_names(hosts),
-                visible(reason)
-            ),
+            Event::HostsFailed { hosts, reason } => return self.print_failure(&abridge_names(hosts), reason),
             Event::HostsBehind { hosts, reason } => format!(
                 "{} {}: {reason}",
                 self.terminal.stdout_style().yellow("behind:"),
@@ -66,6 +64,16 @@ impl<'e> Output<'e> {
             ),
         };
         self.write(&line);
+    }
+
+    fn print_failure(&mut self, hosts: &str, reason: &str) {
+        let (label, verbose) = (self.terminal.stdout_style().red("failed:"), self.terminal.verbose);
+        if verbose || self.failures < MAX_LISTED {
+            self.write(&format!("{label} {hosts}: {}", Detail::new(verbose).quote(reason)));
+        } else if self.failures == MAX_LISTED {
+            self.write("and more failures; see `status --from store -v`");
+        }
+        self.failures += 1;
     }
 
     fn print_change(&mut self, hosts: &str, resources: &[String]) {
