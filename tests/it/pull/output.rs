@@ -140,3 +140,16 @@ fn publish_lists_twenty_failures_with_their_lines() {
     assert_eq!(text.matches("no space\n    | on /var").count(), 20, "{text}");
     assert_has(&text, &["and more failures"]);
 }
+
+#[test]
+fn unhealthy_host_has_no_green_tile() {
+    let site = Simulation::published();
+    site.report(1, News::UnhealthyRole("web"));
+    let is_green = ["web-0", "web-1"].map(|host| {
+        site.status(&format!("{host} --as html"))
+            .expect(0)
+            .stdout
+            .contains(r#""tone":"good""#)
+    });
+    assert_eq!(is_green, [true, false]);
+}

@@ -5,11 +5,12 @@ use super::{PullStatus, format_age, format_time};
 use crate::pull::format::{DAY, SILENCE};
 use crate::report::history::describe_origin;
 use crate::report::markdown::write_review;
+use crate::report::page::Tone;
 use crate::report::run::format_summary;
 use crate::report::{Detail, JsonReporter, Language, Paint, Reporter as _, Review, Tally};
 use crate::words::visible;
 use serde_json::{Value, json};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -60,7 +61,14 @@ impl PullStatus {
                 let mut page = review.page();
                 page.names = detail;
                 page.summary = self.count_states();
-                page.hosts = self.hosts.iter().map(|host| (&host.host, host.state.label())).collect();
+                let remarked: HashSet<_> = self.results.messages.iter().map(|(host, _)| host).collect();
+                let tiles = self.hosts.iter().map(|host| match host.state {
+                    PullState::Current if remarked.contains(&host.host) => {
+                        (&host.host, Tone::Unknown.label("current, with remarks"))
+                    }
+                    state => (&host.host, state.label()),
+                });
+                page.hosts = tiles.collect();
                 page.write_html(out)
             }
         }

@@ -110,7 +110,7 @@ impl PullStatus {
             };
             (&host.host, block)
         }));
-        groups.sort_by_cached_key(|(block, hosts)| (block.state, block.topic(), Reverse(hosts.len())));
+        groups.sort_by_cached_key(|(block, hosts)| (block.state.describe().1, block.topic(), Reverse(hosts.len())));
         groups
     }
 
