@@ -6,6 +6,7 @@ const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}
 /// Decodes UTF-8, or UTF-16 with a byte-order mark. Reads bytes that are not UTF-8 as Windows-1252, and then also
 /// returns the first line that has such a byte and is no comment.
 #[must_use]
+#[doc(hidden)]
 pub fn decode_text(bytes: &[u8]) -> (String, Option<usize>) {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();

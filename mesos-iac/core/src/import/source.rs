@@ -188,6 +188,7 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
 /// Returns the name that an imported host has in the cluster. The name of a host cannot contain `:`, so an IPv6 address
 /// such as `2001:db8::1` becomes `2001-db8-0-0-0-0-0-1`.
 #[must_use]
+#[doc(hidden)]
 pub fn imported_host_name(name: &str) -> String {
     let join = |address: std::net::Ipv6Addr| address.segments().map(|segment| format!("{segment:x}")).join("-");
     name.parse().map_or_else(|_| name.to_owned(), join)

@@ -37,6 +37,7 @@ pub enum SecretSource {
     /// A field in Vault's KV store, as `MOUNT/PATH#KEY`.
     Vault(String),
     /// The hash of a password for `/etc/shadow`. The fields are the name of the user and the source of the password.
+    #[doc(hidden)]
     PasswordHash(String, Box<Self>),
 }
 

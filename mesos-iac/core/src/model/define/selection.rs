@@ -11,6 +11,7 @@ use std::fmt;
 /// Commas separate items, and `and` separates the terms of an item. The hosts of all items are added up. An item that
 /// has only negated terms, or that starts with `&`, narrows that sum instead.
 #[derive(Debug, Clone)]
+#[doc(hidden)]
 pub struct HostSelection {
     text: String,
     items: Vec<Item>,

@@ -62,6 +62,7 @@ impl<'w> WorkloadCx<'w> {
 
     /// Like [`Self::endpoints`], but also returns those of pools. A pool can run workloads, but cannot deploy them.
     #[must_use]
+    #[doc(hidden)]
     pub fn endpoints_with_pools<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world.endpoints_of()
     }

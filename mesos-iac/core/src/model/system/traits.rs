@@ -621,6 +621,7 @@ pub trait System: ReadSystem {
     ///
     /// # Errors
     /// Writing failed.
+    #[doc(hidden)]
     fn sync_commands(&self) -> Result<()> {
         Ok(())
     }
