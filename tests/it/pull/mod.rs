@@ -7,3 +7,4 @@ mod publish;
 mod reports;
 mod simulation;
 mod store;
+mod waves;

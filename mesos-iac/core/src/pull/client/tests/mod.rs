@@ -1,6 +1,8 @@
 //! Ticks of a fake host against a store in memory, and workers in a sandbox.
 
+mod first_format;
 mod fixture;
+mod intervals;
 mod secrets;
 mod threats;
 mod ticks;
