@@ -48,7 +48,7 @@ pub struct ContainerImage {
 
 #[reference]
 impl ContainerImageBuilder {
-    /// Logs in to the registry for this image. The password is never written to a file.
+    /// Logs in to the registry for this image. The password is never written to a file unencrypted.
     pub fn login(mut self, user: impl Into<String>, password: Secret) -> Self {
         self.resource.login = Some((user.into(), Content::secret(password.source().clone())));
         self

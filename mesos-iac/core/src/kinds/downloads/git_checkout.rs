@@ -192,14 +192,14 @@ impl GitCheckoutBuilder {
     }
 
     /// Logs in over HTTP or HTTPS with a token or password. The token is sent only to the server in the URL, and is
-    /// never stored in a file.
+    /// never stored in a file unencrypted.
     pub fn token<D>(self, login: impl Text<D>, token: Secret) -> Self {
         let login = login.as_text();
         self.variable("MESOS_IAC_LOGIN", login)
             .variable("MESOS_IAC_TOKEN", token)
     }
 
-    /// Logs in over SSH with a private key that has no passphrase. The key is never written to a disk.
+    /// Logs in over SSH with a private key that has no passphrase. The key is never written to a disk unencrypted.
     pub fn ssh_key(mut self, key: Secret) -> Self {
         // `ssh` rejects a key that does not end with a newline. Loading a secret strips that newline, so add it back.
         self.options.ssh_key = Some(Content::secret(key.source().clone()).and(Content::text("\n")));
