@@ -54,12 +54,20 @@ pub(super) fn condense(mut report: Report) -> Report {
         Progress::Failed(reason) | Progress::Reverted(reason) => cut(reason, MAX_MESSAGE_CHARACTERS),
         Progress::Pushed(push) => {
             push.resources = Vec::new();
+            cut(&mut push.author, MAX_ID_CHARACTERS);
             cut(&mut push.id, MAX_ID_CHARACTERS);
         }
         Progress::Waiting | Progress::Running | Progress::Applied => {}
     }
-    if let Some(problem) = &mut report.problem {
-        cut(problem, MAX_MESSAGE_CHARACTERS);
+    let pause = report
+        .pause
+        .iter_mut()
+        .flat_map(|pause| [&mut pause.author, &mut pause.reason]);
+    for text in pause
+        .chain(&mut report.problem)
+        .chain([&mut report.arch, &mut report.system])
+    {
+        cut(text, MAX_MESSAGE_CHARACTERS);
     }
     Report { plan: None, ..report }
 }

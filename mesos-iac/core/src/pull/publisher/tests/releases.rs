@@ -8,11 +8,11 @@ use crate::model::run::exchange::ValueId;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::{Catalog, Cluster, Cx, Declares, MaxUnavailable, RollingUpdate, SecretForm, hosts};
 use crate::pull::format::{
-    Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, PrivateKey, Progress, Push, Release, Report, Row,
-    names,
+    Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, Pause, PrivateKey, Progress, Push, Release, Report,
+    Row, names,
 };
 use crate::pull::publisher::{
-    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name,
+    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name, driver::condense,
 };
 use crate::pull::reader::{
     CONTENTS, Reader,
@@ -541,6 +541,43 @@ fn poll_returns_only_a_new_report_of_the_host() {
         .put(&names::report(None, key.report_id()), &foreign)
         .unwrap();
     assert_eq!(poll(known), None);
+}
+
+#[test]
+fn rollout_keeps_only_the_start_of_a_long_text() {
+    let long = || "é".repeat(10_000);
+    let push = Push {
+        id: long(),
+        author: long(),
+        time: 0,
+        resources: Vec::new(),
+    };
+    for progress in [Progress::Pushed(push), Progress::Failed(long())] {
+        let report = Report {
+            arch: long(),
+            system: long(),
+            problem: Some(long()),
+            pause: Some(Pause {
+                author: long(),
+                reason: long(),
+                until: 0,
+            }),
+            progress,
+            ..Report::default()
+        };
+        assert!(ObjectKind::REPORT.encode(&condense(report)).unwrap().len() < 8000);
+    }
+}
+
+#[test]
+fn each_system_has_a_canary() {
+    let mut fleet = FakeFleet::new(None);
+    fleet.hosts[2].1.system = "another".into();
+    fleet.publish("1").unwrap();
+    fleet.request.rules.waves = Some(vec![100]);
+    fleet.publish("2").unwrap();
+    let hosts = vec![name("web-0"), name("web-2")];
+    assert!(fleet.events.contains(&Event::WaveOpened { wave: 1, hosts }));
 }
 
 #[test]
