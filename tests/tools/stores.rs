@@ -155,7 +155,7 @@ fn s3_store_is_probed_rotated_and_awaited() {
 
 #[test]
 #[ignore = "installs SeaweedFS"]
-fn enroll_hands_out_no_wrong_login() {
+fn hosts_get_no_wrong_login() {
     let (lab, server) = (Lab::of_cluster("enrollment"), Seaweed::start(None));
     store(
         &lab,
@@ -168,6 +168,7 @@ fn enroll_hands_out_no_wrong_login() {
     for (line, login, status, message) in [
         // Without an agent, the command connects to no host even if it accepts the login.
         ("enroll web-1 --agent absent", OPERATOR_LOGIN, 1, "can list the store"),
+        ("publish --agent absent", OPERATOR_LOGIN, 1, "can list the store"),
         (pool, OPERATOR_LOGIN, 1, "can write head"),
         (pool, "revoked:canary", 1, "HTTP status 403 InvalidAccessKeyId"),
         (pool, HOST_LOGIN, 0, "new pool key"),

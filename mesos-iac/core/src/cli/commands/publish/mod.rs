@@ -13,6 +13,7 @@ use crate::compile::Compiled;
 use crate::lint::Findings;
 use crate::model::Cluster;
 use crate::pull::publisher::{Publisher, Request, Rules, Summary, amend_head};
+use crate::pull::upkeep::refuse_operator_login;
 use crate::report::history::format_time;
 use crate::words::HumanDuration;
 use frontend::CommandFrontend;
@@ -115,6 +116,7 @@ pub(in crate::cli) fn publish(
         return renew(terminal, &access);
     }
     let (publish_key, read_keys, host_login) = (access.publish_key()?, access.read_keys()?, access.host_login()?);
+    refuse_operator_login(&access.reader, host_login.as_ref())?;
     run_origin::prefetch_commit();
     let rules = Rules {
         waves: arguments.waves.map(|waves| waves.0),
