@@ -8,6 +8,7 @@ use std::fs;
 pub(super) const QUICK_TESTS: &[Test] = tests![release_reaches_hosts_and_history, removed_host_stops_pulling];
 
 pub(super) const TESTS: &[Test] = tests![
+    timers_have_different_offsets,
     push_stays_until_it_is_replaced,
     agreeing_release_ends_a_push,
     pauses_stop_repairs_and_releases,
@@ -84,6 +85,13 @@ fn push_password(site: &mut Site<'_>) {
     site.await_state(&[HOST], "pushed");
     site.await_tick(&[HOST]);
     site.assert_file(&[HOST], "/etc/password", PUSHED);
+}
+
+fn timers_have_different_offsets(site: &mut Site<'_>) {
+    let script = "systemctl show -P TimersMonotonic mesos-iac-pull.timer | grep -o 'OnActiveUSec=[^;]*'";
+    let offsets: Vec<_> = site.nodes.iter().map(|host| site.bed.run_on(host, script)).collect();
+    // A tick of one second has only 1,000 offsets, so two of the three hosts may share one.
+    assert!(offsets.iter().any(|offset| *offset != offsets[0]), "{offsets:?}");
 }
 
 fn push_stays_until_it_is_replaced(site: &mut Site<'_>) {
