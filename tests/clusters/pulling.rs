@@ -3,12 +3,15 @@
 //! `RELEASES` lists the hosts and the pool `workers` as `NAME=RELEASE`. The release `broken` never becomes healthy, and
 //! `cut` disconnects the store. `CASE` adds the subject of one test.
 
-use mesos_iac::mirror::Mirror;
+use mesos_iac::mirror::{Mirror, MirrorServer};
 use mesos_iac::pools::pool;
 use mesos_iac::prelude::*;
+use mesos_iac::servers::Site;
 use std::time::Duration;
 
 const RELEASE: Key<String> = Key::new("release");
+const CERTIFICATE: &str = "/etc/shop.crt";
+const KEY: &str = "/etc/shop.key";
 
 /// Unit of a service that reads its release only when it starts.
 const UNIT: &str = "[Unit]
@@ -25,6 +28,11 @@ WantedBy=multi-user.target
 
 fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_default()
+}
+
+fn mirror() -> Result<Mirror> {
+    let lock = std::fs::read_to_string("packages.lock").unwrap_or_default();
+    Mirror::new("site", variable("HOME") + "/packages", &lock)
 }
 
 #[derive(Role, Clone)]
@@ -78,6 +86,17 @@ impl Endpoint for Token {}
 struct Base;
 
 impl Declares for Base {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        match (variable("CASE").as_str(), cx.name().as_str()) {
+            ("mirror-server", "node-02") => cx.include(MirrorServer::new([&mirror()?])),
+            ("certificate", "node-02") => {
+                cx.include(Site::new("shop.test").root("/srv/shop").tls_files(CERTIFICATE, KEY));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         if variable("CASE") == "value" && cx.name().as_str() == "node-01" {
             let token = cx.observe(content_of("/etc/token").named("token").secret().early())?;
@@ -101,10 +120,20 @@ impl Declares for Base {
         }
         cx.add(text);
         match variable("CASE").as_str() {
-            "mirror" => {
-                let lock = std::fs::read_to_string("packages.lock").unwrap_or_default();
-                let package = Mirror::new("site", variable("HOME") + "/packages", &lock)?.package(cx, "pulled")?;
+            "mirror" | "mirror-server" => {
+                let package = mirror()?.package(cx, "pulled")?;
                 cx.add(package);
+            }
+            "mirror-url" => {
+                let package = mirror()?.url(variable("MIRROR_URL")).package(cx, "pulled")?;
+                cx.add(package);
+            }
+            "certificate" if cx.name().as_str() == "node-02" => {
+                cx.add(package("openssl"));
+                cx.add(private_key(KEY));
+                let tls = certificate(CERTIFICATE).key(KEY).names(["shop.test"]);
+                let tls = cx.add(tls.before(resource::<File>("/etc/nginx/nginx.conf")));
+                cx.add(service("nginx").enabled().running().reload_on(tls));
             }
             "extra" | "late-value" => {
                 cx.add(file("/etc/extra").content(variable("CASE")));

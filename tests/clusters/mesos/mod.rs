@@ -4,11 +4,13 @@ mod setup;
 
 use mesos_iac::lint;
 use mesos_iac::mirror::Mirror;
+use mesos_iac::pools::pool;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Source;
 use mesos_iac::roles::flags::{Flags, Program};
 use mesos_iac::roles::mesos::{
-    AclAction, Acls, Credential, Credentials, Entities, Mesos, MesosAgent, MesosLayout, MesosMaster, Resources,
+    AclAction, Acls, AgentAddress, Credential, Credentials, Entities, Mesos, MesosAgent, MesosLayout, MesosMaster,
+    Resources,
 };
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use setup::{Agents, Login, Masters, Setup};
@@ -96,6 +98,9 @@ pub(crate) fn cluster() -> Result<Cluster> {
     let (mesos, Setup { masters, agents, .. }) = (mesos(&setup)?, &setup);
     let mut cluster = Cluster::new("mesos");
     for (name, number) in ["m1", "m2", "m3", "a1", "a2", "a3"].map(str::to_owned).iter().zip(1..) {
+        if setup.is_small && matches!(number, 2 | 3) {
+            continue;
+        }
         let mut host = host(name).addr(format!("198.18.0.{number}")).os(Os::debian("12"));
         if number <= 3 {
             let zookeeper = ZooKeeper::new().heap_megabytes(64);
@@ -114,6 +119,10 @@ pub(crate) fn cluster() -> Result<Cluster> {
             continue;
         }
         cluster = cluster.hosts(host);
+    }
+    if let Some(name) = &setup.pool {
+        let agent = agent(&mesos, agents, name)?.address(AgentAddress::OfInterface("eth0".to_owned()));
+        cluster = cluster.pool(pool(name).os(Os::debian("12")).role(agent).at_most(2));
     }
     for lint in lint::all() {
         if setup.allowed_lints.iter().any(|name| name == lint.name) {

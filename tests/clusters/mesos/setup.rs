@@ -18,6 +18,10 @@ pub(crate) struct Setup {
     pub(crate) digest: Option<String>,
     pub(crate) http_login: Option<Login>,
     pub(crate) allowed_lints: Vec<String>,
+    /// True if the cluster lacks `m2` and `m3`.
+    pub(crate) is_small: bool,
+    /// Name of a pool of further agents.
+    pub(crate) pool: Option<String>,
     pub(crate) masters: Masters,
     pub(crate) agents: Agents,
 }

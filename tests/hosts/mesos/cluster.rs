@@ -3,7 +3,7 @@
 use super::packages::packages;
 use super::setup::{Agents, Login, Masters, Setup};
 use crate::bed::{Bed, eventually};
-use crate::program::{FinishedRun, Program, Report};
+use crate::program::{FinishedRun, Program, Report, RunningProgram};
 use base64::Engine as _;
 use serde_json::Value as Json;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 pub(super) const MASTERS: [&str; 3] = ["m1", "m2", "m3"];
 pub(super) const AGENTS: [&str; 2] = ["a1", "a2"];
-const TIME_LIMIT: Duration = Duration::from_secs(120);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Environment variables with secrets. Each secret is the name of its variable in lower case.
 const SECRETS: [&str; 3] = ["FIRST_SECRET", "SECOND_SECRET", "FRAMEWORK_SECRET"];
@@ -70,20 +70,27 @@ impl<'b> Cluster<'b> {
         cluster
     }
 
+    fn zookeepers(&self) -> &'static [&'static str] {
+        if self.setup.is_small { &MASTERS[..1] } else { &MASTERS }
+    }
+
     /// Runs the cluster program, and asserts its exit status.
     #[track_caller]
     pub(super) fn run(&self, words: &[&str], status: i32) -> FinishedRun {
+        self.spawn(words).wait_at_most(6 * TIME_LIMIT).expect(status)
+    }
+
+    pub(super) fn spawn(&self, words: &[&str]) -> RunningProgram {
         let inputs = std::fs::read_to_string(self.bed.inputs_file()).unwrap();
         let agents = &self.setup.agents;
         let has_spare = agents.hosts.iter().chain(&agents.retired).any(|host| host == "a3");
         let sections = inputs.split("\n[").filter(|text| has_spare || !text.contains("a3"));
         let inputs = (self.bed).write_temp_file("inputs.toml", sections.collect::<Vec<_>>().join("\n["));
         let program = Program::cluster(self.bed, "mesos")
-            .with_options(["--inputs", &inputs])
             .with_env_var("MESOS_SETUP", &serde_json::to_string(&self.setup).unwrap());
         let add_secret = |program: Program<'b>, name| program.with_env_var(name, &name.to_lowercase());
         let program = SECRETS.into_iter().fold(program, add_secret);
-        program.start(words).wait_at_most(6 * TIME_LIMIT).expect(status)
+        program.start(&[words, &["--inputs", &inputs]].concat())
     }
 
     /// Runs `apply`, and waits until the cluster can use all of its agents.
@@ -169,7 +176,8 @@ impl<'b> Cluster<'b> {
     pub(super) fn agent(&self, host: &str) -> Json {
         let (_, list) = self.ask_leader("/master/slaves", "");
         let entries = list["slaves"].as_array().into_iter().flatten();
-        let own = entries.filter(|entry| entry["hostname"] == self.bed.address(host));
+        // A member of a pool registers with the name that its address resolves to.
+        let own = entries.filter(|entry| entry["hostname"] == self.bed.address(host) || entry["hostname"] == host);
         own.max_by_key(|entry| entry["active"] == true)
             .cloned()
             .unwrap_or_default()
@@ -205,7 +213,11 @@ impl<'b> Cluster<'b> {
             host: host.to_owned(),
             number: COUNT.fetch_add(1, Ordering::Relaxed),
         };
-        let servers = MASTERS.map(|host| format!("{}:2181", self.bed.address(host))).join(",");
+        let servers = self
+            .zookeepers()
+            .iter()
+            .map(|host| format!("{}:2181", self.bed.address(host)));
+        let servers = servers.collect::<Vec<_>>().join(",");
         let script = format!(
             "systemd-run --unit task-{0} -E LIBPROCESS_IP={1} mesos-execute --master=zk://{servers}/mesos --checkpoint \
              --name=task-{0} --command='exec sleep {0}' --resources='cpus:0.1;mem:32;{host}:1' \
@@ -235,7 +247,12 @@ impl<'b> Cluster<'b> {
 impl Drop for Cluster<'_> {
     /// Prints the end of each host's log after a failure.
     fn drop(&mut self) {
-        for host in MASTERS.iter().chain(&AGENTS).filter(|_| std::thread::panicking()) {
+        for host in self
+            .zookeepers()
+            .iter()
+            .chain(&AGENTS)
+            .filter(|_| std::thread::panicking())
+        {
             let script = "journalctl --output short-precise | grep 'mesos-[ms]' | grep -v 'HTTP GET' | tail -n 12";
             println!("{host}:\n{}", self.bed.run_on(host, script));
         }

@@ -7,6 +7,7 @@ mod drains;
 mod examples;
 mod operations;
 mod packages;
+mod pulling;
 mod recording;
 #[path = "../../it/roles/settings/generated.rs"]
 mod settings;
@@ -49,6 +50,11 @@ pub(crate) fn groups() -> Vec<Group> {
         with_tests!(Group::new("examples", &["stage-0:java", "stage-1"]), on examples: stacki_mesos_starts_with_cgroup_v2).needs_agent(),
         with_tests!(Group::new("examples", &["stage-0:java", "stage-1:java", "stage-2:java", "stage-3"]), on examples:
             cloud_native_stack_starts_with_cgroup_v2).needs_agent(),
+        with_tests!(Group::new("pulling", &["m1:java", "a1", "a2", "a3"]), on pulling:
+            release_drains_one_agent_at_a_time,
+            change_of_the_master_needs_apply,
+            pool_member_registers_and_is_drained,
+        ).needs_agent().with_images(crate::pull::make_image),
     ];
     if packages::supplied_package().is_some() {
         groups.push(with_tests!(Group::new("settings", &["m1:java"]), on recording: daemons_answer_as_recorded));

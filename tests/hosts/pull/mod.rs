@@ -11,11 +11,13 @@ mod pools;
 #[expect(dead_code, reason = "the tests in `tools` use the rest")]
 #[path = "../../tools/stores/seaweed.rs"]
 mod seaweed;
+mod servers;
 mod setup;
 mod site;
 mod web;
 
 use crate::group::Group;
+pub(crate) use setup::make_image;
 use setup::{Store, group};
 
 /// Name and function of a test. It starts with healthy hosts that have the published definition, and must end so or
@@ -53,6 +55,7 @@ pub(crate) fn groups() -> Vec<Group> {
         group("agents", Store::Directory, &hosts(2, &[]), agents::TESTS).timed(),
         group("turns", Store::Directory, &hosts(2, &[]), interruptions::HOST_TESTS).timed(),
         group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),
+        group("servers", Store::Directory, &hosts(2, &[]), servers::TESTS).timed(),
         group("pools", Store::Directory, &hosts(0, &pools::MEMBERS), pools::TESTS).timed(),
         group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),
         group("fleet_directory", Store::Directory, &many, fleet::TESTS).timed(),

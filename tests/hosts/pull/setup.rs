@@ -82,7 +82,8 @@ pub(super) fn group(name: &'static str, store: Store, hosts: &[String], tests: &
     })
 }
 
-fn make_image(bed: &Bed, mut system: System) -> Result<Image> {
+/// Adds `curl` to a system, and the directory `share/store` of the group as `/mnt/store`.
+pub(crate) fn make_image(bed: &Bed, mut system: System) -> Result<Image> {
     let layer = bed.path("layer");
     if !layer.exists() {
         fs::create_dir_all(bed.path("share/store"))?;
