@@ -87,9 +87,9 @@ struct Base;
 
 impl Declares for Base {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
-        match (variable("CASE").as_str(), cx.name().as_str()) {
-            ("mirror-server", "node-02") => cx.include(MirrorServer::new([&mirror()?])),
-            ("certificate", "node-02") => {
+        match variable("CASE").as_str() {
+            "mirror-server" if cx.name().as_str() == "node-02" => cx.include(MirrorServer::new([&mirror()?])),
+            "certificate" if cx.name().as_str() == "node-02" => {
                 cx.include(Site::new("shop.test").root("/srv/shop").tls_files(CERTIFICATE, KEY));
             }
             _ => {}
