@@ -90,7 +90,8 @@ impl<'b> Cluster<'b> {
             .with_env_var("MESOS_SETUP", &serde_json::to_string(&self.setup).unwrap());
         let add_secret = |program: Program<'b>, name| program.with_env_var(name, &name.to_lowercase());
         let program = SECRETS.into_iter().fold(program, add_secret);
-        program.start(&[words, &["--inputs", &inputs]].concat())
+        let (own, remote) = words.split_at(words.iter().take_while(|word| **word != "--").count());
+        program.start(&[own, &["--inputs", &inputs], remote].concat())
     }
 
     /// Runs `apply`, and waits until the cluster can use all of its agents.
