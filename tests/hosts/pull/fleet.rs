@@ -141,7 +141,9 @@ fn broken_release_stops_after_the_first_wave(site: &mut Site<'_>) {
     site.await_state(&broken, "failed");
 
     site.state.definition = working;
-    site.publish("", 0);
+    let waves = json_events(&site.publish("", 0), "wave_opened");
+    let called: Vec<_> = waves.iter().map(|wave| &wave["hosts"]).collect();
+    assert_eq!(called, [&serde_json::json!(broken)]);
     site.assert_released(&broken);
     site.assert_turns_within(1);
     before.remove(broken[0]);
