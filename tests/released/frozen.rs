@@ -1,27 +1,92 @@
-//! Runs the frozen programs of `program.rs`, and restores the data that they stored.
+//! Runs the frozen programs, and restores the data that they stored.
 
+use crate::executables::executable_of;
 use crate::support::{Lab, ProgramOutput, repository};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// Name of the example target that `program.rs` builds.
 pub(crate) const EXECUTABLE: &str = "released_stacki_mesos";
 
-/// Value of the secret that the frozen programs read. The stored data was written with this value.
+/// Value of each secret that the frozen programs read. The stored data was written with this value.
 const PASSWORD: &str = "$6$test:password";
+const SECRETS: [&str; 4] = ["PASSWORD", "DB_PASSWORD", "DATABASE_PASSWORD", "TLS_KEY"];
+
+/// A line of `programs.txt`.
+#[derive(Clone, Copy)]
+pub(crate) struct Listed {
+    /// Release and name, such as `cf2cff53/web_shop`.
+    pub(crate) name: &'static str,
+    pub(crate) source: &'static str,
+    variable: Option<(&'static str, &'static str)>,
+}
+
+impl Listed {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        let lines = include_str!("programs.txt").lines();
+        lines
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+            .map(|line| {
+                let mut words = line.split_whitespace();
+                Self {
+                    name: words.next().unwrap(),
+                    source: words.next().unwrap(),
+                    variable: words.next().map(|word| word.split_once('=').unwrap()),
+                }
+            })
+    }
+
+    pub(crate) fn release(self) -> &'static str {
+        self.name.split_once('/').unwrap().0
+    }
+}
 
 /// A frozen program with a temporary working directory.
 pub(crate) struct Frozen {
     lab: Lab,
     /// Name that selects the program in `program.rs`.
     pub(crate) program: &'static str,
+    /// Further environment variables.
+    pub(crate) variables: Vec<(&'static str, &'static str)>,
 }
 
 impl Frozen {
+    /// Selects a definition of `program.rs`.
     pub(crate) fn new(program: &'static str) -> Self {
-        let lab = Lab::new(EXECUTABLE);
-        Self { lab, program }
+        Self {
+            lab: Lab::new(EXECUTABLE),
+            program,
+            variables: Vec::new(),
+        }
+    }
+
+    /// Selects a program of `programs.txt`.
+    pub(crate) fn listed(name: &str) -> Self {
+        let listed = Listed::all().find(|listed| listed.name == name).expect(name);
+        let executable = match listed.source {
+            "program.rs" => EXECUTABLE.into(),
+            source => executable_of(source),
+        };
+        Self {
+            // An absolute path overrides the directory of the examples.
+            lab: Lab::new(executable.to_str().unwrap()),
+            program: listed.name,
+            variables: listed.variable.into_iter().collect(),
+        }
+    }
+
+    /// Unpacks the sandbox `hosts` and the other files that `store_sandboxes.sh` has written for this program.
+    pub(crate) fn with_sandbox(self) -> Self {
+        let release = self.program.split_once('/').unwrap().0;
+        let archive = repository().join(format!("tests/released/sandboxes/{release}.tar.gz"));
+        let mut tar = Command::new("tar");
+        tar.args(["--strip-components=2", "--no-same-owner", "-xpzf"])
+            .arg(archive);
+        let status = tar.arg(self.program).current_dir(self.lab.directory.path()).status();
+        assert!(status.expect("cannot run tar").success(), "{tar:?}");
+        self
     }
 
     /// Copies a directory below `tests/released` into the working directory.
@@ -33,7 +98,9 @@ impl Frozen {
 
     pub(crate) fn run(&self, arguments: &[&str]) -> ProgramOutput {
         self.lab.run_with(arguments, |command| {
-            command.env("RELEASED_PROGRAM", self.program).env("PASSWORD", PASSWORD);
+            command.env("RELEASED_PROGRAM", self.program);
+            command.envs(SECRETS.map(|name| (name, PASSWORD)));
+            command.envs(self.variables.iter().copied());
         })
     }
 

@@ -1,5 +1,6 @@
 //! Compatibility tests: the public names, programs, state and saved plans of each release must keep working.
-//! `README.md` describes the pins. This file tests release 0.1.0 (commit 137d23b), and `cf2cff53/` tests the next one.
+//! `README.md` describes the pins. This file tests release 0.1.0 (commit 137d23b), and the later releases have their
+//! own directories.
 //!
 //! `programs/` holds the examples of release 0.1.0. One of them, `stacki_mesos`, generated the host state in `lab/` and
 //! the saved plan `plan.json`. Never edit these files. Two hosts in `lab/` have a pending restart: on `backend-0-0` a
@@ -13,9 +14,12 @@
 )]
 
 mod cf2cff53;
+mod executables;
 mod frozen;
 mod paths;
 mod pins;
+#[path = "1ed8d685/mod.rs"]
+mod release_1ed8d685;
 #[expect(dead_code, reason = "shared with the other tests")]
 #[path = "../it/support.rs"]
 mod support;
@@ -24,7 +28,7 @@ use frozen::Frozen;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use support::{Lab, repository};
+use support::repository;
 
 /// Copies a directory and gives only the owner access to the copy. A state directory must be private, but Git does not
 /// preserve permissions.
@@ -94,7 +98,7 @@ fn plan_saved_by_old_release_is_applied() {
 /// Applies a plan that release 0.1.0 saved for `programs/rpm_settings.rs`.
 #[test]
 fn saved_plan_survives_new_automatic_dependencies() {
-    let lab = Lab::new("released_rpm_settings");
+    let lab = Frozen::listed("137d23b/rpm_settings");
     let plan = repository().join("tests/released/rpm-settings-plan.json");
     let apply = ["apply", plan.to_str().unwrap(), "--sandbox", "{lab}/lab"];
     let edited = lab.run(&[&apply[..], &["--set", "note=edited"]].concat()).expect(1);

@@ -3,9 +3,9 @@
 
 usage: pin_api.py RUSTDOC_JSON_DIRECTORY OUTPUT_DIRECTORY
 
-Reads the rustdoc JSON of Rust 1.95. README.md shows how to create it.
+Reads the rustdoc JSON of Rust 1.95. README.md shows how to create it. Omits the signatures that other releases pin.
 """
-import json, re, sys, textwrap
+import json, pathlib, re, sys, textwrap
 from collections import defaultdict
 
 CRATES = {name: json.load(open(f"{sys.argv[1]}/{name}.json")) for name in ("mesos_iac", "mesos_iac_core")}
@@ -47,6 +47,8 @@ def members(module):
             globbed += members(resolve(module[0], use["id"]))
         else:
             own.append((use["name"], resolve(module[0], use["id"])))
+    # The re-export of a function also names a private module of the same name.
+    own = [(name, key) for name, key in own if not is_module(key) or item(key)["visibility"] == "public"]
     slot = lambda name, key: (name, is_module(key))
     taken = {slot(*member) for member in own}
     return own + [member for member in globbed if slot(*member) not in taken]
@@ -59,9 +61,10 @@ MODULES, PATHS = {}, defaultdict(list)
 
 
 def walk(path, module):
-    MODULES[path] = sorted({name for name, _ in members(module)})
+    MODULES[path] = sorted({name for name, _ in members(module)} - {"_"})
     for name, key in members(module):
-        PATHS[key].append(f"{path}::{name}")
+        if name != "_":
+            PATHS[key].append(f"{path}::{name}")
         if is_module(key):
             walk(f"{path}::{name}", key)
 
@@ -351,5 +354,7 @@ write("paths.rs", imports)
 PINNED_IMPLS = defaultdict(set)
 for key in sorted(filter(item, PATHS), key=public_path):
     pin_item(key)
-write("signatures.rs", ["use mesos_iac as m;", ""] + LINES)
+others = [path for path in pathlib.Path(__file__).parent.glob("*/api/signatures.rs") if not path.parent.samefile(sys.argv[2])]
+pinned_earlier = {line for path in others for line in path.read_text().splitlines()}
+write("signatures.rs", ["use mesos_iac as m;", ""] + [line for line in LINES if line not in pinned_earlier])
 print(f"{sum(map(len, MODULES.values()))} paths in {len(MODULES)} modules, {dict(COUNTS)}")

@@ -21,7 +21,7 @@ pub(crate) fn read(pin: &str) -> String {
 }
 
 /// Saves the current result in the target directory, and returns the path of that file.
-fn save_result(pin: &str, text: &str) -> PathBuf {
+pub(crate) fn save_result(pin: &str, text: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("released").join(pin);
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(&path, text).unwrap();

@@ -1,17 +1,9 @@
-//! Runs the frozen cluster program that the environment variable `RELEASED_PROGRAM` names. One executable holds all of
-//! them, because each target costs link time.
+//! Runs the frozen definition that the environment variable `RELEASED_PROGRAM` names. It holds the definitions that
+//! have no `main`, and those whose stored data contains the name of this target.
 
-/// The examples of 137d23b. Their role names are also those of later examples, so the test executable cannot hold them.
 #[allow(warnings, clippy::all, reason = "frozen code")]
 mod programs {
-    mod ansible_mesos;
-    mod cloud_native_stack;
-    mod marathon_apps;
-    mod photon_agents;
-    mod secrets;
-    mod stacki_appliances;
     pub(crate) mod stacki_mesos;
-    mod storage_profiles;
 }
 
 #[allow(warnings, clippy::all, reason = "frozen code")]
@@ -24,13 +16,15 @@ mod cf2cff53 {
     pub(crate) mod programs {
         pub(crate) mod kinds;
         pub(crate) mod machines;
+        pub(crate) mod macros;
         pub(crate) mod roles;
         pub(crate) mod site;
     }
 }
 
 use cf2cff53::examples::{k3s_join_token, rolling_apps};
-use cf2cff53::programs::{kinds, machines, roles, site};
+use cf2cff53::programs::{kinds, machines, macros, roles, site};
+use mesos_iac::lint::{Level, Lint, LintCx};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
@@ -45,11 +39,40 @@ fn main() -> ExitCode {
         "cf2cff53/kinds" => kinds::cluster(),
         "cf2cff53/kinds_emptied" => kinds::emptied(),
         "cf2cff53/launched" => machines::launched(),
+        "cf2cff53/macros" => macros::cluster(),
         "cf2cff53/mirror" => roles::mirror(),
         "cf2cff53/providers" => machines::providers(),
         "cf2cff53/rolling_apps" => rolling_apps::cluster(),
         "cf2cff53/site" => site::cluster(),
         "cf2cff53/workloads" => roles::workloads(),
-        _ => Err(mesos_iac::Error::message(format!("unknown program `{name}`"))),
+        _ => {
+            let mut layouts = roles::layouts().into_iter();
+            match layouts.find(|(layout, _)| name.strip_prefix("cf2cff53/roles-") == Some(layout)) {
+                Some((_, cluster)) => cluster,
+                None => Err(mesos_iac::Error::message(format!("unknown program `{name}`"))),
+            }
+        }
     })
 }
+
+static NEW_ERROR: Lint = new_lint("new-error", Level::Error);
+static NEW_WARNING: Lint = new_lint("new-warning", Level::Warning);
+
+const fn new_lint(name: &'static str, level: Level) -> Lint {
+    Lint {
+        name,
+        level,
+        summary: "stands for a lint that a later release adds",
+        page: "The variable `NEW_LINT` turns it on.",
+    }
+}
+
+fn report_new_lint(cx: &LintCx<'_>) {
+    match std::env::var("NEW_LINT").as_deref() {
+        Ok("error") => cx.report(NEW_ERROR.finding("a new finding")),
+        Ok("warning") => cx.report(NEW_WARNING.finding("a new finding")),
+        _ => {}
+    }
+}
+
+mesos_iac::lint_rule!(report_new_lint => [&NEW_ERROR, &NEW_WARNING]);

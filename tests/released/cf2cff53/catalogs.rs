@@ -11,7 +11,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-fn compile(name: &str, cluster: Result<Cluster>) -> Compiled {
+pub(crate) fn compile(name: &str, cluster: Result<Cluster>) -> Compiled {
     let cluster = cluster.unwrap_or_else(|error| panic!("{name}: {error}\n{ADVICE}"));
     let compiled = cluster.compile();
     compiled.unwrap_or_else(|problems| panic!("{name}: {problems}\n{ADVICE}"))
@@ -28,7 +28,11 @@ fn describe_digests(catalog: &Catalog, extra: Option<&Entry>, text: &mut String)
 
 /// Returns the name of a pin and its current text.
 fn describe(folder: &str, name: &str, cluster: Result<Cluster>) -> (String, String) {
-    let compiled = compile(name, cluster);
+    let text = describe_compiled(&compile(name, cluster));
+    (format!("cf2cff53/pins/{folder}/{name}.txt"), text)
+}
+
+pub(crate) fn describe_compiled(compiled: &Compiled) -> String {
     let mut text = String::new();
     for host in &compiled.hosts {
         writeln!(text, "== snapshot of {}\n{}", host.name(), snapshot_text(host)).unwrap();
@@ -43,7 +47,7 @@ fn describe(folder: &str, name: &str, cluster: Result<Cluster>) -> (String, Stri
             describe_digests(&target.catalog, target.leftovers.as_ref(), &mut text);
         }
     }
-    (format!("cf2cff53/pins/{folder}/{name}.txt"), text)
+    text
 }
 
 #[test]
@@ -89,7 +93,7 @@ fn macros_keep_snapshots_and_digests() {
 }
 
 /// Appends the files and links below `path` to `text`.
-fn describe_tree(system: &FakeSystem, host: &str, path: &str, text: &mut String) {
+pub(crate) fn describe_tree(system: &FakeSystem, host: &str, path: &str, text: &mut String) {
     let absolute = AbsPath::new(path).unwrap();
     let entry = system.entry(&absolute).unwrap().unwrap();
     match entry.kind {

@@ -24,7 +24,7 @@ fn help_entries(help: &str) -> Vec<(&str, String)> {
 }
 
 /// Adds a line for each property of a command and of its subcommands. Omits the descriptions, which may change.
-fn describe_command(program: &Frozen, words: &str, lines: &mut BTreeSet<String>) {
+pub(crate) fn describe_command(program: &Frozen, words: &str, lines: &mut BTreeSet<String>) {
     let help = program.expect(0, &format!("{words} -h")).stdout;
     let command = format!("PROGRAM {words}").trim_end().to_owned();
     let usage = help.lines().find(|line| line.starts_with("Usage: ")).unwrap();
@@ -116,7 +116,7 @@ fn exit_codes_keep_their_values() {
 
 /// Fields of JSON outputs, as lines of the form `COMMAND TAG PATH: TYPE`.
 #[derive(Default)]
-struct Fields(BTreeSet<String>);
+pub(crate) struct Fields(pub(crate) BTreeSet<String>);
 
 impl Fields {
     /// Fields whose values are fixed words that programs compare.
@@ -124,7 +124,7 @@ impl Fields {
 
     /// Runs a command with `--format json`, asserts its exit code, and records the fields of its output.
     #[track_caller]
-    fn record(&mut self, program: &Frozen, status: i32, line: &str) {
+    pub(crate) fn record(&mut self, program: &Frozen, status: i32, line: &str) {
         let stdout = program.expect(status, &format!("--format json {line}")).stdout;
         assert!(!stdout.is_empty(), "`{line}` printed nothing");
         let is_name = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase());

@@ -10,15 +10,16 @@ use std::path::Path;
 
 #[test]
 fn sources_keep_the_texts_for_real_hosts() {
+    assert_kept("cf2cff53/pins/literals.txt", &texts_in_sources());
+}
+
+pub(crate) fn texts_in_sources() -> BTreeSet<String> {
     let mut texts = Vec::new();
     for directory in ["mesos-iac/src", "mesos-iac/core/src"] {
         collect_texts(&repository().join(directory), &mut texts);
     }
     let quoted = |text: &String| serde_json::to_string(&without_placeholder_names(text)).unwrap();
-    assert_kept(
-        "cf2cff53/pins/literals.txt",
-        &texts.iter().map(quoted).collect::<BTreeSet<_>>(),
-    );
+    texts.iter().map(quoted).collect()
 }
 
 /// Collects the string literals of the Rust files below a directory, except those of unit tests, and all other files.

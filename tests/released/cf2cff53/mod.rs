@@ -1,10 +1,10 @@
 //! Pins of the release at commit cf2cff53.
 
-mod catalogs;
-mod command_line;
-mod literals;
+pub(crate) mod catalogs;
+pub(crate) mod command_line;
+pub(crate) mod literals;
 mod macros;
-mod stored_data;
+pub(crate) mod stored_data;
 
 #[rustfmt::skip]
 mod api {

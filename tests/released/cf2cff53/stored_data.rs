@@ -112,7 +112,7 @@ fn open_turn_is_continued() {
 
 /// Asserts that `shown` has each field of `stored`, with the same value.
 #[track_caller]
-fn assert_contains(shown: &Value, stored: &Value, path: &str) {
+pub(crate) fn assert_contains(shown: &Value, stored: &Value, path: &str) {
     match stored {
         Value::Object(fields) => {
             for (name, field) in fields {

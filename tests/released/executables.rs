@@ -1,0 +1,104 @@
+//! Compiles frozen programs against today's library. Each gets its own executable, with its own `main`, its own name
+//! and only its own roles. As targets of Cargo, they would be linked again for every other test.
+
+use crate::support::{cargo, repository};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
+
+/// Options with which `rustc` finds the library and the other crates that frozen programs import.
+static LIBRARIES: LazyLock<Vec<OsString>> = LazyLock::new(|| {
+    let mut build = cargo();
+    build.args([
+        "build",
+        "--quiet",
+        "--examples",
+        "--message-format=json-render-diagnostics",
+    ]);
+    let output = build.current_dir(repository()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let mut options = Vec::new();
+    for message in serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>() {
+        let message = message.unwrap();
+        for path in message["linked_paths"].as_array().into_iter().flatten() {
+            options.push(format!("-L{}", path.as_str().unwrap()).into());
+        }
+        if message["reason"] == "compiler-artifact" && message["target"]["name"] == "mesos_iac" {
+            let library = Path::new(message["filenames"][0].as_str().unwrap());
+            options.push(format!("-Ldependency={}", library.parent().unwrap().display()).into());
+            options.push(format!("--extern=mesos_iac={}", library.display()).into());
+        }
+    }
+    // Cargo builds these crates twice, because the macros use them too. The library re-exports the right builds.
+    for name in ["serde", "serde_json"] {
+        let source = output_path(&format!("{name}.{}.rs", std::process::id()));
+        fs::write(&source, format!("pub use mesos_iac::__private::{name}::*;")).unwrap();
+        let (forwarder, kind) = (format!("forwarded_{name}"), ["--crate-type=lib".into()]);
+        let library = output_path(&format!("lib{forwarder}.rlib"));
+        run_rustc(&source, &forwarder, &library, &[&options, &kind[..]].concat());
+        fs::remove_file(source).unwrap();
+        options.push(format!("--extern={name}={}", library.display()).into());
+    }
+    options
+});
+
+fn output_path(name: &str) -> PathBuf {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join("released-programs")
+        .join(name);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    path
+}
+
+/// Replaces `output` atomically, because another test run may be using it.
+fn run_rustc(source: &Path, name: &str, output: &Path, options: &[OsString]) {
+    let scratch = tempfile::tempdir_in(output.parent().unwrap()).unwrap();
+    let draft = scratch.path().join(output.file_name().unwrap());
+    let beside_cargo = Path::new(env!("CARGO")).with_file_name("rustc");
+    let default = if beside_cargo.exists() {
+        beside_cargo
+    } else {
+        "rustc".into()
+    };
+    let compiled = Command::new(std::env::var_os("RUSTC").unwrap_or(default.into()))
+        .args([
+            "--edition=2024",
+            "--cap-lints=allow",
+            "-Cstrip=symbols",
+            "--crate-name",
+            name,
+        ])
+        .args(options)
+        .arg(source)
+        .arg("-o")
+        .arg(&draft)
+        .env("CARGO_CRATE_NAME", name)
+        .env("CARGO_MANIFEST_DIR", repository())
+        .current_dir(repository())
+        .output()
+        .expect("cannot run rustc");
+    let errors = String::from_utf8_lossy(&compiled.stderr);
+    assert!(
+        compiled.status.success(),
+        "{} does not compile:\n{errors}",
+        source.display()
+    );
+    fs::rename(draft, output).unwrap();
+}
+
+/// Returns the executable for a source file below `tests/released`. Compiles each file once.
+pub(crate) fn executable_of(source: &str) -> PathBuf {
+    static BUILT: Mutex<BTreeMap<String, Arc<OnceLock<PathBuf>>>> = Mutex::new(BTreeMap::new());
+    let cell = Arc::clone(BUILT.lock().unwrap().entry(source.to_owned()).or_default());
+    let compile = || {
+        let stem = source.trim_end_matches("/main.rs").trim_end_matches(".rs");
+        let (name, executable) = (stem.rsplit('/').next().unwrap(), output_path(stem));
+        run_rustc(&Path::new("tests/released").join(source), name, &executable, &LIBRARIES);
+        executable
+    };
+    cell.get_or_init(compile).clone()
+}
