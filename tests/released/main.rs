@@ -15,6 +15,7 @@
 
 mod cf2cff53;
 mod executables;
+mod formats;
 mod frozen;
 mod paths;
 mod pins;
