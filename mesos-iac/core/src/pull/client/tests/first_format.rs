@@ -32,7 +32,7 @@ fn includes(new: &Value, old: &Value) -> bool {
 
 /// Asserts that `value` is written with all fields in the first line of `stored`, which older agents expect.
 #[track_caller]
-fn assert_keeps_fields(value: &impl Serialize, stored: &[u8]) {
+pub(super) fn assert_keeps_fields(value: &impl Serialize, stored: &[u8]) {
     let old: Value = serde_json::from_slice(stored.split(|byte| *byte == b'\n').next().unwrap()).unwrap();
     let new = serde_json::to_value(value).unwrap();
     assert!(includes(&new, &old), "{new} lacks a part of {old}");

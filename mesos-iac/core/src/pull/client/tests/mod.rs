@@ -4,6 +4,7 @@ mod first_format;
 mod fixture;
 mod intervals;
 mod secrets;
+mod stored_hosts;
 mod threats;
 mod ticks;
 mod workers;

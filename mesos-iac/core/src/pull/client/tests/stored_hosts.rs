@@ -1,0 +1,123 @@
+//! Opens the state of real hosts that release 0.1.2 has enrolled, with the clock of their last report.
+//! `tests/released/1ed8d685/store.sh` wrote the files.
+
+use super::first_format::assert_keeps_fields;
+use super::fixture::FakeHost;
+use crate::agent::{Machinery, blobs};
+use crate::model::Catalog;
+use crate::pull::client::Result;
+use crate::pull::client::directory::{IDENTITY, Identity, PAUSE, PullDirectory, SETTINGS, STATE};
+use crate::pull::client::host::Host;
+use crate::pull::client::state::State;
+use crate::pull::client::tick::Client;
+use crate::pull::format::{ObjectKind, Pause, Progress};
+use crate::pull::store::{Address, Login, Store, connect_host};
+use crate::state::pushes::PushLog;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const HOSTS: [&str; 4] = ["web-1", "web-2", "web-3", "workers-1"];
+
+fn stored(path: &str) -> PathBuf {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    repository.join("tests/released/1ed8d685/stored").join(path)
+}
+
+/// A host that only reads: its bundles are on disk, and no test here saves its state.
+struct StoredHost {
+    name: &'static str,
+    directory: PullDirectory,
+    machinery: FakeHost,
+}
+
+impl StoredHost {
+    fn new(name: &'static str) -> Self {
+        Self {
+            name,
+            directory: PullDirectory::of(&stored(&format!("hosts/{name}/var/lib/mesos-iac"))),
+            machinery: FakeHost::enrolled(),
+        }
+    }
+
+    fn client(&self) -> Client<'_> {
+        Client::open(self, &self.directory).unwrap()
+    }
+
+    fn read(&self, file: &str) -> Vec<u8> {
+        fs::read(self.directory.path.join(file)).unwrap()
+    }
+}
+
+impl Host for StoredHost {
+    fn machinery(&self) -> &dyn Machinery {
+        &self.machinery
+    }
+
+    fn now(&self) -> u64 {
+        self.directory.load::<State>(STATE).unwrap().outbox.time
+    }
+
+    fn machine_id(&self) -> Result<Option<String>> {
+        Ok(self.directory.load::<Identity>(IDENTITY).unwrap().machine)
+    }
+
+    fn boot_id(&self) -> String {
+        String::new()
+    }
+
+    fn connect(&self, _: &Address, _: Option<&Login>, limit: Duration) -> Box<dyn Store> {
+        let address = Address::Directory(stored("machines/shop.pull/store"));
+        connect_host(&address, None, self.machinery.root.path(), limit)
+    }
+
+    fn run(&self, words: &[&str], _: &[u8], _: Duration) -> Result<Vec<u8>> {
+        panic!("{} has started {words:?}", self.name)
+    }
+}
+
+#[test]
+fn files_of_stored_hosts_open_whole() {
+    for host in HOSTS.map(StoredHost::new) {
+        let client = host.client();
+        assert_keeps_fields(&client.settings, &host.read(SETTINGS));
+        assert_keeps_fields(&client.state, &host.read(STATE));
+        assert_keeps_fields(&host.directory.load::<Identity>(IDENTITY), &host.read(IDENTITY));
+    }
+    let [pushed, paused] = ["web-1", "web-2"].map(StoredHost::new);
+    assert_keeps_fields(&paused.directory.load::<Pause>(PAUSE), &paused.read(PAUSE));
+    assert_eq!(paused.client().current_pause().unwrap().reason, "disk swap");
+    assert!(matches!(pushed.client().draft_report().progress, Progress::Pushed(_)));
+    let pushes = PushLog::of(&pushed.directory.state).read().unwrap();
+    assert_keeps_fields(&pushes[0], &pushed.read("pushes.jsonl"));
+}
+
+#[test]
+fn stored_hosts_find_their_rows_again() {
+    for host in HOSTS.map(StoredHost::new) {
+        let mut client = host.client();
+        let (version, rows) = (client.state.trust.version(), client.state.rows.take().unwrap());
+        client.refresh(true).unwrap();
+        assert_eq!((client.state.trust.version(), client.state.rows), (version, Some(rows)));
+    }
+}
+
+#[test]
+fn stored_bundles_open_whole() {
+    for host in HOSTS.map(StoredHost::new) {
+        let client = host.client();
+        let digest = client.state.bundles.installed().unwrap().bundle;
+        let mut body = client.open_bundle(digest).unwrap().body().unwrap();
+        let key = client.keys.pool.as_ref().unwrap_or(&client.keys.own);
+        let sealed = client.fetch_object(digest, digest, ObjectKind::BUNDLE).unwrap();
+        let plain = key.open(ObjectKind::BUNDLE, &sealed).unwrap();
+        assert_keeps_fields(&body, plain.split(|byte| *byte == b'\n').nth(1).unwrap());
+
+        let mut texts = std::collections::BTreeMap::new();
+        let encrypted = client.fetch_object(digest, body.texts[0].object, ObjectKind::TEXT);
+        blobs::store_by_digest(body.texts[0].decrypt(&encrypted.unwrap()).unwrap(), &mut texts);
+        blobs::restore_large_texts(&mut body.catalog, &texts).unwrap();
+        let catalog: Catalog = serde_json::from_value(body.catalog.clone()).unwrap();
+        assert_keeps_fields(&catalog, &serde_json::to_vec(&body.catalog).unwrap());
+    }
+}
