@@ -90,3 +90,35 @@ pub(crate) fn build(command: &mut Command) -> PathBuf {
     let executable = messages.find_map(|message| message["executable"].as_str().map(PathBuf::from));
     executable.expect("cargo reported no executable")
 }
+
+/// The program `clusters` and the static agent of an earlier release.
+pub(crate) struct Release {
+    pub(crate) clusters: PathBuf,
+    pub(crate) agent: PathBuf,
+}
+
+/// Builds release 0.1.2 from the history of the repository. Later test runs reuse the build.
+pub(crate) fn first_release_that_pulls() -> &'static Release {
+    const COMMIT: &str = "1ed8d685";
+    static RELEASE: OnceLock<Release> = OnceLock::new();
+    RELEASE.get_or_init(|| {
+        let checkout = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(COMMIT);
+        std::fs::create_dir_all(&checkout).unwrap();
+        // The files get the time of the commit, so unpacking them again causes no rebuild.
+        let mut unpack = Command::new("bash");
+        unpack.args(["-o", "pipefail", "-c", r#"git archive "$0" | tar -x -C "$1""#, COMMIT]);
+        let status = unpack.arg(&checkout).current_dir(repository()).status().unwrap();
+        assert!(status.success(), "missing commit {COMMIT}; run `git fetch --unshallow`");
+        let build_there = |command: &mut Command| {
+            build(
+                command
+                    .current_dir(&checkout)
+                    .env("CARGO_TARGET_DIR", checkout.join("target")),
+            )
+        };
+        Release {
+            clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
+            agent: build_there(&mut cargo("agent")),
+        }
+    })
+}

@@ -14,11 +14,12 @@ mod seaweed;
 mod servers;
 mod setup;
 mod site;
+mod upgrades;
 mod web;
 
 use crate::group::Group;
 pub(crate) use setup::make_image;
-use setup::{Store, group};
+use setup::{Store, group, group_with};
 
 /// Name and function of a test. It starts with healthy hosts that have the published definition, and must end so or
 /// call [`site::Site::discard`].
@@ -41,6 +42,11 @@ pub(crate) fn groups() -> Vec<Group> {
         .filter(|size| (8..100).contains(size))
         .expect("invalid PULL_HOSTS: expected 8-99");
     let many = hosts(size, &["member-1"]);
+    let from_old_release = |name, store| {
+        let hosts = hosts(2, &upgrades::MEMBERS);
+        let group = group_with(upgrades::use_old_release, name, store, &hosts, upgrades::TESTS);
+        group.prepare(|| _ = crate::builds::first_release_that_pulls()).timed()
+    };
     vec![
         group("basics", Store::Directory, &hosts(2, &[]), operators::QUICK_TESTS).quick(),
         group("publishers", Store::S3, &hosts(4, &[]), interruptions::PUBLISHER_TESTS).timed(),
@@ -57,6 +63,8 @@ pub(crate) fn groups() -> Vec<Group> {
         group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),
         group("servers", Store::Directory, &hosts(2, &[]), servers::TESTS).timed(),
         group("pools", Store::Directory, &hosts(0, &pools::MEMBERS), pools::TESTS).timed(),
+        from_old_release("upgrades_s3", Store::S3),
+        from_old_release("upgrades_directory", Store::Directory),
         group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),
         group("fleet_directory", Store::Directory, &many, fleet::TESTS).timed(),
     ]

@@ -42,6 +42,17 @@ pub(super) struct State {
 }
 
 pub(super) fn group(name: &'static str, store: Store, hosts: &[String], tests: &'static [Test]) -> Group {
+    group_with(|_| {}, name, store, hosts, tests)
+}
+
+/// Like [`group`], but calls `adjust` before it sets up the store and the hosts.
+pub(super) fn group_with(
+    adjust: fn(&mut Definition),
+    name: &'static str,
+    store: Store,
+    hosts: &[String],
+    tests: &'static [Test],
+) -> Group {
     let shared = Arc::new((hosts.to_vec(), Mutex::new(State::default())));
     let group = Group::new(name, hosts).needs_agent().with_images(make_image);
     tests.iter().fold(group, |group, (test, function)| {
@@ -64,7 +75,7 @@ pub(super) fn group(name: &'static str, store: Store, hosts: &[String], tests: &
             );
             let result = catch_unwind(AssertUnwindSafe(|| {
                 if site.state.condition != Condition::Ready {
-                    set_up(&mut site, store, &hosts);
+                    set_up(&mut site, store, &hosts, adjust);
                 }
                 site.clear_events();
                 function(&mut site);
@@ -96,13 +107,14 @@ pub(crate) fn make_image(bed: &Bed, mut system: System) -> Result<Image> {
     Ok(system.image()?.mount(bed.path("share"), "/mnt/share")?)
 }
 
-fn set_up(site: &mut Site<'_>, store: Store, hosts: &[&str]) {
+fn set_up(site: &mut Site<'_>, store: Store, hosts: &[&str], adjust: fn(&mut Definition)) {
     let bed = site.bed;
     let was_used = site.state.condition == Condition::Discarded;
     *site.state = State {
         condition: Condition::Unusable,
         ..State::default()
     };
+    adjust(&mut site.state.definition);
     if was_used {
         bed.operate(Lab::power_off, hosts);
         for directory in ["share", ".machines"] {

@@ -23,6 +23,8 @@ pub(super) struct Definition {
     last_release: u32,
     variables: BTreeMap<&'static str, String>,
     pub(super) agent: Option<PathBuf>,
+    /// Another build of the cluster program.
+    pub(super) program: Option<PathBuf>,
 }
 
 pub(super) struct Site<'s> {
@@ -69,6 +71,7 @@ impl<'s> Site<'s> {
             releases,
             variables,
             agent,
+            program,
             ..
         } = &self.state.definition;
         let releases: Vec<_> = releases
@@ -76,6 +79,7 @@ impl<'s> Site<'s> {
             .map(|(host, release)| format!("{host}={release}"))
             .collect();
         let mut program = Program::cluster(self.bed, "pulling")
+            .with_executable(&program.clone().unwrap_or_else(builds::clusters))
             .with_agent(agent.as_deref().unwrap_or(builds::agent()))
             .with_env_var("RELEASES", &releases.join(" "))
             .with_env_var("PASSWORD", PASSWORD)
