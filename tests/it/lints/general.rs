@@ -96,11 +96,6 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster_with_files([("/opt/notes", "for Windows\r\n")]),
         },
         Case {
-            lint: &lint::DECIMAL_MODE,
-            bad: || one_host_cluster(by_hand().file_with_mode("/etc/app", "0764", "x\n")),
-            good: || one_host_cluster(by_hand().file_with_mode("/etc/app", "0500", "x\n")),
-        },
-        Case {
             lint: &lint::DEFINED_TWICE,
             bad: || {
                 cluster_with_files([

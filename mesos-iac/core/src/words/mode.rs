@@ -1,12 +1,52 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use std::cell::RefCell;
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::str::FromStr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// Numbers up to 0o777 whose decimal digits spell a plausible mode.
+const AMBIGUOUS_NUMBERS: [u32; 14] = [100, 111, 200, 300, 311, 400, 404, 410, 411, 440, 444, 500, 501, 510];
+
+/// True once the program has made an ambiguous mode. Until then, no resource needs to be searched for one.
+static HAS_AMBIGUOUS_MODES: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    /// The ambiguous modes that were serialized in the current call of `Mode::find_ambiguous`.
+    static SERIALIZED: RefCell<Option<Vec<Mode>>> = const { RefCell::new(None) };
+}
 
 /// Permission bits of a file or directory: 0 to 0o7777.
 ///
 /// Serialized as four octal digits (`0644`).
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Mode(u32);
+#[derive(Clone, Copy, PartialEq)]
+pub struct Mode {
+    bits: u32,
+    /// `-0.0` if the mode is ambiguous, and otherwise `0.0`. The two are equal, so the mark does not affect the derived
+    /// `PartialEq`. With a manual implementation, constants such as `Mode::FILE` could not be used as patterns.
+    mark: f32,
+}
+
+impl Eq for Mode {}
+
+impl Ord for Mode {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.bits.cmp(&other.bits)
+    }
+}
+
+impl PartialOrd for Mode {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for Mode {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.bits.hash(state);
+    }
+}
 
 /// An invalid file mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,11 +67,11 @@ impl std::error::Error for ModeError {}
 
 impl Mode {
     /// `rw-r--r--`, the default for files.
-    pub const FILE: Self = Self(0o644);
+    pub const FILE: Self = Self::from_bits(0o644);
     /// `rwxr-xr-x`, the default for directories.
-    pub const DIRECTORY: Self = Self(0o755);
+    pub const DIRECTORY: Self = Self::from_bits(0o755);
     /// `rw-------`, the default for files with secrets.
-    pub const SECRET: Self = Self(0o600);
+    pub const SECRET: Self = Self::from_bits(0o600);
 
     /// Creates a mode from its bits.
     ///
@@ -41,13 +81,33 @@ impl Mode {
         if bits > 0o7777 {
             return Err(ModeError(format!("0o{bits:o}")));
         }
-        Ok(Self(bits))
+        Ok(Self::from_bits(bits))
     }
 
     /// Returns the bits for `chmod(2)`.
     #[must_use]
     pub const fn bits(self) -> u32 {
-        self.0
+        self.bits
+    }
+
+    const fn from_bits(bits: u32) -> Self {
+        Self { bits, mark: 0.0 }
+    }
+
+    /// Returns whether the mode was given as a number that may lack `0o`. For example, Rust cannot tell `0o620` from
+    /// `400`.
+    pub(crate) const fn is_ambiguous(self) -> bool {
+        self.mark.is_sign_negative()
+    }
+
+    /// Returns the ambiguous modes that `serialize` visits. This finds them in any field of any kind.
+    pub(crate) fn find_ambiguous(serialize: impl FnOnce()) -> Vec<Self> {
+        if !HAS_AMBIGUOUS_MODES.load(Relaxed) {
+            return Vec::new();
+        }
+        SERIALIZED.set(Some(Vec::new()));
+        serialize();
+        SERIALIZED.take().unwrap_or_default()
     }
 }
 
@@ -57,18 +117,15 @@ impl TryFrom<u32> for Mode {
     /// Converts a number to a mode. Rejects values above `0o777`, to catch mistakes such as writing `644` for `0o644`.
     /// For set-ID and sticky bits, use a string: `"1777"`.
     fn try_from(bits: u32) -> Result<Self, ModeError> {
-        // Read as numbers, these usual modes would let the group write: 0o620, 0o670 and 0o674.
-        if bits > 0o777 || matches!(bits, 400 | 440 | 444) {
+        if bits > 0o777 {
             // Show both octal and decimal, because the user may have written either.
-            let advice = if bits > 0o777 {
-                String::new()
-            } else {
-                format!("; write \"0{bits}\" or \"0{bits:o}\"")
-            };
-            Err(ModeError(format!("0o{bits:o} ({bits} in decimal{advice})")))
-        } else {
-            Self::new(bits)
+            return Err(ModeError(format!("0o{bits:o} ({bits} in decimal)")));
         }
+        if AMBIGUOUS_NUMBERS.contains(&bits) {
+            HAS_AMBIGUOUS_MODES.store(true, Relaxed);
+            return Ok(Self { bits, mark: -0.0 });
+        }
+        Self::new(bits)
     }
 }
 
@@ -82,7 +139,7 @@ impl TryFrom<&str> for Mode {
 
 impl fmt::Display for Mode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:04o}", self.0)
+        write!(f, "{:04o}", self.bits)
     }
 }
 
@@ -112,6 +169,13 @@ impl FromStr for Mode {
 
 impl Serialize for Mode {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.is_ambiguous() {
+            SERIALIZED.with_borrow_mut(|found| {
+                if let Some(found) = found {
+                    found.push(*self);
+                }
+            });
+        }
         serializer.collect_str(self)
     }
 }
@@ -133,6 +197,16 @@ mod tests {
             assert_eq!(text.parse::<Mode>().unwrap().to_string(), text);
         }
         assert_eq!("644".parse::<Mode>().unwrap(), Mode::FILE);
+    }
+
+    #[test]
+    fn ambiguous_number_equals_its_text() {
+        let (number, text) = (Mode::try_from(0o620).unwrap(), "0620".parse::<Mode>().unwrap());
+        assert!(number.is_ambiguous() && !text.is_ambiguous());
+        assert_eq!((number, number.cmp(&text)), (text, Ordering::Equal));
+        assert_eq!(std::collections::HashSet::from([number, text]).len(), 1);
+        assert_eq!(serde_json::to_string(&number).unwrap(), "\"0620\"");
+        assert!(matches!(Mode::try_from(0o644), Ok(Mode::FILE)));
     }
 
     #[test]

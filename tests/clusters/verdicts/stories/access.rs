@@ -172,7 +172,7 @@ pub(super) const STORIES: &[Story] = &[
                     .command("true")
                     .env("T", "value ")
             ],
-            Run("check", 1, "cron removes spaces at the end of a value"),
+            Run("check", 0, "cron removes spaces at the end of a value"),
         ],
     ),
     (

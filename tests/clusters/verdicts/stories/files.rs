@@ -110,14 +110,16 @@ pub(super) const STORIES: &[Story] = &[
         ],
     ),
     (
-        "decimal_modes_are_refused",
+        "decimal_modes_are_warnings",
         &[
             define![file("/srv/mode").mode(400)],
-            Run("check", 1, "400 in decimal"),
+            Run("check", 0, "400 in decimal"),
             define![file("/srv/mode").mode(440)],
-            Run("check", 1, "440 in decimal"),
+            Run("check", 0, "440 in decimal"),
             define![file("/srv/mode").mode(444)],
-            Run("check", 1, "444 in decimal"),
+            Run("check", 0, "444 in decimal"),
+            define![file("/srv/mode").mode("0674")],
+            Run("check --deny-warnings", 0, ""),
         ],
     ),
     (

@@ -1,6 +1,7 @@
 use super::cron_schedule::normalize_schedule;
 use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
 use crate::kinds::prelude::*;
+use crate::model::warnings::{JOB_MISREAD, warn};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -93,7 +94,9 @@ fn validate_user(user: &str) -> Result<String> {
 
 /// Escapes a command for the crontab. cron treats an unescaped `%` as the end of the command. Debian's cron reads
 /// `\%` as `%` and `\\` as `\`, and keeps all other backslashes.
-fn escape_command(line: &str, is_cronie: bool) -> Result<String> {
+///
+/// Returns `None` if no escaping passes the command to the shell unchanged.
+fn escape_command(line: &str, is_cronie: bool) -> Option<String> {
     let mut escaped = String::with_capacity(line.len());
     let mut rest = line;
     while let Some(c) = rest.chars().next() {
@@ -102,11 +105,7 @@ fn escape_command(line: &str, is_cronie: bool) -> Result<String> {
             rest = &rest[backslashes..];
             // cronie removes a backslash only before `%`, so it cannot pass `\%` on.
             if is_cronie && backslashes % 2 == 1 && rest.starts_with('%') {
-                return Err(invalid_error(
-                    "cron command",
-                    line,
-                    "no backslash before `%`, which cronie would remove; write a script and run that",
-                ));
+                return None;
             }
             let is_kept = is_cronie || backslashes == 1 && !rest.starts_with('%');
             escaped.push_str(&"\\".repeat(if is_kept { backslashes } else { 2 * backslashes }));
@@ -118,13 +117,7 @@ fn escape_command(line: &str, is_cronie: bool) -> Result<String> {
         escaped.push(c);
         rest = &rest[c.len_utf8()..];
     }
-    if escaped.len() > MAX_COMMAND_BYTES {
-        return Err(Error::message(format!(
-            "invalid cron command of {} bytes: cron accepts at most {MAX_COMMAND_BYTES}; write a script and run that",
-            escaped.len()
-        )));
-    }
-    Ok(escaped)
+    Some(escaped)
 }
 
 /// Validates an environment variable and quotes its value for the crontab.
@@ -182,12 +175,29 @@ impl RenderedFile for CronJobBuilder {
         };
         let ends_with_space =
             |(_, value): &(&String, &String)| !self.is_cronie && (value.ends_with(" \"") || value.ends_with(" '"));
-        if let Some((name, _)) = self.environment.iter().find(ends_with_space) {
-            return Err(Error::message(format!(
-                "invalid cron variable {name}: cron removes spaces at the end of a value; set it in the command"
-            )));
+        for (name, _) in self.environment.iter().filter(ends_with_space) {
+            let message = format!("cron removes spaces at the end of a value, as in the variable {name}");
+            warn(JOB_MISREAD.finding(message).hint("set the variable in the command"));
         }
-        Ok(self.render(schedule, &escape_command(command, self.is_cronie)?))
+        let escaped = escape_command(command, self.is_cronie).or_else(|| {
+            let message = "cronie cannot pass `\\%` to the shell, so the command gets additional backslashes";
+            warn(
+                JOB_MISREAD
+                    .finding(message)
+                    .hint("write `%` without a backslash, or run a script"),
+            );
+            // With doubled backslashes, cronie at least does not cut off the command.
+            escape_command(command, false)
+        });
+        let escaped = escaped.unwrap_or_default();
+        if escaped.len() > MAX_COMMAND_BYTES {
+            let message = format!(
+                "the command has {} bytes, but cron accepts at most {MAX_COMMAND_BYTES}",
+                escaped.len()
+            );
+            warn(JOB_MISREAD.finding(message).hint("write a script and run that"));
+        }
+        Ok(self.render(schedule, &escaped))
     }
 }
 
@@ -219,8 +229,6 @@ mod tests {
         ] {
             assert_eq!(escape_command(command, false).unwrap(), escaped);
         }
-        assert!(escape_command(&"a".repeat(998), false).is_ok());
-        assert!(escape_command(&"%".repeat(500), false).is_err());
     }
 
     #[test]
@@ -259,8 +267,8 @@ mod tests {
         #[test]
         fn cron_reads_the_declared_command(line in r#"[\\%a '"$ü]{0,12}"#, is_cronie: bool) {
             match escape_command(&line, is_cronie) {
-                Ok(escaped) => assert_eq!(read_command(&escaped, is_cronie), Some(line)),
-                Err(_) => assert!(is_cronie && line.contains("\\%")),
+                Some(escaped) => assert_eq!(read_command(&escaped, is_cronie), Some(line)),
+                None => assert!(is_cronie && line.contains("\\%")),
             }
         }
     }

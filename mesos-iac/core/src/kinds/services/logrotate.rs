@@ -1,5 +1,6 @@
 use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
 use crate::kinds::prelude::*;
+use crate::model::warnings::{decimal_mode_finding, warn};
 
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
@@ -42,6 +43,8 @@ pub struct LogrotateBuilder {
     paths: Vec<String>,
     #[param(skip, default = vec!["missingok".to_owned(), "sharedscripts".to_owned()])]
     directives: Vec<String>,
+    #[param(skip)]
+    new_file_mode: Option<Mode>,
     deferred_error: DeferredError,
 }
 
@@ -116,6 +119,7 @@ impl LogrotateBuilder {
     ) -> Self {
         let (user, group) = (user.as_ref(), group.as_ref());
         let mode = self.deferred_error.catch(mode.try_into()).unwrap_or(Mode::FILE);
+        self.new_file_mode = Some(mode);
         self.add_user_and_group_directive(&format!("create {mode}"), user, group)
     }
 
@@ -206,6 +210,9 @@ impl RenderedFile for LogrotateBuilder {
                 "incomplete log rotation {:?}: `.path(…)` is required",
                 self.name
             )));
+        }
+        if let Some(mode) = self.new_file_mode.filter(|mode| mode.is_ambiguous()) {
+            warn(decimal_mode_finding("a new log file", mode));
         }
         Ok(format!(
             "{} {{\n    {}\n}}\n",

@@ -2,6 +2,7 @@ use super::calendar::validate_schedule;
 use super::unit_file::{UnitFileBuilder, unit_file};
 use crate::kinds::File;
 use crate::kinds::prelude::*;
+use crate::model::warnings::{JOB_MISREAD, warn};
 use std::time::Duration;
 
 /// Builder for a systemd timer; see [`timer()`].
@@ -9,8 +10,8 @@ use std::time::Duration;
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct TimerBuilder {
     file: UnitFileBuilder,
-    /// A schedule with `..`, which needs systemd 233.
-    schedule_with_range: Option<String>,
+    /// The arguments of `on_calendar`.
+    schedules: Vec<String>,
     deferred_error: DeferredError,
 }
 
@@ -38,7 +39,7 @@ pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
     let stem = name.strip_suffix(".timer").unwrap_or(name);
     TimerBuilder {
         file: unit_file(format!("{stem}.timer")).unit("Description", format!("Timer of {stem}")),
-        schedule_with_range: None,
+        schedules: Vec::new(),
         deferred_error: DeferredError::default(),
     }
 }
@@ -48,12 +49,8 @@ impl TimerBuilder {
     /// Adds a schedule in the calendar format of systemd, such as `daily`, `Mon *-*-* 04:00:00` or `*:0/5`.
     pub fn on_calendar<D>(mut self, times: impl Text<D>) -> Self {
         let times = times.as_text();
-        let checked =
-            validate_single_line("timer schedule", times).and_then(|times| validate_schedule(&times).map(|()| times));
-        let times = self.deferred_error.catch(checked);
-        self.schedule_with_range = self
-            .schedule_with_range
-            .or_else(|| times.clone().filter(|times| times.contains("..")));
+        let times = self.deferred_error.catch(validate_single_line("timer schedule", times));
+        self.schedules.extend(times.clone());
         self.set_timer_option("OnCalendar", times.unwrap_or_default())
     }
 
@@ -122,6 +119,30 @@ fn format_duration(duration: Duration) -> String {
     }
 }
 
+/// Warns about the schedules that the systemd of `host` ignores. Fails if they leave the timer without a trigger, because
+/// systemd refuses to start such a timer.
+fn check_schedules(schedules: &[String], has_other_trigger: bool, host: &HostView<'_>) -> Result<()> {
+    let version = host.os().and_then(|os| os.version.as_deref()?.split('.').next());
+    let lacks_ranges = host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2"));
+    let find_error = |times: &String| {
+        let expected = "a list such as `Mon,Tue`, because systemd 219 ignores a schedule with `..`";
+        let error = validate_schedule(times).err();
+        error.or_else(|| {
+            (lacks_ranges && times.contains("..")).then(|| invalid_error("timer schedule", times, expected))
+        })
+    };
+    let errors: Vec<Error> = schedules.iter().filter_map(find_error).collect();
+    let has_trigger = has_other_trigger || errors.len() < schedules.len();
+    for error in errors {
+        if !has_trigger {
+            return Err(error);
+        }
+        let finding = JOB_MISREAD.finding(error.to_string());
+        warn(finding.hint("correct the schedule; systemd starts the timer without it"));
+    }
+    Ok(())
+}
+
 impl Declare for TimerBuilder {
     type Out = File;
     crate::amendable!();
@@ -132,15 +153,11 @@ impl Declare for TimerBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<File> {
         self.deferred_error.check()?;
-        let version = host.os().and_then(|os| os.version.as_deref()?.split('.').next());
-        if let Some(times) = self.schedule_with_range.filter(|_| {
-            self.file.is_present() && host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2"))
-        }) {
-            return Err(invalid_error(
-                "timer schedule",
-                &times,
-                "a list such as `Mon,Tue`, because systemd 219 ignores a schedule with `..`",
-            ));
+        if self.file.is_present() {
+            let has_other_trigger = self
+                .file
+                .has_setting("Timer", |key| key.starts_with("On") && key != "OnCalendar");
+            check_schedules(&self.schedules, has_other_trigger, host)?;
         }
         if self.file.is_present() && !self.file.has_setting("Timer", |key| key.starts_with("On")) {
             return Err(Error::message(format!(

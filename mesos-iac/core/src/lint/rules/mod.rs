@@ -16,6 +16,7 @@ mod triggers;
 mod units;
 mod upgrades;
 
+pub use crate::model::warnings::{DECIMAL_MODE, JOB_MISREAD};
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
@@ -23,7 +24,7 @@ pub use duplicates::DEFINED_TWICE;
 pub use file_names::FILE_NAME_IGNORED;
 pub use imports::{SUSPICIOUS_IMPORT, UNAPPLIED_IMPORT};
 pub use package_managers::PACKAGE_MANAGER;
-pub use permissions::{CRON_FILE_IGNORED, DECIMAL_MODE, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
+pub use permissions::{CRON_FILE_IGNORED, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use repositories::UNSIGNED_REPOSITORY;
 pub use secrets::{DEFAULT_PASSWORD, PRIVATE_KEY_IN_DEFINITION, SECRET_READABLE};
 pub use ssh::SSH_ROOT_LOGIN;

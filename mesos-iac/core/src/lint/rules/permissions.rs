@@ -1,7 +1,9 @@
 use crate::kinds::{Directory, File};
 use crate::lint::LintCx;
 use crate::lint_rule;
+use crate::model::warnings::{DECIMAL_MODE, decimal_mode_finding};
 use crate::model::{Family, Level, Lint};
+use crate::words::Mode;
 use std::any::Any;
 
 /// Lint for a file or directory that every user of a host can change.
@@ -28,14 +30,6 @@ pub static CRON_FILE_IGNORED: Lint = Lint {
     page: include_str!("../pages/cron-file-ignored.md"),
 };
 
-/// A mode looks like the decimal spelling of another mode.
-pub static DECIMAL_MODE: Lint = Lint {
-    name: "decimal-mode",
-    level: Level::Warning,
-    summary: "a mode was probably written without `0o`",
-    page: include_str!("../pages/decimal-mode.md"),
-};
-
 lint_rule!(check_permissions => [&WORLD_WRITABLE, &DECIMAL_MODE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
 
 /// Directories whose files are executed.
@@ -56,6 +50,9 @@ const PROGRAM_DIRECTORIES: [&str; 11] = [
 fn check_permissions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
+            for mode in Mode::find_ambiguous(|| drop(serde_json::to_writer(std::io::sink(), &entry.resource))) {
+                cx.report(decimal_mode_finding(&entry.id.key, mode).on(host.name()).of(&entry.id));
+            }
             let resource: &dyn Any = &*entry.resource;
             let (path, mode, is_shared) = if let Some(file) = resource.downcast_ref::<File>() {
                 (file.path(), file.attributes().mode, false)
@@ -71,13 +68,6 @@ fn check_permissions(cx: &LintCx<'_>) {
             } else {
                 continue;
             };
-            if let Some(mode) =
-                mode.filter(|mode| [100, 111, 200, 300, 311, 404, 410, 411, 500, 501, 510].contains(&mode.bits()))
-            {
-                let message = format!("{path} gets the mode {mode}, which is {} in decimal", mode.bits());
-                let finding = DECIMAL_MODE.finding(message).on(host.name()).of(&entry.id);
-                cx.report(finding.hint(format!("if you mean the mode 0{0}, write `0o{0}`", mode.bits())));
-            }
             if let Some(mode) = mode.filter(|mode| mode.bits() & 0o002 != 0 && !is_shared) {
                 let message = format!("every user can change {path}: its mode is {:04o}", mode.bits());
                 let finding = WORLD_WRITABLE.finding(message).on(host.name()).of(&entry.id);
@@ -87,7 +77,7 @@ fn check_permissions(cx: &LintCx<'_>) {
             }
         }
         for file in host.files() {
-            let mode = file.file.attributes().mode.map_or(0o644, crate::words::Mode::bits);
+            let mode = file.file.attributes().mode.map_or(0o644, Mode::bits);
             let is_program = PROGRAM_DIRECTORIES
                 .iter()
                 .any(|directory| file.path.starts_with(directory));

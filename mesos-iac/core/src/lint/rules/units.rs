@@ -31,12 +31,13 @@ pub static RELOAD_UNSUPPORTED: Lint = Lint {
 /// Lint for a timer that never starts its service.
 pub static TIMER_NEVER_STARTS: Lint = Lint {
     name: "timer-never-starts",
-    level: Level::Error,
+    level: Level::Warning,
     summary: "a timer never starts its service",
     page: include_str!("../pages/timer-never-starts.md"),
 };
 
 lint_rule!(check_units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_UNSUPPORTED, &TIMER_NEVER_STARTS]);
+lint_rule!([&super::JOB_MISREAD]);
 
 /// Directories of unit files, in order of precedence.
 const UNIT_DIRECTORIES: [&str; 4] = [

@@ -1,5 +1,6 @@
 use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::rolling_update::UpdateDrafts;
+use crate::model::warnings::collect_warnings;
 use crate::model::{
     Add, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint, EndpointInstance, Error,
     Expression, Finding, Handle, HostView, LeftOut, Observation, Observed, ObservedCondition, Parts, Problem, Problems,
@@ -385,12 +386,26 @@ impl<'w> Cx<'w> {
     /// Declares exactly one resource.
     pub(crate) fn add_one<A: Add>(&mut self, declaration: A, at: Location) -> Handle<A::Out> {
         let id = self.resolve_id(&declaration);
-        match self.build_amended(declaration, id.as_ref()) {
-            Ok(parts) => self.push_draft(parts, at, std::any::type_name::<A>()),
+        let (built, warnings) = collect_warnings(|| self.build_amended(declaration, id.as_ref()));
+        match built {
+            Ok(parts) => {
+                self.report_warnings(warnings, id.as_ref(), &at);
+                self.push_draft(parts, at, std::any::type_name::<A>())
+            }
             Err(error) => {
                 self.record_failure(error, ("declared", at), id.as_ref());
                 Handle::failed(self.host.index())
             }
+        }
+    }
+
+    fn report_warnings(&mut self, warnings: Vec<Finding>, id: Option<&ResourceId>, at: &Location) {
+        for warning in warnings {
+            let warning = warning.at("declared", at.clone());
+            self.report(match id {
+                Some(id) => warning.of(id),
+                None => warning,
+            });
         }
     }
 

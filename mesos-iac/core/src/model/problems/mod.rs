@@ -5,6 +5,7 @@ mod lint;
 mod panicked;
 mod problem;
 mod suggestion;
+pub(crate) mod warnings;
 
 pub use error::{Consequence, Error, Result};
 pub use lint::{Allowance, Finding, Level, Lint};

@@ -1,0 +1,53 @@
+//! Warnings about declarations whose mistake cannot be read from the resource that they build.
+//!
+//! `Declare::build` returns only a resource or an error. A builder therefore records its warnings in a thread-local
+//! variable, and the enclosing `Cx::add` reports them.
+
+use super::{Finding, Level, Lint};
+use crate::words::Mode;
+use std::cell::RefCell;
+
+/// Lint for a mode that looks like the decimal spelling of another mode.
+pub static DECIMAL_MODE: Lint = Lint {
+    name: "decimal-mode",
+    level: Level::Warning,
+    summary: "a mode was probably written without `0o`",
+    page: include_str!("../../lint/pages/decimal-mode.md"),
+};
+
+/// Lint for a `cron_job` or `timer` that does not run as declared.
+pub static JOB_MISREAD: Lint = Lint {
+    name: "job-misread",
+    level: Level::Warning,
+    summary: "cron or systemd changes or ignores a part of a `cron_job` or `timer`",
+    page: include_str!("../../lint/pages/job-misread.md"),
+};
+
+thread_local! {
+    /// The warnings in the innermost call of `collect_warnings`. `None` outside of such a call.
+    static WARNINGS: RefCell<Option<Vec<Finding>>> = const { RefCell::new(None) };
+}
+
+/// Records a warning about the declaration that is being built.
+pub(crate) fn warn(finding: Finding) {
+    WARNINGS.with_borrow_mut(|warnings| {
+        if let Some(warnings) = warnings {
+            warnings.push(finding);
+        }
+    });
+}
+
+/// Returns the result of `build` with the warnings that it records.
+pub(crate) fn collect_warnings<T>(build: impl FnOnce() -> T) -> (T, Vec<Finding>) {
+    let outer = WARNINGS.replace(Some(Vec::new()));
+    let result = build();
+    (result, WARNINGS.replace(outer).unwrap_or_default())
+}
+
+/// Creates the finding for an ambiguous mode of `subject`.
+pub(crate) fn decimal_mode_finding(subject: &str, mode: Mode) -> Finding {
+    let number = mode.bits();
+    DECIMAL_MODE
+        .finding(format!("{subject} gets the mode {mode}, which is {number} in decimal"))
+        .hint(format!("write the mode as text: `\"0{number}\"` or `\"{mode}\"`"))
+}
