@@ -31,6 +31,7 @@ mod secret_stores;
 mod server_roles;
 mod simulated_pull;
 mod storage_profiles_before;
+mod unplaceable;
 mod verdicts;
 mod yum;
 mod zookeeper;
@@ -72,6 +73,7 @@ fn selected_cluster() -> Result<Cluster> {
         "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
+        "unplaceable" => unplaceable::cluster(),
         "verdicts" => verdicts::cluster(),
         "yum" => yum::cluster(),
         "zookeeper" => zookeeper::cluster(),

@@ -1,5 +1,5 @@
 use crate::kinds::mesos_agent::{AgentResource, Resources, Scalar, Value};
-use crate::model::{Endpoint, HostView, WorkloadCx};
+use crate::model::{Endpoint, HostView, Problem, WorkloadCx};
 use crate::roles::mesos::{MesosAgent, MesosAgentAt};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -129,19 +129,47 @@ impl AgentView {
     }
 }
 
-/// Returns a view of each Mesos agent in the definition. Returns an empty list if the information about any agent is
-/// missing, because checking placement against an incomplete list could report false errors.
-pub(super) fn declared_agents(cx: &WorkloadCx<'_>) -> Vec<AgentView> {
-    if cx.lacks_endpoints_of::<MesosAgent>() {
-        return Vec::new();
+/// A view of each Mesos agent in the definition.
+#[derive(Default)]
+pub(super) struct DeclaredAgents {
+    actual: Vec<AgentView>,
+    /// The same agents without their flags `attributes`, `resources` and `domain`.
+    without_flags: Vec<AgentView>,
+}
+
+impl DeclaredAgents {
+    /// Returns no agents if the information about any agent is missing, because checking placement against an incomplete
+    /// list could report false errors.
+    pub(super) fn of(cx: &WorkloadCx<'_>) -> Self {
+        let mut agents = Self::default();
+        if cx.lacks_endpoints_of::<MesosAgent>() {
+            return agents;
+        }
+        for (host, agent) in cx.endpoints_with_pools::<MesosAgentAt>() {
+            agents.actual.push(AgentView::from_role(&host, &agent));
+            let view = AgentView::from_role(&host, &agent.without_flags());
+            agents.without_flags.push(view);
+        }
+        for (host, agent) in cx.endpoints_with_pools::<AgentView>() {
+            let agent = agent.exposed_by(&host);
+            agents.actual.push(agent.clone());
+            agents.without_flags.push(agent);
+        }
+        agents
     }
-    let from_role = cx.endpoints_with_pools::<MesosAgentAt>().into_iter();
-    let from_role = from_role.map(|(host, agent)| AgentView::from_role(&host, &agent));
-    let exposed = cx
-        .endpoints_with_pools::<AgentView>()
-        .into_iter()
-        .map(|(host, agent)| agent.exposed_by(&host));
-    from_role.chain(exposed).collect()
+
+    /// Returns the problems that `check` finds, unless only the flags of the agents cause them. Released programs compile
+    /// with such flags, so the lint `unplaceable-workload` reports those problems as warnings.
+    pub(super) fn find_errors<P: IntoIterator<Item = Problem>>(
+        &self,
+        check: impl Fn(&[AgentView]) -> P,
+    ) -> Vec<Problem> {
+        let problems: Vec<Problem> = check(&self.actual).into_iter().collect();
+        match !problems.is_empty() && check(&self.without_flags).into_iter().next().is_some() {
+            true => problems,
+            false => Vec::new(),
+        }
+    }
 }
 
 impl AgentView {

@@ -479,6 +479,16 @@ fn deploy_writes_no_state_to_the_host() {
 /// Runs `check`, `list`, `render` and `deploy` on a cluster with Marathon apps, and compares their output with
 /// snapshots. No Marathon server is running.
 #[test]
+fn deploy_warns_about_an_unplaceable_app() {
+    let lab = Lab::of_cluster("unplaceable");
+    let stderr = lab.run(&["deploy", "--plan", "--sandbox", "lab"]).expect(0).stderr;
+    assert!(
+        stderr.contains("warning: [unplaceable-workload] app `/web`"),
+        "{stderr}"
+    );
+}
+
+#[test]
 fn workload_commands_match_snapshots() {
     for (name, arguments, status) in [
         ("check", &["check"][..], 0),

@@ -340,12 +340,6 @@ fn rule_cases() -> Vec<RuleCase> {
                 .readiness_check(ReadinessCheck::http("web", "/")),
         ),
         (
-            "id: reserved names by version",
-            Version::new(1, 8, 244),
-            app("/shop/tasks").cmd("x"),
-            app("/tasks/shop").cmd("x"),
-        ),
-        (
             "upgrade: fractions",
             V1_5,
             valid_app().minimum_health_capacity(1.5),

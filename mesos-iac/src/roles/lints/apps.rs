@@ -1,16 +1,20 @@
-use crate::lint::LintCx;
+use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
+use crate::roles::marathon::MarathonApi;
 use crate::roles::mesos::MesosAgentAt;
 use crate::workloads::AgentView;
-use crate::workloads::marathon::find_stuck_apps;
+use crate::workloads::marathon::{declared_apps, find_stuck_apps};
 
 lints! {
     NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
+    RESERVED_APP_ID = Warning "reserved-app-id": "Marathon rejects an app, because its ID ends with a name of the API";
 }
 
 lint_rule!(check_app_updates => [&NO_PORT_FOR_UPDATE]);
+lint_rule!(check_app_ids => [&RESERVED_APP_ID]);
 
-fn check_app_updates(cx: &LintCx<'_>) {
+/// Returns the Mesos agents that the hosts expose.
+pub(super) fn read_agent_views(cx: &LintCx<'_>) -> Vec<AgentView> {
     let mut agents: Vec<AgentView> = Vec::new();
     for host in cx.hosts() {
         let from_role = host.endpoints::<MesosAgentAt>();
@@ -20,7 +24,28 @@ fn check_app_updates(cx: &LintCx<'_>) {
                 .map(|agent| agent.clone().exposed_by(&host.view())),
         );
     }
-    for app in find_stuck_apps(cx.cluster(), &agents) {
+    agents
+}
+
+fn check_app_ids(cx: &LintCx<'_>) {
+    let apis = cx.hosts().iter().flat_map(LintHost::endpoints::<MarathonApi>);
+    let Some(version) = apis.map(|api| api.version).max() else {
+        return;
+    };
+    for app in declared_apps(cx.cluster()) {
+        if let Some(name) = app.find_reserved_name(version) {
+            let id = app.id();
+            let message = format!("app `{id}`: Marathon {version} reserves the name `{name}` for its API");
+            let finding = RESERVED_APP_ID
+                .finding(message)
+                .at("declared", app.declared_at().clone());
+            cx.report(finding.hint(format!("use another name, such as `{id}/main`")));
+        }
+    }
+}
+
+fn check_app_updates(cx: &LintCx<'_>) {
+    for app in find_stuck_apps(cx.cluster(), &read_agent_views(cx)) {
         let message = format!(
             "app `{}` occupies port {} on every Mesos agent that can run it, so Marathon can't start a new instance before it \
              stops an old one",

@@ -1,20 +1,22 @@
 //! Lints for workloads that the flags of the agents or of the scheduler keep from running. The schedulers themselves
 //! check constraints and total amounts when the definition is compiled.
 
+use super::apps::read_agent_views;
 use super::read::framework::{FrameworkConfig, read_frameworks};
 use super::read::mesos::{Daemon, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::mesos::MesosAgentAt;
+use crate::words::Location;
 use crate::workloads::AgentView;
 use crate::workloads::chronos::Job;
-use crate::workloads::marathon::declared_apps;
+use crate::workloads::marathon::{App, declared_apps, find_placement_problems};
 use crate::workloads::offers::{Demand, Offer};
 use std::any::Any;
 use std::collections::BTreeSet;
 
 lints! {
-    UNPLACEABLE_WORKLOAD = Error "unplaceable-workload": "no Mesos agent has the containerizer or the resources of the roles that a workload needs";
+    UNPLACEABLE_WORKLOAD = Warning "unplaceable-workload": "no Mesos agent has the containerizer or the resources of the roles that a workload needs";
     PORT_NOT_REQUIRED = Warning "port-not-required": "the health check of an app asks a random port instead of the app's port";
 }
 
@@ -27,9 +29,18 @@ fn check_workloads(cx: &LintCx<'_>) {
     let frameworks: Vec<_> = cx.hosts().iter().flat_map(read_frameworks).collect();
     let find = |name| frameworks.iter().find(|framework| framework.name == name);
     let offers = read_offers(cx).unwrap_or_default();
-    for app in declared_apps(cx.cluster()) {
+    let apps = declared_apps(cx.cluster());
+    let jobs = cx.cluster().workloads();
+    let jobs: Vec<&Job> = jobs.filter_map(|job| (job as &dyn Any).downcast_ref()).collect();
+    let reported = check_constraints(cx, &apps, &jobs);
+    let check = |demand: &Demand, framework| {
+        if !reported.contains(&demand.location) {
+            check_demand(cx, demand, find(framework), &offers);
+        }
+    };
+    for app in &apps {
         let Some(demand) = app.demand() else { continue };
-        check_demand(cx, &demand, find("Marathon"), &offers);
+        check(&demand, "Marathon");
         if let Some(port) = app.find_port_that_checks_miss() {
             let message = format!(
                 "{} has the port {port} on the host's network, but its health check asks a random port",
@@ -39,10 +50,32 @@ fn check_workloads(cx: &LintCx<'_>) {
             cx.report(finding.hint("add `.require_ports()`, or make the app listen on `$PORT0`"));
         }
     }
-    let jobs = cx.cluster().workloads();
-    for job in jobs.filter_map(|workload| (workload as &dyn Any).downcast_ref::<Job>()) {
-        check_demand(cx, &job.demand(), find("Chronos"), &offers);
+    for job in jobs {
+        check(&job.demand(), "Chronos");
     }
+}
+
+/// Reports the workloads that only the flags `attributes`, `resources` and `domain` of agents keep from running, and
+/// returns their locations. All other findings of these checks are errors of the compilation.
+fn check_constraints(cx: &LintCx<'_>, apps: &[App], jobs: &[&Job]) -> Vec<Location> {
+    // A part of the agents would seem to have too little room.
+    let named = cx.hosts().iter().filter(|host| host.view().pool_name().is_none());
+    if named.count() < cx.cluster().hosts().len() {
+        return Vec::new();
+    }
+    let agents = read_agent_views(cx);
+    let of_jobs = jobs.iter().filter_map(|job| job.find_placement_problem(&agents));
+    let mut locations = Vec::new();
+    for problem in find_placement_problems(apps, &agents).into_iter().chain(of_jobs) {
+        let finding = UNPLACEABLE_WORKLOAD.finding(problem.message);
+        let mut finding = finding.hint(problem.hint.unwrap_or_default());
+        for place in problem.places {
+            finding = finding.at("declared", place.at.clone());
+            locations.push(place.at);
+        }
+        cx.report(finding);
+    }
+    locations
 }
 
 /// Returns the offers of all agents. Returns `None` if those of some agent are unknown.

@@ -131,9 +131,20 @@ pub struct MesosAgentAt {
     /// `true` if rolling updates drain the agent.
     pub(in crate::roles) drains: bool,
     pub(super) credential: Option<Credential>,
+    /// The attributes and resources of the role's methods, which flags can override.
+    own: (Attributes, Resources),
 }
 
 impl Endpoint for MesosAgentAt {}
+
+impl MesosAgentAt {
+    /// Returns the agent as it would be without the flags `attributes`, `resources` and `domain`.
+    pub(crate) fn without_flags(mut self) -> Self {
+        (self.attributes, self.resources) = self.own.clone();
+        self.domain = None;
+        self
+    }
+}
 
 /// Endpoint of an agent with [`MesosAgent::retired`].
 #[derive(Debug, Clone, PartialEq)]
@@ -526,6 +537,7 @@ impl Declares for MesosAgent {
         let domain_name = |part: &str| Some(domain.as_ref()?["fault_domain"][part]["name"].as_str()?.to_owned());
         let attributes = self.resolve_attributes(cx)?;
         let agent = MesosAgentAt {
+            own: (attributes.clone(), self.resources.clone()),
             attributes: flag("attributes")
                 .and_then(|text| text.parse().ok())
                 .unwrap_or(attributes),

@@ -7,7 +7,7 @@ use crate::model::{
 };
 use crate::roles::{self, chronos::ChronosApi};
 use crate::words::Location;
-use crate::workloads::agent::{AgentView, declared_agents};
+use crate::workloads::agent::{AgentView, DeclaredAgents};
 use crate::workloads::compile::{
     DependencyNode, Requirements, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
 };
@@ -52,11 +52,11 @@ impl Scheduler for ChronosScheduler {
                 "add the role `Chronos` to a host; that host needs an IP address, not a DNS name: `.addr(\"10.0.0.5\")`",
             ));
         }
-        let agents = declared_agents(cx);
+        let agents = DeclaredAgents::of(cx);
         for job in &jobs {
             let job_problems = job.problems();
             if job_problems.is_empty() {
-                problems.extend(check_job_placement(job, &agents));
+                problems.extend(agents.find_errors(|agents| job.find_placement_problem(agents)));
             }
             problems.extend(job_problems);
         }
@@ -130,20 +130,20 @@ impl Job {
             port_count: 0,
         }
     }
-}
 
-/// Returns a problem if none of the declared Mesos agents meets the job's constraints and resource needs.
-fn check_job_placement(job: &Job, agents: &[AgentView]) -> Option<Problem> {
-    let constraints: Vec<Constraint> = job.constraints.iter().map(|each| each.same().clone()).collect();
-    let requirements = Requirements {
-        label: format!("job `{}`", job.name),
-        location: &job.location,
-        constraints: &constraints,
-        instances: 1,
-        amounts: [("cpus", job.cpus), ("mem", job.mem), ("disk", job.disk)]
-            .into_iter()
-            .filter_map(|(name, amount)| Some((name, amount?)))
-            .collect(),
-    };
-    check_placement(&requirements, agents)
+    /// Returns a problem if none of the declared Mesos agents meets the job's constraints and resource needs.
+    pub(crate) fn find_placement_problem(&self, agents: &[AgentView]) -> Option<Problem> {
+        let constraints: Vec<Constraint> = self.constraints.iter().map(|each| each.same().clone()).collect();
+        let requirements = Requirements {
+            label: format!("job `{}`", self.name),
+            location: &self.location,
+            constraints: &constraints,
+            instances: 1,
+            amounts: [("cpus", self.cpus), ("mem", self.mem), ("disk", self.disk)]
+                .into_iter()
+                .filter_map(|(name, amount)| Some((name, amount?)))
+                .collect(),
+        };
+        check_placement(&requirements, agents)
+    }
 }

@@ -33,6 +33,12 @@ struct AppChecker<'a> {
 }
 
 impl App {
+    /// Returns the last part of the ID if this version of Marathon reserves it.
+    pub(crate) fn find_reserved_name(&self, version: Version) -> Option<&str> {
+        let name = self.id.rsplit('/').next()?;
+        (RESERVED_NAMES.contains(&name) && version.has(Feature::RESERVED_NAMES)).then_some(name)
+    }
+
     /// Returns all reasons why this version of Marathon would reject the app.
     #[must_use]
     pub fn problems(&self, version: Version) -> Problems {
@@ -115,16 +121,6 @@ impl AppChecker<'_> {
                 Some(_) => "use a path such as `/shop/web`".to_owned(),
             };
             self.report(format!("invalid ID: {reason}"), hint);
-        }
-        let name = self.app.id.rsplit('/').next().unwrap_or_default();
-        if RESERVED_NAMES.contains(&name) && self.version.has(Feature::RESERVED_NAMES) {
-            self.report(
-                format!(
-                    "invalid ID: Marathon {} reserves the name `{name}` for its API",
-                    self.version
-                ),
-                format!("use another name, such as `{}/main`", self.app.id),
-            );
         }
     }
 

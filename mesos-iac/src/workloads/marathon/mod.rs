@@ -30,4 +30,5 @@ pub(crate) use needs::declared_apps;
 pub use placement::{Near, Placement, placement};
 pub use port::{Port, PortMapping, Protocol};
 pub use scheduler::CLUSTER_LABEL;
+pub(crate) use scheduler::find_placement_problems;
 pub(crate) use upgrade::find_stuck_apps;

@@ -11,7 +11,7 @@ use crate::model::{
 use crate::roles::marathon::MarathonApi;
 use crate::roles::{self, Version};
 use crate::words::Location;
-use crate::workloads::agent::{AgentView, declared_agents};
+use crate::workloads::agent::{AgentView, DeclaredAgents};
 use crate::workloads::compile::{
     DependencyNode, Requirements, candidate_agents, catalog_entry, check_placement, resolve_dependencies,
     sort_by_dependencies,
@@ -88,12 +88,7 @@ impl Scheduler for MarathonScheduler {
             }
         }
         reject_nested_apps(&apps, &mut problems);
-        let agents = declared_agents(cx);
-        for app in &apps {
-            problems.extend(check_app_placement(app, &agents));
-            problems.extend(check_offered_ports(app, &agents));
-        }
-        problems.extend(check_port_conflicts(&apps, &agents));
+        problems.extend(DeclaredAgents::of(cx).find_errors(|agents| find_placement_problems(&apps, agents)));
         let items: Vec<DependencyNode<'_>> = apps.iter().map(to_dependency_node).collect();
         let dependencies = resolve_dependencies("app", &items, |item, name| is_within(item.name, name), &mut problems);
         let order = sort_by_dependencies("app", &items, &dependencies, &mut problems);
@@ -203,6 +198,14 @@ fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
             );
         }
     }
+}
+
+/// Returns a problem for each app whose instances do not all fit on the agents.
+pub(crate) fn find_placement_problems(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
+    let of_apps = apps
+        .iter()
+        .flat_map(|app| [check_app_placement(app, agents), check_offered_ports(app, agents)]);
+    of_apps.flatten().chain(check_port_conflicts(apps, agents)).collect()
 }
 
 /// Returns a problem if the app needs specific host ports and no declared Mesos agent offers all of them.

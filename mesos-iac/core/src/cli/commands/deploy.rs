@@ -47,6 +47,7 @@ pub(in crate::cli) fn deploy(session: &Session<'_>, arguments: &DeployArguments)
         let hint = "add an app or a job, for example with `.workload(app(\"/web\"))`";
         return Err(CliError::usage("cannot deploy: the definition has no apps or jobs".to_owned()).with_hint(hint));
     }
+    print_workload_findings(session);
     let chosen = pair_deployments_with_hosts(session, &selected)?;
     // Read the secrets of all schedulers first, so that a missing secret doesn't leave the deployment half done.
     let hosts: Vec<CompiledHost> = chosen
@@ -68,6 +69,17 @@ pub(in crate::cli) fn deploy(session: &Session<'_>, arguments: &DeployArguments)
         run.deploy_from_first_reachable(candidates, &mut verdict)?;
     }
     Ok(verdict.exit(exit_code.detailed_exitcode))
+}
+
+/// Prints the findings of lints about apps and jobs. No finding stops `deploy`.
+fn print_workload_findings(session: &Session<'_>) {
+    let deployments = &session.compiled.deployments;
+    for finding in crate::lint::check(&session.cluster, &session.compiled).found {
+        let mut workloads = deployments.iter().flat_map(|deployment| &deployment.workloads);
+        if workloads.any(|workload| finding.problem.places.iter().any(|place| place.at == workload.at)) {
+            Environment::print_to_stderr(&format!("warning: {finding}\n"));
+        }
+    }
 }
 
 /// Pairs each scheduler's deployment with the selected hosts that can reach that scheduler. Fails if a scheduler has no
