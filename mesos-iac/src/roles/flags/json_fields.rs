@@ -1,5 +1,5 @@
-//! Checks the value of a JSON flag against the fields that a Mesos release has. Mesos ignores unknown fields and words,
-//! so a misspelled rule would silently have no effect.
+//! Checks the value of a JSON flag against the fields that a Mesos release has. Mesos ignores unknown fields and words.
+//! That is an error if a restriction of access may then not be in force, and a warning otherwise.
 
 use super::FormError;
 use super::form::find_closest_word;
@@ -48,9 +48,15 @@ fn members_of(type_name: &'static str, version: Version) -> Vec<Member> {
 }
 
 /// Checks `value` against a type of the table. `path` locates the value in messages, and is empty for the whole flag.
-pub(super) fn check(value: &Json, type_name: &'static str, version: Version, path: &str) -> Result<(), FormError> {
+/// Returns the fields and words that Mesos ignores without harm.
+pub(super) fn check(
+    value: &Json,
+    type_name: &'static str,
+    version: Version,
+    path: &str,
+) -> Result<Vec<FormError>, FormError> {
     let require = |is_valid: bool, expected: &str| match is_valid {
-        true => Ok(()),
+        true => Ok(Vec::new()),
         false => Err(FormError::new(format!(
             "invalid value of `{path}`: expected {expected}"
         ))),
@@ -67,15 +73,20 @@ pub(super) fn check(value: &Json, type_name: &'static str, version: Version, pat
     };
     let has_words = members.iter().all(|member| member.value_type.is_empty());
     match value {
-        Json::String(word) if has_words => match members.iter().any(|member| member.name == word) {
-            true => Ok(()),
-            false => Err(unknown_member_error(
-                &format!("value {word:?} of `{path}`"),
-                word,
-                &members,
-                version,
-            )),
-        },
+        Json::String(word) if has_words => {
+            let is_known = members.iter().any(|member| member.name == word);
+            let subject = format!("value {word:?} of `{path}`");
+            let error = (!is_known).then(|| unknown_member_error(&subject, word, &members, version));
+            // Before 1.5, Mesos exits for any unknown word. It then still exits without a mode of DNS, and an entity
+            // without its type matches nothing.
+            let is_harmless = version >= Version::new(1, 5, 0)
+                && type_name != "ACL.Entity.Type"
+                && !type_name.ends_with(".NetworkMode");
+            match error {
+                Some(error) if !is_harmless => Err(error),
+                error => Ok(error.into_iter().collect()),
+            }
+        }
         Json::Object(fields) if !has_words => check_object(fields, type_name, &members, version, path),
         _ => require(false, if has_words { "a string" } else { "an object" }),
     }
@@ -87,25 +98,38 @@ fn check_object(
     members: &[Member],
     version: Version,
     path: &str,
-) -> Result<(), FormError> {
+) -> Result<Vec<FormError>, FormError> {
     let path_of = |name: &str| match path {
         "" => name.escape_debug().to_string(),
         path => format!("{path}.{}", name.escape_debug()),
     };
+    let mut ignored = Vec::new();
     for (name, value) in fields {
         let path = path_of(name);
         let Some(member) = members.iter().find(|member| member.name == name) else {
-            return Err(unknown_member_error(&format!("field `{path}`"), name, members, version));
+            let error = unknown_member_error(&format!("field `{path}`"), name, members, version);
+            if may_restrict_access(fields, type_name, members, name) {
+                return Err(error);
+            }
+            ignored.push(error);
+            continue;
         };
         match value {
             Json::Null => {}
             Json::Array(items) if member.is_list => {
                 for (index, item) in items.iter().enumerate() {
-                    check(item, member.value_type, version, &format!("{path}[{index}]"))?;
+                    ignored.extend(check(item, member.value_type, version, &format!("{path}[{index}]"))?);
                 }
             }
             // Mesos reads a single value as a list of one item.
-            value => check(value, member.value_type, version, &path)?,
+            value => {
+                let mut found = check(value, member.value_type, version, &path)?;
+                // If Mesos ignores the word of a required field, it misses the field and exits.
+                if let Some(error) = found.pop_if(|_| member.is_required && value.is_string()) {
+                    return Err(error);
+                }
+                ignored.extend(found);
+            }
         }
     }
     let is_missing = |member: &&Member| member.is_required && fields.get(member.name).is_none_or(Json::is_null);
@@ -119,7 +143,27 @@ fn check_object(
                 path_of(objects.name)
             )))
         }
-        _ => Ok(()),
+        _ => Ok(ignored),
+    }
+}
+
+/// Returns whether the unknown field `name` of an object may be meant to restrict access.
+fn may_restrict_access(fields: &Map<String, Json>, type_name: &str, members: &[Member], name: &str) -> bool {
+    let names: Vec<&str> = members.iter().map(|member| member.name).collect();
+    let closest = find_closest_word(name, &names);
+    match type_name {
+        // Without its rules, an action is denied to all or allowed to all. Only the type `NONE` denies.
+        "ACLs" => {
+            let denies_by_default = fields
+                .get("permissive")
+                .is_some_and(|own| *own == false || own == "false");
+            let denies = fields[name].to_string().to_uppercase().contains("\"NONE\"");
+            !denies_by_default && (denies || closest == Some("permissive"))
+        }
+        "ACL.Entity" | "Firewall" | "Firewall.DisabledEndpointsRule" => {
+            closest.is_some() || !names.iter().any(|known| fields.contains_key(*known))
+        }
+        _ => false,
     }
 }
 
@@ -158,8 +202,8 @@ mod tests {
     #[test]
     fn actions_depend_on_the_release() {
         let acls = json!({"drain_agents": [{"principals": {"type": "ANY"}, "agents": {"type": "ANY"}}]});
-        assert_eq!(check(&acls, "ACLs", Version::new(1, 9, 0), ""), Ok(()));
-        let error = check(&acls, "ACLs", Version::new(1, 8, 1), "").unwrap_err();
+        assert_eq!(check(&acls, "ACLs", Version::new(1, 9, 0), ""), Ok(Vec::new()));
+        let error = check(&acls, "ACLs", Version::new(1, 8, 1), "").unwrap().remove(0);
         assert!(
             error.why().starts_with("unknown field `drain_agents` in Mesos 1.8.1"),
             "{error}"

@@ -107,25 +107,44 @@ pub(in crate::roles) fn json_items(list: &Json) -> &[Json] {
     }
 }
 
+/// Checks the fields of a JSON flag, and returns those that Mesos ignores without harm.
+fn check_fields(name: &str, json: &Json, version: Version) -> Result<Vec<FormError>, FormError> {
+    let type_name = match name {
+        "acls" => "ACLs",
+        "agent_features" => "SlaveCapabilities",
+        "allowed_devices" => "DeviceWhitelist",
+        "bounding_capabilities" | "effective_capabilities" => "CapabilityInfo",
+        "default_container_dns" => "ContainerDNSInfo",
+        "default_container_info" => "ContainerInfo",
+        "domain" => "DomainInfo",
+        "firewall_rules" => "Firewall",
+        "image_gc_config" => "ImageGcConfig",
+        "modules" => "Modules",
+        "rate_limits" => "RateLimits",
+        _ => return Ok(Vec::new()),
+    };
+    json_fields::check(json, type_name, version, "")
+}
+
+/// Returns the fields and words in the value of the flag `name` that Mesos ignores without harm.
+pub(in crate::roles) fn find_ignored_fields(name: &str, text: &str, version: Version) -> Vec<FormError> {
+    match serde_json::from_str(text) {
+        Ok(json @ Json::Object(_)) => check_fields(name, &json, version).unwrap_or_default(),
+        _ => Vec::new(),
+    }
+}
+
 fn check_json(name: &str, json: &Json, version: Version) -> Result<(), FormError> {
-    let check_fields = |type_name| json_fields::check(json, type_name, version, "");
+    check_fields(name, json, version)?;
     let require = |is_valid: bool, problem: &str| is_valid.then_some(()).ok_or_else(|| FormError::new(problem));
     match name {
-        "acls" => check_fields("ACLs").and_then(|()| check_endpoints(json, version)),
-        "agent_features" => check_fields("SlaveCapabilities").and_then(|()| check_features(json, version)),
-        "allowed_devices" => check_fields("DeviceWhitelist"),
-        "bounding_capabilities" | "effective_capabilities" => check_fields("CapabilityInfo"),
-        "default_container_dns" => check_fields("ContainerDNSInfo").and_then(|()| check_dns(json)),
-        "default_container_info" => check_fields("ContainerInfo"),
-        "firewall_rules" => check_fields("Firewall"),
-        "image_gc_config" => check_fields("ImageGcConfig"),
-        "domain" => {
-            check_fields("DomainInfo")?;
-            require(
-                json["fault_domain"].is_object(),
-                "missing field `fault_domain`, with a `region` and a `zone`",
-            )
-        }
+        "acls" => check_endpoints(json, version),
+        "agent_features" => check_features(json, version),
+        "default_container_dns" => check_dns(json),
+        "domain" => require(
+            json["fault_domain"].is_object(),
+            "missing field `fault_domain`, with a `region` and a `zone`",
+        ),
         "executor_environment_variables" => {
             let mut values = json.as_object().into_iter().flat_map(|variables| variables.values());
             require(
@@ -133,22 +152,18 @@ fn check_json(name: &str, json: &Json, version: Version) -> Result<(), FormError
                 "invalid variable: expected only strings as values",
             )
         }
-        "modules" => {
-            check_fields("Modules")?;
-            json_items(&json["libraries"]).iter().try_for_each(|library| {
-                let is_named = |object: &Json| object["name"].is_string();
-                require(
-                    is_named(library) || library["file"].is_string(),
-                    "missing `name` or `file` of a library",
-                )?;
-                require(
-                    json_items(&library["modules"]).iter().all(is_named),
-                    "missing `name` of a module",
-                )
-            })
-        }
+        "modules" => json_items(&json["libraries"]).iter().try_for_each(|library| {
+            let is_named = |object: &Json| object["name"].is_string();
+            require(
+                is_named(library) || library["file"].is_string(),
+                "missing `name` or `file` of a library",
+            )?;
+            require(
+                json_items(&library["modules"]).iter().all(is_named),
+                "missing `name` of a module",
+            )
+        }),
         "rate_limits" => {
-            check_fields("RateLimits")?;
             let limits = json_items(&json["limits"]);
             reject_repeated(
                 "principal",

@@ -39,7 +39,7 @@ pub use choice::{ImageBackend, Launcher, LoggingLevel, ReconfigurationPolicy, Re
 pub use facts::{Facts, Flag, Span, Spans};
 pub use form::FormError;
 pub(in crate::roles) use form::find_closest_word;
-pub(in crate::roles) use mesos_values::json_items;
+pub(in crate::roles) use mesos_values::{find_ignored_fields, json_items};
 pub use program::{Agent, Chronos, Known, Marathon, Master, Program};
 pub use quantities::{Bytes, MesosDuration, Percent, Rate};
 pub use table::{agent, chronos, marathon, master};

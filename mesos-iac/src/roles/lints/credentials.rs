@@ -1,6 +1,6 @@
-use super::finding;
 use super::masters::ClusterDaemons;
 use super::read::mesos::{Daemon, MesosDaemonConfig, Setting, read_mesos};
+use super::{FLAG_FIELD_IGNORED, finding};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::flags::json_items;
@@ -40,7 +40,6 @@ fn find_format_error(text: &str, flag: &str, needs_json: bool) -> Option<&'stati
             Ok(json) => {
                 let entries = match flag {
                     "credential" => std::slice::from_ref(&json),
-                    _ if json["credentials"].is_null() => return Some("lacks the list `credentials`"),
                     _ => json_items(&json["credentials"]),
                 };
                 let is_valid = |entry: &Value| {
@@ -99,6 +98,17 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaem
         let message = format!("{} of `--{flag}` {error}", file.path);
         cx.report(
             finding(&CREDENTIALS_INVALID, host, Some(file.id), message)
+                .hint(format!("let `.{flag}(…)` of the role write the file")),
+        );
+    } else if flag != "credential"
+        && serde_json::from_str::<Value>(&file.text).is_ok_and(|json| json["credentials"].is_null())
+    {
+        let message = format!(
+            "{} of `--{flag}` lacks the list `credentials`, so Mesos knows no login",
+            file.path
+        );
+        cx.report(
+            finding(&FLAG_FIELD_IGNORED, host, Some(file.id), message)
                 .hint(format!("let `.{flag}(…)` of the role write the file")),
         );
     } else if !file.text.trim_start().starts_with(['{', '«']) && is_since(0) != Some(false) {
@@ -196,7 +206,7 @@ fn read_principals(host: &LintHost<'_>, setting: &Setting<'_>) -> Option<Vec<Str
     match text.trim_start().starts_with('{') {
         true => {
             let json: Value = serde_json::from_str(text).ok()?;
-            let entries = json_items(json.get("credentials")?).iter();
+            let entries = json_items(&json["credentials"]).iter();
             entries.map(principal_from_json).collect()
         }
         false => Some(text.lines().filter_map(first_word).collect()),

@@ -12,7 +12,7 @@ use crate::model::{Effect, Problem};
 use crate::roles::Version;
 use crate::roles::flags::{
     Agent, Facts, Form, ManualFlagError, Marathon, Master, check_manual_combination, check_manual_flag, facts,
-    known_versions,
+    find_ignored_fields, known_versions,
 };
 use crate::roles::mesos::{TlsVariableSupport, tls_variable_support};
 use crate::words::ResourceId;
@@ -22,6 +22,7 @@ lints! {
     UNKNOWN_VARIABLE = Warning "unknown-variable": "a variable begins with `MESOS_` but matches no flag, so it has no effect";
     FLAG_VALUE_FORM = Error "flag-value-form": "a flag has an invalid value, so the daemon doesn't start";
     FLAG_CONFLICT = Error "flag-conflict": "a Mesos daemon doesn't start, because a flag excludes or needs another one";
+    FLAG_FIELD_IGNORED = Warning "flag-field-ignored": "Mesos ignores a field in the JSON of a flag";
     FLAG_NEEDS_BUILD = Warning "flag-needs-build": "a flag exists only if Mesos was built with an optional isolator";
     FLAG_FILE_MISSING = Warning "flag-file-missing": "a flag of Mesos names a file that the definition doesn't create";
     DEPRECATED_FLAG = Warning "deprecated-flag": "a flag has a deprecated name or value";
@@ -35,7 +36,7 @@ lints! {
 lint_rule!(check_flags => [
     &UNKNOWN_FLAG, &UNKNOWN_VARIABLE, &FLAG_VALUE_FORM, &DEPRECATED_FLAG, &MISSING_WORK_DIR, &REGISTRY_STRICT,
     &OBSOLETE_ROLES_FLAG, &TLS_VARIABLE, &UNKNOWN_RELEASE, &FLAG_CONFLICT, &FLAG_FILE_MISSING,
-    &FLAG_NEEDS_BUILD
+    &FLAG_NEEDS_BUILD, &FLAG_FIELD_IGNORED
 ]);
 
 /// Environment variables that begin with `MESOS_` but don't set flags. They are listed in lower case, without the
@@ -54,6 +55,7 @@ fn check_flags(cx: &LintCx<'_>) {
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             if let Some(release) = mesos.release {
                 check_mesos_flags(cx, host, &mesos, release);
+                check_json_fields(cx, host, &mesos, release);
                 check_combination(cx, host, &mesos, release);
                 check_referenced_files(cx, host, &mesos);
                 check_build_options(cx, host, &mesos);
@@ -106,6 +108,19 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonCo
                 .is_some_and(|facts| facts.form() == Form::Path);
             let resolved = (!is_path).then(|| setting.resolve_file_url(host));
             check_flag(cx, host, resolved.as_ref().unwrap_or(setting), release, name, check);
+        }
+    }
+}
+
+fn check_json_fields(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
+    for setting in &mesos.settings {
+        let (name, value) = (
+            mesos.daemon.current_flag_name(&setting.name),
+            setting.resolve_file_url(host).value,
+        );
+        for field in find_ignored_fields(name, &value, release.version()) {
+            let message = format!("`--{}` (set by {}): {}", setting.name, setting.source, field.why());
+            cx.report(finding(&FLAG_FIELD_IGNORED, host, setting.id, message).hint("correct or remove it"));
         }
     }
 }

@@ -11,10 +11,12 @@ use crate::roles::flags::MesosDuration;
 
 lints! {
     FRAMEWORK_SECRET_FILE = Warning "framework-secret-file": "the secret file of Marathon or Chronos contains more than the secret";
+    FRAMEWORK_UNREGISTERED = Warning "framework-unregistered": "Marathon or Chronos starts, but never registers with the Mesos masters";
     LAUNCH_TIMEOUT = Warning "launch-timeout": "Marathon kills a starting task before the time limit of its Mesos agent";
 }
 
 lint_rule!(check_secret_files => [&FRAMEWORK_SECRET_FILE]);
+lint_rule!([&FRAMEWORK_UNREGISTERED]);
 
 fn check_secret_files(cx: &LintCx<'_>) {
     for host in cx.hosts() {

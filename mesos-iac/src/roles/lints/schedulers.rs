@@ -8,14 +8,14 @@ use super::read::marathon::read_marathon;
 use super::read::mesos::{Daemon, read_mesos};
 use super::read::release;
 use super::read::shell::parse_variables;
-use super::{finding, has_several_machines};
+use super::{FRAMEWORK_UNREGISTERED, finding, has_several_machines};
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use std::ops::RangeInclusive;
 
 lints! {
-    LOOPBACK_HOST_NAME = Error "loopback-host-name": "a Mesos daemon or scheduler advertises a loopback address, because `/etc/hosts` maps the host name to that address";
+    LOOPBACK_HOST_NAME = Error "loopback-host-name": "a Mesos daemon advertises a loopback address, because `/etc/hosts` maps the host name to that address";
     FIREWALL_BLOCKS = Warning "firewall-blocks": "a firewall drops connections that Mesos needs";
 }
 
@@ -76,16 +76,19 @@ fn check_loopback_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
         read_mesos(host, *daemon).is_none_or(|mesos| flags.iter().any(|flag| mesos.get(flag).is_some()))
     };
     let daemons = Daemon::BOTH.into_iter().filter(|daemon| !has_address(daemon));
-    let mut names: Vec<String> = daemons.map(|daemon| format!("the Mesos {daemon}")).collect();
+    let mut names: Vec<_> = daemons
+        .map(|daemon| (format!("the Mesos {daemon}"), &LOOPBACK_HOST_NAME))
+        .collect();
     if find_variable(host, "LIBPROCESS_IP").is_none() && find_variable(host, "LIBPROCESS_ADVERTISE_IP").is_none() {
-        names.extend(scheduler_names(host).into_iter().map(str::to_owned));
+        let schedulers = scheduler_names(host).into_iter();
+        names.extend(schedulers.map(|name| (name.to_owned(), &FRAMEWORK_UNREGISTERED)));
     }
-    for name in names {
+    for (name, lint) in names {
         let message = format!(
             "{name} tells other hosts the address {address}, because line {line} of {} gives it to `{own_name}`",
             file.path
         );
-        cx.report(finding(&LOOPBACK_HOST_NAME, host, Some(file.id), message).hint(
+        cx.report(finding(lint, host, Some(file.id), message).hint(
             "map the host name to an address that the other hosts can reach, or set `LIBPROCESS_IP` in the \
              environment of the daemon",
         ));

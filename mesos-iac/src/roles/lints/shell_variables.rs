@@ -1,5 +1,5 @@
-use super::finding;
 use super::read::unit::read_units;
+use super::{ZOOKEEPER_SETTING_IGNORED, finding};
 use crate::lint::{LintCx, LintHost, RenderedFile};
 use crate::lint_rule;
 
@@ -32,8 +32,13 @@ fn check_unquoted_variables(cx: &LintCx<'_>) {
                     index + 1,
                     file.path
                 );
+                // The start script of ZooKeeper continues after a failed command, but not after a syntax error.
+                let lint = match file.path == "/etc/default/zookeeper" && !rest.contains(['(', ')']) {
+                    true => &ZOOKEEPER_SETTING_IGNORED,
+                    false => &UNQUOTED_VARIABLE,
+                };
                 cx.report(
-                    finding(&UNQUOTED_VARIABLE, host, Some(file.id), message)
+                    finding(lint, host, Some(file.id), message)
                         .hint(format!("write the value in quotes: `{name}=\"…\"`")),
                 );
             }

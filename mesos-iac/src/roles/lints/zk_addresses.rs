@@ -4,9 +4,9 @@ use super::read::marathon::{MarathonConfig, read_marathon};
 use super::read::mesos::{Daemon, FlagChannel, Setting, read_mesos};
 use super::read::zk_url::{self, ZkUrl};
 use super::read::{release, zoo_cfg};
-use super::{add_host_locations, finding, has_several_machines};
+use super::{FRAMEWORK_UNREGISTERED, add_host_locations, finding, has_several_machines};
 use crate::kinds::Service;
-use crate::lint::{LintCx, LintHost};
+use crate::lint::{Lint, LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::flags::{Chronos, Form, facts};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +35,17 @@ struct ZooKeeperClient<'a, 'c> {
     is_master: bool,
     setting: Setting<'c>,
     url: ZkUrl,
+}
+
+impl ZooKeeperClient<'_, '_> {
+    /// Returns the lint for a client that cannot find the masters: `lint`, or a warning for Chronos, which still passes its
+    /// health check.
+    fn lint_or_warning(&self, lint: &'static Lint) -> &'static Lint {
+        match self.name {
+            "Chronos" => &FRAMEWORK_UNREGISTERED,
+            _ => lint,
+        }
+    }
 }
 
 fn check_zookeeper_addresses(cx: &LintCx<'_>) {
@@ -196,15 +207,23 @@ fn check_ports(cx: &LintCx<'_>) {
     }
     for host in cx.hosts() {
         let daemons = Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon));
-        let mut settings: Vec<Setting<'_>> = daemons.filter_map(|mesos| mesos.zk_setting().cloned()).collect();
+        let addresses = daemons.filter_map(|mesos| mesos.zk_setting().cloned());
+        let mut settings: Vec<_> = addresses.map(|setting| (setting, &ZK_WRONG_PORT)).collect();
         for framework in read_frameworks(host) {
+            // A framework runs without the masters, but not without its state.
+            let flags = [
+                ("master", &FRAMEWORK_UNREGISTERED),
+                ("zk", &ZK_WRONG_PORT),
+                ("zk_hosts", &ZK_WRONG_PORT),
+            ];
             settings.extend(
-                ["master", "zk", "zk_hosts"]
-                    .iter()
-                    .filter_map(|flag| framework.get(flag).cloned()),
+                flags
+                    .into_iter()
+                    .filter_map(|(flag, lint)| Some((framework.get(flag)?.clone(), lint))),
             );
         }
-        for setting in settings.iter().map(|setting| setting.resolve_file_url(host)) {
+        for (setting, lint) in settings {
+            let setting = setting.resolve_file_url(host);
             let value = zk_url::strip_login(&setting.value);
             let list = value
                 .strip_prefix("zk://")
@@ -216,7 +235,7 @@ fn check_ports(cx: &LintCx<'_>) {
                     setting.source
                 );
                 let hint = "use the client port of ZooKeeper, which is 2181 by default";
-                cx.report(finding(&ZK_WRONG_PORT, host, setting.id, message).hint(hint));
+                cx.report(finding(lint, host, setting.id, message).hint(hint));
             }
         }
     }
@@ -260,8 +279,13 @@ fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
                 client.name, client.setting.source
             );
             cx.report(
-                finding(&ZK_PATH_MISMATCH, client.host, client.setting.id, message)
-                    .hint("use the same path everywhere, including any trailing slash"),
+                finding(
+                    client.lint_or_warning(&ZK_PATH_MISMATCH),
+                    client.host,
+                    client.setting.id,
+                    message,
+                )
+                .hint("use the same path everywhere, including any trailing slash"),
             );
         }
     }
@@ -366,8 +390,13 @@ fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_,
                 client.name, client.setting.source
             );
             cx.report(
-                finding(&ZK_LOCALHOST, client.host, client.setting.id, message)
-                    .hint("list the servers of the ensemble: `zk://HOST:2181,HOST:2181/mesos`"),
+                finding(
+                    client.lint_or_warning(&ZK_LOCALHOST),
+                    client.host,
+                    client.setting.id,
+                    message,
+                )
+                .hint("list the servers of the ensemble: `zk://HOST:2181,HOST:2181/mesos`"),
             );
         }
     }

@@ -7,11 +7,12 @@ use crate::lint_rule;
 use crate::roles::flags::find_closest_word;
 
 lints! {
-    ZOOKEEPER_SETTING_VALUE = Error "zookeeper-setting-value": "a setting in `zoo.cfg` has an invalid value, so ZooKeeper doesn't start or ignores it";
+    ZOOKEEPER_SETTING_VALUE = Error "zookeeper-setting-value": "a setting in `zoo.cfg` has an invalid value, so ZooKeeper doesn't start or lacks a protection";
+    ZOOKEEPER_SETTING_IGNORED = Warning "zookeeper-setting-ignored": "ZooKeeper starts, but ignores the invalid value of a setting";
     ZOOKEEPER_SETTING_NAME = Warning "zookeeper-setting-name": "a setting in `zoo.cfg` is misspelled, so ZooKeeper ignores it";
 }
 
-lint_rule!(check_settings => [&ZOOKEEPER_SETTING_VALUE, &ZOOKEEPER_SETTING_NAME]);
+lint_rule!(check_settings => [&ZOOKEEPER_SETTING_VALUE, &ZOOKEEPER_SETTING_IGNORED, &ZOOKEEPER_SETTING_NAME]);
 
 #[derive(Clone, Copy)]
 enum Type {
@@ -83,6 +84,26 @@ const SETTINGS: [(Type, &str); 12] = [
     ),
 ];
 
+/// Settings whose invalid value keeps ZooKeeper from serving clients. A name that ends with `.` is a prefix. For the other
+/// settings, ZooKeeper 3.8 starts with a fallback value.
+const PARSED_STRICTLY: &str = "
+    clientPort secureClientPort observerMasterPort clientPortAddress secureClientPortAddress clientPortListenBacklog
+    dataDir dataLogDir dynamicConfigFile oraclePath serverCnxnFactory tickTime initLimit syncLimit electionAlg peerType
+    maxClientCnxns minSessionTimeout maxSessionTimeout connectToLearnerMasterLimit cnxTimeout quorumListenOnAllIPs
+    localSessionsEnabled localSessionsUpgradingEnabled syncEnabled standaloneEnabled reconfigEnabled sslQuorum
+    sslQuorumReloadCertFiles portUnification connection_throttle_drop_increase connection_throttle_drop_decrease
+    admin.serverAddress admin.serverPort autopurge. group. jvm.pause. metricsProvider. multiAddress. quorum. weight.";
+
+/// Settings that restrict access, and whose fallback value does not.
+const PROTECTIONS: &str = "
+    admin.enableServer admin.forceHttps admin.needClientAuth enforce.auth.enabled sessionRequireClientSASLAuth
+    ssl.clientAuth ssl.quorum.clientAuth ssl.hostnameVerification ssl.quorum.hostnameVerification ssl.crl ssl.ocsp";
+
+fn has_harmless_fallback(name: &str) -> bool {
+    let mut critical = PARSED_STRICTLY.split_whitespace().chain(PROTECTIONS.split_whitespace());
+    !critical.any(|own| own == name || (own.ends_with('.') && name.starts_with(own)))
+}
+
 impl Type {
     /// Returns the expectation that `value` does not meet, or `None` if it is valid.
     fn check(self, value: &str) -> Option<String> {
@@ -152,7 +173,11 @@ fn check_setting(
             true => "move the comment to a line of its own",
             false => "correct the value, or remove the setting",
         };
-        cx.report(finding(&ZOOKEEPER_SETTING_VALUE, host, id, message).hint(hint));
+        let lint = match has_harmless_fallback(name) {
+            true => &ZOOKEEPER_SETTING_IGNORED,
+            false => &ZOOKEEPER_SETTING_VALUE,
+        };
+        cx.report(finding(lint, host, id, message).hint(hint));
     }
 }
 

@@ -44,7 +44,7 @@ pub enum AclAction {
     /// `shutdown_frameworks`.
     TeardownFrameworks,
     /// Any other action. Set the action's name, such as `reserve_resources`, and the JSON field that lists its objects,
-    /// such as `roles`. `check` rejects names that the release of Mesos does not have.
+    /// such as `roles`. `check` reports names that the release of Mesos does not have.
     Other {
         /// Name of the action.
         action: String,
