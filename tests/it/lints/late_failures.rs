@@ -47,6 +47,13 @@ fn marathon() -> ByHand {
         .package("openjdk-8-jre-headless")
 }
 
+fn cluster_with_agent_and_hosts_file(text: &str) -> ClusterBuilder {
+    let agent = by_hand()
+        .pinned_package("mesos", "1.11.0-1")
+        .running_service("mesos-slave");
+    cluster_with_hosts([("a", agent.file("/etc/hosts", text)), ("b", by_hand())])
+}
+
 /// Returns a cluster in which Marathon needs port 9000, and ufw on Marathon's host opens only `ports`.
 fn cluster_behind_ufw(ports: &'static str) -> ClusterBuilder {
     cluster_behind_firewall(move |cx| {
@@ -159,6 +166,11 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::LOOPBACK_HOST_NAME,
+            bad: || cluster_with_agent_and_hosts_file("127.0.0.1 localhost\n127.0.1.1 a.lab a\n"),
+            good: || cluster_with_agent_and_hosts_file("127.0.0.1 localhost\n198.18.0.1 a.lab a\n"),
+        },
+        Case {
+            lint: &lints::FRAMEWORK_UNREGISTERED,
             bad: || cluster_with_marathon_and_file("/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 a.lab a\n"),
             good: || {
                 cluster_with_marathon_and_file("/etc/hosts", "127.0.0.1 localhost\n198.18.0.1 a.lab a\n127.0.1.1 a\n")

@@ -14,47 +14,47 @@ use mesos_iac::roles::{Version, lints};
 use mesos_iac::workloads::chronos::job;
 use mesos_iac::workloads::marathon::{App, HealthCheck, Volume, app, docker, mesos_container};
 
-const DOMAIN: &str = r#"{"fault_domain":{"region":{"name":"north"},"zone":{"name":"a"}}}"#;
+pub(super) const DOMAIN: &str = r#"{"fault_domain":{"region":{"name":"north"},"zone":{"name":"a"}}}"#;
 
 fn flags<P: Program>(flags: &[(&str, &str)]) -> Flags<P> {
     (flags.iter()).fold(Flags::new(), |all, (name, value)| all.set_text(*name, *value))
 }
 
-fn mesos() -> Mesos {
+pub(super) fn mesos() -> Mesos {
     Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper("zk://10.0.0.9:2181/mesos".parse().unwrap())
 }
 
-fn master(settings: &[(&str, &str)]) -> MesosMaster {
+pub(super) fn master(settings: &[(&str, &str)]) -> MesosMaster {
     mesos().master().flags(flags(settings))
 }
 
-fn agent(settings: &[(&str, &str)]) -> MesosAgent {
+pub(super) fn agent(settings: &[(&str, &str)]) -> MesosAgent {
     mesos().agent().flags(flags(settings))
 }
 
-fn marathon(settings: &[(&str, &str)]) -> Marathon {
+pub(super) fn marathon(settings: &[(&str, &str)]) -> Marathon {
     Marathon::new(Version::new(1, 4, 13), MarathonLayout::mesosphere(), &mesos()).flags(flags(settings))
 }
 
-fn cluster(master: MesosMaster, agent: MesosAgent) -> ClusterBuilder {
+pub(super) fn cluster(master: MesosMaster, agent: MesosAgent) -> ClusterBuilder {
     Cluster::new("lab")
         .hosts(host("m").addr("10.0.0.1").role(master))
         .hosts(host("a").addr("10.0.0.2").role(agent))
 }
 
-fn with_framework(cluster: ClusterBuilder, framework: impl Role) -> ClusterBuilder {
+pub(super) fn with_framework(cluster: ClusterBuilder, framework: impl Role) -> ClusterBuilder {
     cluster.hosts(host("f").addr("10.0.0.3").role(framework))
 }
 
-fn with_app(agent_flags: &[(&str, &str)], marathon_flags: &[(&str, &str)], app: App) -> ClusterBuilder {
+pub(super) fn with_app(agent_flags: &[(&str, &str)], marathon_flags: &[(&str, &str)], app: App) -> ClusterBuilder {
     with_framework(cluster(master(&[]), agent(agent_flags)), marathon(marathon_flags)).workload(app)
 }
 
-fn sleeper() -> App {
+pub(super) fn sleeper() -> App {
     app("/a").cmd("sleep 9").cpus(1.0).mem(64)
 }
 
-fn web_app() -> App {
+pub(super) fn web_app() -> App {
     let web = app("/web").container(docker("nginx")).port(80);
     web.health_check(HealthCheck::http("/"))
 }
@@ -66,7 +66,7 @@ fn manual_master() -> ByHand {
     role.file("/etc/mesos/zk", "zk://10.0.0.9:2181/mesos\n")
 }
 
-fn with_credentials_file(content: &str) -> ClusterBuilder {
+pub(super) fn with_credentials_file(content: &str) -> ClusterBuilder {
     let role = manual_master().file("/etc/mesos-master/credentials", "/etc/mesos/logins\n");
     one_host_cluster(role.file("/etc/mesos/logins", content))
 }
@@ -82,7 +82,7 @@ fn manual_marathon(secret: &str) -> ByHand {
     .file("/etc/secret", secret)
 }
 
-fn zoo_cfg(lines: &str) -> ClusterBuilder {
+pub(super) fn zoo_cfg(lines: &str) -> ClusterBuilder {
     let text = format!("tickTime=2000\ndataDir=/var/lib/zookeeper\n{lines}\n");
     one_host_cluster(by_hand().file("/etc/zookeeper/conf/zoo.cfg", text))
 }
@@ -91,7 +91,7 @@ fn haproxy(text: &'static str) -> ClusterBuilder {
     cluster_with_files([("/etc/haproxy/haproxy.cfg", text)])
 }
 
-fn chronos_with_master(url: &str) -> ClusterBuilder {
+pub(super) fn chronos_with_master(url: &str) -> ClusterBuilder {
     let chronos =
         Chronos::new(Version::new(3, 0, 2), &mesos()).flag(chronos::MASTER, url.parse::<MasterUrl>().unwrap());
     with_framework(cluster(master(&[]), agent(&[])), chronos)
@@ -167,6 +167,11 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_WRONG_PORT,
+            bad: || cluster(master(&[]), agent(&[("master", "zk://10.0.0.1:5050/mesos")])),
+            good: || cluster(master(&[]), agent(&[("master", "10.0.0.1:5050")])),
+        },
+        Case {
+            lint: &lints::FRAMEWORK_UNREGISTERED,
             bad: || chronos_with_master("zk://10.0.0.1:5050/mesos"),
             good: || chronos_with_master("10.0.0.1:5050"),
         },
@@ -316,12 +321,10 @@ fn zoo_cfg_settings_have_types() {
         "syncLimit=0",
         "secureClientPort=70000",
         "autopurge.purgeInterval=1h",
-        "snapCount=1e5",
-        "preAllocSize=64M",
-        "snapshotSizeFactor=third",
         "reconfigEnabled=yes",
-        "forceSync=false",
         "peerType=voter",
+        "cnxTimeout=5s",
+        "sessionRequireClientSASLAuth=yes",
         "dataLogDir=",
         "weight.1=half",
         "group.1=1,2",

@@ -6,6 +6,7 @@ mod flags;
 mod general;
 mod haproxy;
 mod late_failures;
+mod levels;
 mod library;
 mod marathon;
 mod masters;
@@ -63,6 +64,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         mesos::cases(),
         late_failures::cases(),
         late_failures::firewall_cases(),
+        levels::cases(),
         releases::cases(),
         roles::cases(),
         security::cases(),
