@@ -129,13 +129,17 @@ fn read_sources(directory: &Path, sources: &mut Vec<(PathBuf, String)>) {
 /// Returns the README and all pages of the manual.
 fn read_readme_and_manual() -> Vec<(PathBuf, String)> {
     let mut paths = vec![repository().join("README.md")];
-    for part in fs::read_dir(repository().join("docs")).unwrap() {
-        let pages = fs::read_dir(part.unwrap().path()).unwrap();
-        paths.extend(pages.map(|entry| entry.unwrap().path()));
+    for entry in fs::read_dir(repository().join("docs")).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+        } else {
+            paths.push(path);
+        }
     }
     paths
         .into_iter()
-        .filter(|path| path.extension().is_none_or(|extension| extension != "png"))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "md"))
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
         .collect()
 }
@@ -232,7 +236,9 @@ fn ignored_examples_are_compiled_elsewhere() {
 
 #[test]
 fn every_page_is_within_two_clicks_of_the_readme() {
-    let pages = read_readme_and_manual();
+    let mut pages = read_readme_and_manual();
+    // The book's table of contents links to every page, so it would hide a gap in the indexes of the parts.
+    pages.retain(|(path, _)| !path.ends_with("SUMMARY.md"));
     let mut reached = BTreeSet::from([pages[0].0.canonicalize().unwrap()]);
     for _ in 0..2 {
         let from = reached.clone();
