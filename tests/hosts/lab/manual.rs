@@ -1,7 +1,8 @@
-//! Tests the commands `cargo hosts NAME` in the manual.
+//! Tests the commands `cargo hosts NAME` in the manual and in `tests/README.md`.
 
 use crate::support::repository;
 use std::fs;
+use std::path::PathBuf;
 
 pub(super) fn commands_name_existing_tests() {
     let mut names = Vec::new();
@@ -16,10 +17,11 @@ pub(super) fn commands_name_existing_tests() {
         }
     }
     let mut count = 0;
-    let parts = fs::read_dir(repository().join("docs")).unwrap();
-    for page in parts.flat_map(|part| fs::read_dir(part.unwrap().path()).unwrap()) {
+    let list = |directory: PathBuf| fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let parts = list(repository().join("docs")).filter(|part| part.is_dir());
+    for page in parts.flat_map(list).chain([repository().join("tests/README.md")]) {
         // The manual also has pictures.
-        let text = String::from_utf8_lossy(&fs::read(page.unwrap().path()).unwrap()).into_owned();
+        let text = String::from_utf8_lossy(&fs::read(page).unwrap()).into_owned();
         for rest in text.split("`cargo hosts ").skip(1) {
             let mut words = rest
                 .strip_prefix('\'')

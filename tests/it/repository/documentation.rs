@@ -1,5 +1,5 @@
 //! Tests that the pages in `docs/` match the program's commands, JSON output and messages. Also checks that the test
-//! names in `measurements.md` refer to existing tests.
+//! names in `measurements.md` and `tests/README.md` refer to existing tests.
 
 use crate::support::{Lab, repository};
 use serde_json::Value;
@@ -80,14 +80,15 @@ fn field_names(value: &Value) -> impl Iterator<Item = String> {
     value.as_object().into_iter().flat_map(|fields| fields.keys().cloned())
 }
 
-/// Finds outdated test names in the commands of `measurements.md`. Running such a command would not reveal the mistake,
-/// because Cargo succeeds if a name matches no test. `tests/hosts/lab/manual.rs` checks the tests on hosts.
+/// Finds outdated test names in the commands of `measurements.md` and `tests/README.md`. Running such a command would
+/// not reveal the mistake, because Cargo succeeds if a name matches no test. `tests/hosts/lab/manual.rs` checks the
+/// tests on hosts.
 #[test]
 fn tests_named_in_measurements_md_exist() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
-    let page = read_page("reference/measurements.md");
+    let page = read_page("reference/measurements.md") + &read_page("../tests/README.md");
     let mut count = 0;
     for command in page.lines().flat_map(code_spans) {
         if let Some((_, arguments)) = command.split_once("cargo test --test it ") {
