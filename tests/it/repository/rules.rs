@@ -131,9 +131,20 @@ const BASE_KINDS: [&str; 8] = [
 /// released format of snapshots also treats users and groups specially.
 const MODULES_WITH_KINDS: [&str; 5] = ["kinds", "lib", "lint", "mirror", "testing/snapshot"];
 
-/// Returns the type and the name of each built-in kind that is not a base kind.
+/// Files outside those modules that name a kind. They deliver the files of a mirror, which a catalog holds only as
+/// digests.
+const EXCEPTIONS: [&str; 3] = [
+    "fleet/mirrors.rs: MirrorPackages",
+    "pull/publisher/bundles.rs: MirrorPackages",
+    "pull/publisher/groups.rs: MirrorPackages",
+];
+
+/// Returns the type and the name of each built-in kind that is not a base kind. The entries that `model` defines, such
+/// as anchors, are parts of the graph itself and do not count.
 fn other_kinds() -> Vec<(String, String)> {
-    let files = rust_files(&repository().join(ENGINE_SOURCES).join("kinds"));
+    let source = repository().join(ENGINE_SOURCES);
+    let mut files = rust_files(&source);
+    files.retain(|file| !file.starts_with(source.join("model")));
     let text: String = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
     let kinds = text.split("\n#[resource(kind = \"").skip(1).map(|rest| {
         let declaration = rest.split_once(" struct ").unwrap().1;
@@ -155,6 +166,7 @@ fn find_kinds<'k>(source: &str, kinds: &'k [(String, String)]) -> Vec<&'k str> {
     let paths = code.split("crate::").skip(1).filter_map(|rest| {
         let rest = rest
             .strip_prefix("kinds::")
+            .or_else(|| rest.strip_prefix("mirror::"))
             .or_else(|| rest.strip_prefix("prelude::"))
             .unwrap_or(rest);
         match rest.starts_with('{') {
@@ -193,11 +205,7 @@ fn engine_names_only_base_kinds() {
             );
         }
     }
-    assert!(
-        violations.is_empty(),
-        "use the traits in model/hooks.rs instead:\n{}",
-        violations.join("\n")
-    );
+    assert_eq!(violations, EXCEPTIONS, "use the traits in model/hooks.rs instead");
 }
 
 #[test]
@@ -213,6 +221,10 @@ fn every_way_to_name_a_kind_is_found() {
     ] {
         assert!(find_kinds(source, &kinds).contains(&"Swap"), "{source}");
     }
+    assert_eq!(
+        find_kinds("use crate::mirror::MirrorPackages;", &kinds),
+        ["MirrorPackages"]
+    );
     assert_eq!(
         find_kinds("use crate::kinds::File; Effect::User(name)", &kinds),
         [""; 0]
