@@ -29,6 +29,7 @@ mod pulling;
 mod reports;
 mod secret_stores;
 mod server_roles;
+mod shop;
 mod simulated_pull;
 mod storage_profiles_before;
 mod unplaceable;
@@ -70,6 +71,9 @@ fn selected_cluster() -> Result<Cluster> {
         "reports" => reports::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
+        "shop" => shop::cluster(),
+        "shop_with_checkout" => shop::with_checkout(),
+        "shop_with_reports" => shop::with_reports(),
         "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),

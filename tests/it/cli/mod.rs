@@ -3,6 +3,7 @@
 mod bad_input;
 mod completions;
 mod diff;
+mod guides;
 mod history;
 mod input_types;
 mod inspect;
@@ -16,3 +17,4 @@ mod reports;
 mod sandbox;
 mod secrets;
 mod terminal;
+pub(crate) mod transcript;

@@ -1,6 +1,7 @@
 //! Tests of hosts that pull, with a directory as the store and with simulated hosts.
 
 mod enroll;
+mod guides;
 mod output;
 mod pools;
 mod publish;

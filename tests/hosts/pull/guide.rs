@@ -1,0 +1,1 @@
+//! Checks the output that the guides quote from the lab.

@@ -1,0 +1,60 @@
+//! Checks the output that the guides quote from a store with simulated hosts. `tests/hosts/pull/guide.rs` checks the
+//! output that only real hosts give.
+
+use crate::cli::transcript::{Shell, Transcript};
+use crate::support::example_program_path;
+use mesos_iac::testing::simulated_hosts::SimulatedFleet;
+
+fn shell() -> Shell {
+    let mut shell = Shell::new(&example_program_path("clusters"));
+    // Simulated hosts run no agent, so a small program saves the time of compressing one.
+    shell.set("MESOS_IAC_AGENT", "/bin/true");
+    shell
+}
+
+/// Enrolls the hosts, and publishes the first release.
+fn start_pulling(shell: &Shell) -> SimulatedFleet {
+    shell.run("shop store init", 0);
+    let names: Vec<_> = (1..=4).map(|number| format!("web-{number}")).collect();
+    let fleet = SimulatedFleet::enroll(&shell.path(".machines"), "shop", None, &names).unwrap();
+    fleet.follow(|| shell.run("shop publish", 0)).unwrap();
+    fleet
+}
+
+#[test]
+fn rotation_guide_is_current() {
+    let mut page = Transcript::open("guide/rotating-secrets.md", false);
+    let (mut pushing, mut pulling) = (Shell::new(&example_program_path("clusters")), shell());
+    for shell in [&mut pushing, &mut pulling] {
+        shell.set("CLUSTER", "shop_with_checkout");
+        shell.set("CHECKOUT_PASSWORD", "old-q7Zk2mVx9Lr4");
+    }
+    pushing.run("shop apply", 0);
+    let fleet = start_pulling(&pulling);
+    page.run(&pushing, "secrets list", 0);
+    for shell in [&mut pushing, &mut pulling] {
+        shell.set("CHECKOUT_PASSWORD", "new-h3Tn8wBc5Yd1");
+    }
+    for command in ["plan", "apply", "status"] {
+        page.run(&pushing, command, 0);
+    }
+    assert_eq!(
+        pushing.run("cat hosts/web-4/etc/checkout.password", 0),
+        "new-h3Tn8wBc5Yd1"
+    );
+    fleet.follow(|| page.run(&pulling, "publish", 0)).unwrap();
+    page.run(&pulling, "status --from store", 0);
+    page.finish();
+}
+
+#[test]
+fn rollouts_guide_is_current() {
+    let (shell, mut page) = (shell(), Transcript::open("guide/rollouts.md", false));
+    let fleet = start_pulling(&shell);
+    page.run(&shell, "publish --plan", 0);
+    fleet.follow(|| page.run(&shell, "--no-wait", 3)).unwrap();
+    fleet.tick().unwrap();
+    assert!(page.run(&shell, "status", 0).contains("1 current"));
+    fleet.follow(|| page.run(&shell, "publish", 0)).unwrap();
+    page.finish();
+}
