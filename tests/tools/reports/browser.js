@@ -2,11 +2,10 @@
 //
 // usage: node browser.js SCENARIO.html MARKUP
 const assert = require('node:assert/strict');
-const { execSync } = require('node:child_process');
 const { basename } = require('node:path');
 const { pathToFileURL } = require('node:url');
 const axe = require('axe-core');
-const { chromium } = require('playwright-core');
+const { launch } = require('./chromium');
 
 const [file, markup] = process.argv.slice(2);
 let page;
@@ -120,10 +119,7 @@ async function checkAccessibility() {
 }
 
 async function main() {
-  const browser = await chromium.launch({
-    executablePath: execSync('command -v chromium', { encoding: 'utf8' }).trim(),
-    args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND'],
-  });
+  const browser = await launch();
   try {
     page = await browser.newPage({ viewport: { width: 1100, height: 800 }, offline: true });
     page.setDefaultTimeout(120_000);

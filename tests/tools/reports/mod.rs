@@ -12,13 +12,13 @@ use std::sync::LazyLock;
 
 const MARKUP: &str = "</script><!--<script>document.title='x'</script><img/src=x>&amp;\"```**a**[b](c)</details>|é";
 
-static TOOLS: LazyLock<PathBuf> = LazyLock::new(|| {
+pub(crate) static TOOLS: LazyLock<PathBuf> = LazyLock::new(|| {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("reports");
     output_of(Command::new(repository().join("tests/tools/reports/install.sh")).arg(&directory));
     directory
 });
 
-fn output_of(command: &mut Command) -> String {
+pub(crate) fn output_of(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success(), "{command:?}: {text}");
