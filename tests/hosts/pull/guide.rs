@@ -1,1 +1,118 @@
-//! Checks the output that the guides quote from the lab.
+//! Checks the output that the guides quote from the lab. `INSTA_UPDATE=always` updates the pages instead.
+
+use super::site::poll;
+use super::transcript::{Shell, Transcript};
+use crate::builds;
+use crate::group::Group;
+use crate::testbed::{DEFAULT_SYSTEM, Testbed};
+
+const LABS: &str = "var/lib/mesos-iac-lab";
+
+pub(super) fn group() -> Group {
+    Group::without_hosts("guide")
+        .test("pull_guide_is_current", |_| pull_guide_is_current())
+        .test("push_guides_are_current", |_| push_guides_are_current())
+        .timed()
+}
+
+/// A lab with the example cluster after its first `apply`. The lab is removed on drop.
+struct ExampleLab {
+    shell: Shell,
+}
+
+impl ExampleLab {
+    fn start() -> Self {
+        let system = Testbed::open().unwrap().system(DEFAULT_SYSTEM).unwrap();
+        let mut shell = Shell::new(&builds::clusters());
+        shell.set("MESOS_IAC_LAB_DIR", shell.path(LABS));
+        shell.set("IMAGE", &system.layers[0]);
+        shell.set("REPOSITORY", &system.repository);
+        let lab = Self { shell };
+        lab.shell
+            .run(r#"shop lab up --image "$IMAGE" --mount "$REPOSITORY:/srv/apt""#, 0);
+        lab.shell.run("shop apply --lab", 0);
+        lab
+    }
+
+    /// Asserts the answers of `web-1` to `web-4` on port 8080. `-` stands for no answer.
+    #[track_caller]
+    fn assert_greetings(&self, expected: [&str; 4]) {
+        const REQUEST: &str = r#"exec 3<>/dev/tcp/127.0.0.1/8080 && printf "GET /\r\n" >&3 && cat <&3"#;
+        let greetings = [1, 2, 3, 4].map(|number| {
+            match self
+                .shell
+                .try_run(&format!("shop lab exec web-{number} -- bash -c '{REQUEST}'"))
+            {
+                (Some(0), greeting) => greeting,
+                _ => "-".to_owned(),
+            }
+        });
+        assert_eq!(greetings, expected);
+    }
+
+    #[track_caller]
+    fn await_status(&self, text: &str) {
+        poll(text, || {
+            self.shell.try_run("shop status --lab --from store").1.contains(text)
+        });
+    }
+}
+
+impl Drop for ExampleLab {
+    fn drop(&mut self) {
+        self.shell.try_run("shop lab down");
+    }
+}
+
+fn pull_guide_is_current() {
+    let (lab, mut page) = (ExampleLab::start(), Transcript::open("guide/pull.md", true));
+    let shell = &lab.shell;
+    for command in ["store init", "enroll", "publish", "status"] {
+        page.run(shell, command, 0);
+    }
+
+    page.run(shell, "publish --lab --set shop.port=8081", 4);
+    lab.assert_greetings(["-", "Welcome", "Welcome", "Welcome"]);
+    page.run(shell, "status", 4);
+    for command in ["history", "publish", "status"] {
+        page.run(shell, command, 0);
+    }
+    lab.assert_greetings(["Welcome"; 4]);
+
+    for (command, status) in [("oops", 0), ("publish", 4), ("nginx -t", 1), ("rm", 0), ("publish", 0)] {
+        page.run(shell, command, status);
+    }
+    lab.assert_greetings(["Hello"; 4]);
+
+    page.run(shell, "apply", 0);
+    lab.await_status("1 pushed");
+    page.run(shell, "status", 0);
+    lab.assert_greetings(["Closed", "Hello", "Hello", "Hello"]);
+    page.run(shell, "publish", 0);
+    lab.await_status("hosts: 4 current");
+    lab.assert_greetings(["Closed"; 4]);
+
+    shell.run(
+        &format!("rm {LABS}/cluster-shop/pull/shop.pull/private/publish-*.key"),
+        0,
+    );
+    for (command, status) in [("publish", 1), ("store rotate publish", 0), ("publish", 0)] {
+        page.run(shell, command, status);
+    }
+    lab.await_status("hosts: 4 current");
+    page.finish();
+}
+
+fn push_guides_are_current() {
+    let lab = ExampleLab::start();
+    let mut page = Transcript::open("guide/rolling-updates.md", true);
+    page.run(&lab.shell, "shop.port=8081", 4);
+    lab.assert_greetings(["-", "Welcome", "Welcome", "Welcome"]);
+    page.run(&lab.shell, "apply", 0);
+    lab.assert_greetings(["Welcome"; 4]);
+    page.finish();
+
+    let mut page = Transcript::open("guide/recovery.md", true);
+    page.run(&lab.shell, "--confirm", 0);
+    page.finish();
+}

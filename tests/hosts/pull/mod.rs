@@ -5,6 +5,7 @@ mod agents;
 mod content;
 mod events;
 mod fleet;
+mod guide;
 mod interruptions;
 mod operators;
 mod pools;
@@ -14,6 +15,8 @@ mod seaweed;
 mod servers;
 mod setup;
 mod site;
+#[path = "../../it/cli/transcript.rs"]
+mod transcript;
 mod upgrades;
 mod web;
 
@@ -63,6 +66,7 @@ pub(crate) fn groups() -> Vec<Group> {
         group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),
         group("servers", Store::Directory, &hosts(2, &[]), servers::TESTS).timed(),
         group("pools", Store::Directory, &hosts(0, &pools::MEMBERS), pools::TESTS).timed(),
+        guide::group(),
         from_old_release("upgrades_s3", Store::S3),
         from_old_release("upgrades_directory", Store::Directory),
         group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),

@@ -54,6 +54,34 @@ fn rolling_updates_guide_is_current() {
 }
 
 #[test]
+fn history_guide_is_current() {
+    let (shell, mut page) = (shell(), Transcript::open("guide/history.md", false));
+    shell.run("shop apply", 0);
+    shell.run(
+        "shop apply --set shop.greeting=Hello --note 'Greet in fewer letters'",
+        0,
+    );
+    page.run(&shell, "history", 0);
+    page.finish();
+}
+
+#[test]
+fn diff_guide_is_current() {
+    let (shell, mut page) = (shell(), Transcript::open("guide/diff.md", false));
+    page.run(&shell, "--save", 0);
+    page.run(&shell, "--against-file", 0);
+    page.finish();
+}
+
+#[test]
+fn secrets_guide_is_current() {
+    let (mut shell, mut page) = (shell(), Transcript::open("guide/secrets.md", false));
+    shell.set("CLUSTER", "shop_with_checkout");
+    page.run(&shell, "secrets list", 0);
+    page.finish();
+}
+
+#[test]
 fn examples_are_copies_of_the_tested_definition() {
     let source = read("tests/clusters/shop.rs").replace("pub(crate) ", "");
     for name in ["example-cluster", "pruning", "rotating-secrets"] {

@@ -101,6 +101,8 @@ impl Shell {
             .unwrap();
         let directory = format!("{}/", self.directory.path().display());
         let text = String::from_utf8(output.stdout).unwrap();
+        // A test keeps its lab in `var/` of its directory, so that the paths read like those of a real lab.
+        let text = text.replace(&format!("{directory}var/"), "/var/");
         let text = text.replace(SANDBOX, "").replace(&directory, "");
         let lines = text.split_inclusive('\n').filter(|line| !is_incidental(line));
         (output.status.code(), lines.collect())
@@ -175,9 +177,12 @@ fn is_incidental(line: &str) -> bool {
     line.starts_with("  waiting for ") || line.starts_with("warning: the agent /bin/true ")
 }
 
-/// Returns the lines without times, digests and IDs. They are sorted, because the hosts of a batch work in parallel.
+/// Returns the lines without the parts that differ between runs: times, digests, IDs, bytes sent, and waits.
+///
+/// The lines are sorted, because the hosts of a batch work in parallel.
 pub(crate) fn stable_lines(output: &str) -> Vec<String> {
-    let mut lines: Vec<String> = output.lines().map(mask_line).collect();
+    let lines = output.lines().filter(|line| !line.contains("  waiting  "));
+    let mut lines: Vec<String> = lines.map(mask_line).collect();
     lines.sort();
     lines
 }
@@ -189,18 +194,21 @@ fn mask_line(line: &str) -> String {
     {
         return format!("age of reports: {{time}};{rest}");
     }
-    let words: Vec<&str> = line.split(' ').collect();
+    // Only a slow step ends with its duration.
+    let step = line.strip_suffix(" s)").and_then(|line| line.rsplit_once("  ("));
+    let words: Vec<&str> = step.map_or(line, |(step, _)| step).split(' ').collect();
     let mask = |(index, word): (usize, &&str)| {
-        let next = words.get(index + 1).map(|next| next.trim_end_matches([')', ',', ';']));
-        let is_date = word.starts_with("20") && word.as_bytes().get(4) == Some(&b'-');
-        if is_date || matches!(next, Some("s" | "ago" | "old")) {
-            return "{time}".to_owned();
+        let shape: String = word.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
+        // The last form is a process ID of nginx.
+        let is_time_or_process = ["0000-00-00", "0000/00/00", "00:00:00", "0#0"]
+            .iter()
+            .any(|form| shape.contains(form));
+        if is_time_or_process || matches!(words.get(index + 1), Some(&("s" | "bytes"))) {
+            return "{number}".to_owned();
         }
-        let is_id = |part: &str| part.len() >= 8 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let parts = word.split(|c: char| !c.is_ascii_alphanumeric());
-        parts
-            .filter(|part| is_id(part))
-            .fold((*word).to_owned(), |word, id| word.replace(id, "{id}"))
+        let is_id = |part: &&str| part.len() >= 8 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let ids = word.split(|c: char| !c.is_ascii_alphanumeric()).filter(is_id);
+        ids.fold((*word).to_owned(), |word, id| word.replace(id, "{id}"))
     };
     words.iter().enumerate().map(mask).collect::<Vec<_>>().join(" ")
 }

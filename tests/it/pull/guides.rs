@@ -56,5 +56,17 @@ fn rollouts_guide_is_current() {
     fleet.tick().unwrap();
     assert!(page.run(&shell, "status", 0).contains("1 current"));
     fleet.follow(|| page.run(&shell, "publish", 0)).unwrap();
+    page.run(&shell, "pause", 0);
+    fleet.tick().unwrap();
+    assert!(page.run(&shell, "status", 0).contains("1 paused"));
+    page.run(&shell, "resume", 0);
+    page.finish();
+}
+
+#[test]
+fn stores_guide_is_current() {
+    let (shell, mut page) = (shell(), Transcript::open("guide/stores.md", false));
+    start_pulling(&shell);
+    page.run(&shell, "store rotate publish", 0);
     page.finish();
 }
