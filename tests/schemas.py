@@ -5,7 +5,7 @@ usage: schemas.py SCHEMAS RENDERED
 
 Both directories have a subdirectory vVERSION for each Marathon version. In SCHEMAS, it contains AppDefinition.json and
 Group.json from Marathon's repository. In RENDERED, it contains the files to validate: NAME.app.json and
-NAME.group.json. Versions without schemas are skipped and listed. Needs the Python module jsonschema.
+NAME.group.json. A version without schemas is a failure. Needs the Python module jsonschema.
 """
 import json
 import pathlib
@@ -16,12 +16,12 @@ from referencing import Registry, Resource
 from referencing.jsonschema import DRAFT4
 
 schemas, rendered = map(pathlib.Path, sys.argv[1:])
-valid, invalid, skipped = {}, 0, set()
+valid, invalid, missing = {}, 0, set()
 for path in sorted(rendered.glob("*/*.json")):
     version = path.parent.name
     kind = "Group" if path.name.endswith(".group.json") else "AppDefinition"
     if not (schemas / version / f"{kind}.json").exists():
-        skipped.add(version)
+        missing.add(version)
         continue
     app = json.loads((schemas / version / "AppDefinition.json").read_text())
     if kind == "AppDefinition":
@@ -39,8 +39,8 @@ for path in sorted(rendered.glob("*/*.json")):
         invalid += 1
     else:
         valid[version] = valid.get(version, 0) + 1
-if skipped:
-    print(f"no schemas: {', '.join(sorted(skipped))}")
+if missing:
+    print(f"no schemas: {', '.join(sorted(missing))}")
 by_version = ", ".join(f"{version} {count}" for version, count in valid.items())
 print(f"schemas: {sum(valid.values())} valid ({by_version}), {invalid} invalid")
-sys.exit(1 if invalid or not valid else 0)
+sys.exit(1 if invalid or missing or not valid else 0)

@@ -242,6 +242,7 @@ fn example_templates_can_be_rendered() {
 #[test]
 fn every_example_is_tested() {
     let this = std::fs::read_to_string(repository().join("tests/it/examples.rs")).unwrap();
+    let mut checked = 0;
     for entry in std::fs::read_dir(repository().join("examples")).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "rs") || path.join("main.rs").exists() {
@@ -250,6 +251,8 @@ fn every_example_is_tested() {
                 this.contains(&format!("examples/{name}")),
                 "no test names examples/{name}"
             );
+            checked += 1;
         }
     }
+    assert!(checked > 10, "{checked} examples");
 }

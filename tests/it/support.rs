@@ -129,17 +129,19 @@ pub(crate) fn write_program(path: &Path, content: &[u8]) {
     );
 }
 
-/// Returns whether this machine has `systemd-analyze`.
+/// Returns whether a program is in `PATH`. A test skips its check if the result is `false`.
 ///
 /// # Panics
-/// If `systemd-analyze` is missing in CI, where no test may be skipped.
-pub(crate) fn has_systemd_analyze() -> bool {
-    let is_installed = Path::new("/usr/bin/systemd-analyze").exists();
+/// If the program is missing and `CI` is set.
+#[track_caller]
+pub(crate) fn has_program(name: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let is_found = std::env::split_paths(&path).any(|directory| directory.join(name).is_file());
     assert!(
-        is_installed || std::env::var_os("CI").is_none(),
-        "systemd-analyze is not installed"
+        is_found || std::env::var_os("CI").is_none(),
+        "missing `{name}`: with `CI` set, every test must run"
     );
-    is_installed
+    is_found
 }
 
 /// Exit status and output of a program. In the output, `{lab}` replaces the test's directory and `{time}` replaces the

@@ -19,5 +19,7 @@ fn invalid_code_gets_the_expected_messages() {
         eprintln!("skipped: expected rustc {RUSTC_VERSION}, found {version}");
         return;
     }
+    // trybuild succeeds if its pattern matches no file.
+    assert!(std::fs::read_dir("cases").expect("the cases exist").count() > 100);
     trybuild::TestCases::new().compile_fail("cases/*.rs");
 }

@@ -4,7 +4,7 @@
 #[path = "../../hosts/deb.rs"]
 mod deb;
 
-use crate::support::{Lab, assert_snapshot};
+use crate::support::{Lab, assert_snapshot, has_program};
 use mesos_iac::mirror::{Mirror, MirrorClient, MirrorPackages, MirrorServer};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
@@ -17,8 +17,7 @@ use std::fs;
 
 /// Returns a test directory with four Debian packages and their lock file, or `None` if `dpkg-deb` is not installed.
 fn lab_with_locked_packages() -> Option<Lab> {
-    if std::process::Command::new("dpkg-deb").output().is_err() {
-        assert!(std::env::var_os("CI").is_none(), "missing dpkg-deb");
+    if !has_program("dpkg-deb") {
         return None;
     }
     let lab = Lab::new("stacki_mesos");

@@ -399,7 +399,9 @@ impl Declares for ParallelKindsRole {
 #[test]
 fn files_and_links_are_changed_in_parallel() {
     let system = FakeSystem::new();
-    for entry in catalog(ParallelKindsRole).resources() {
+    let catalog = catalog(ParallelKindsRole);
+    assert_eq!(catalog.resources().count(), 3);
+    for entry in catalog.resources() {
         let behavior = entry.resource.behavior();
         let Check::Change(diff) = behavior.check(&system).unwrap() else {
             panic!("{} already exists", entry.id);

@@ -65,13 +65,16 @@ fn open_store(state: &Path) -> Result<Store, StateError> {
 }
 
 fn apply_without_confirming(state: &Path, system: &FakeSystem) -> Vec<Event> {
+    apply_to_store(open_store(state).unwrap(), system)
+}
+
+fn apply_to_store(mut store: Store, system: &FakeSystem) -> Vec<Event> {
     let within = HumanDuration(Duration::from_secs(60));
     let options = ConvergeOptions {
         confirm: Some(Armed::new("anna@workstation".to_owned(), "token".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
     let mut events = Vec::new();
-    let mut store = open_store(state).unwrap();
     converge(&catalog(), system, &mut store, &options, &mut |event| {
         events.push(event);
     });
@@ -310,22 +313,19 @@ fn run_without_undo_log_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
     let changes = system.changes();
+    let store = open_store(directory.path()).unwrap();
     // Block the path of the `undo` directory with a file, so that the run cannot write its undo log.
     std::fs::write(directory.path().join("undo"), "").unwrap();
-    let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-        apply_without_confirming(directory.path(), &system)
-    }));
-    if let Ok(events) = result {
-        let failed = |event: &Event| {
-            matches!(
-                event,
-                Event::ResourceFinished {
-                    outcome: Outcome::Failed(_),
-                    ..
-                }
-            )
-        };
-        assert!(events.iter().any(failed), "{events:?}");
-    }
+    let events = apply_to_store(store, &system);
+    let failed = |event: &Event| {
+        matches!(
+            event,
+            Event::ResourceFinished {
+                outcome: Outcome::Failed(_),
+                ..
+            }
+        )
+    };
+    assert!(events.iter().any(failed), "{events:?}");
     assert_eq!(system.changes(), changes);
 }

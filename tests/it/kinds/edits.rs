@@ -401,6 +401,7 @@ fn edit_is_unknown_until_package_provides_file() {
         package("shop")
     ];
     let planned = Machine::new("").plan(edits);
+    assert_eq!(planned.resources.len(), 3);
     for edit in &planned.resources[1..] {
         let Planned::Unknown {
             because,

@@ -1,7 +1,7 @@
 //! Tests how resource kinds other than files, packages and services are validated, planned and applied.
 
 use crate::compile::catalogs::{compile, compile_errors, direct_dependencies_of, resource_order};
-use crate::support::has_systemd_analyze;
+use crate::support::has_program;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, Summary, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -119,7 +119,7 @@ fn units_contain_declared_settings() {
 
 #[test]
 fn systemd_accepts_the_units() {
-    if !has_systemd_analyze() {
+    if !has_program("systemd-analyze") {
         return;
     }
     let directory = tempfile::tempdir().unwrap();

@@ -240,6 +240,7 @@ fn defaults_in_flag_tables_are_valid() {
         let rows: Vec<_> = flags::facts::<P>().collect();
         let names: BTreeSet<_> = rows.iter().map(|facts| facts.name()).collect();
         assert_eq!(names.len(), rows.len());
+        let mut defaults = 0;
         for (facts, version) in rows
             .iter()
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
@@ -250,6 +251,7 @@ fn defaults_in_flag_tables_are_valid() {
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };
+            defaults += 1;
             let Err(problems) = Flags::<P>::new().set_text(facts.name(), default).checked(version) else {
                 continue;
             };
@@ -268,6 +270,7 @@ fn defaults_in_flag_tables_are_valid() {
                 facts.name()
             );
         }
+        assert!(defaults > 10, "{defaults} defaults");
         rows.len()
     }
     let mesos = ["0.19.0", "0.22.1", "0.28.3", "1.0.0", "1.4.3", "1.11.0", "1.12.0"];

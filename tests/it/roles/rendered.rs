@@ -1,6 +1,6 @@
 //! Tests that `systemd-analyze` accepts the units that the roles generate, and that `sh -n` accepts their scripts.
 
-use crate::support::has_systemd_analyze;
+use crate::support::has_program;
 use mesos_iac::File;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
@@ -109,7 +109,7 @@ fn verify_units(root: &Path, names: &[&str]) -> String {
 
 #[test]
 fn systemd_accepts_the_units_of_every_role() {
-    if !has_systemd_analyze() {
+    if !has_program("systemd-analyze") {
         return;
     }
     let mut verified = BTreeSet::new();

@@ -189,20 +189,22 @@ fn render_sample_apps() -> Vec<(String, Version, serde_json::Value)> {
 
 #[test]
 fn apps_are_rendered_for_each_version() {
+    let mut compared = 0;
     for (name, version, json) in render_sample_apps() {
         if name == "everywhere" && [V0_8, V1_4, V1_5].contains(&version) || name == "later" && version == V1_5 {
             let text = serde_json::to_string_pretty(&json).unwrap() + "\n";
             assert_snapshot(&format!("workloads__{name}_{version}"), text);
+            compared += 1;
         }
     }
+    assert_eq!(compared, 4);
 }
 
-/// Runs only if `MARATHON_SCHEMAS` names a directory with Marathon's schemas, stored as `vVERSION/AppDefinition.json`.
+/// `MARATHON_SCHEMAS` must name a directory with Marathon's schemas, stored as `vVERSION/AppDefinition.json`.
 #[test]
+#[ignore = "needs the schemas from Marathon's repository in MARATHON_SCHEMAS"]
 fn marathon_schemas_accept_rendered_apps() {
-    let Some(schemas) = std::env::var_os("MARATHON_SCHEMAS") else {
-        return;
-    };
+    let schemas = std::env::var_os("MARATHON_SCHEMAS").expect("missing MARATHON_SCHEMAS: set it to a directory");
     let directory = tempfile::tempdir().unwrap();
     for (name, version, json) in render_sample_apps() {
         let path = directory.path().join(format!("v{version}"));

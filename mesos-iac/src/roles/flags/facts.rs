@@ -442,7 +442,9 @@ mod tests {
     #[test]
     fn special_items_have_valid_version_ranges() {
         let all = facts::<Agent>().chain(facts::<Master>()).chain(facts::<Marathon>());
-        for (item, spans, _) in all.flat_map(|facts| facts.special_items) {
+        let items: Vec<_> = all.flat_map(|facts| facts.special_items).collect();
+        assert!(!items.is_empty());
+        for (item, spans, _) in items {
             assert!(Spans(spans).iter().count() > 0, "{item}: {spans:?}");
         }
     }

@@ -117,12 +117,14 @@ mod tests {
     /// Checks that an allowed change in the number of masters never produces two disjoint majorities.
     #[test]
     fn allowed_resizes_keep_exactly_one_majority() {
+        let mut checked = 0;
         for from in 1..=9 {
             for to in 1..=9 {
                 let (old, new) = (quorum(from), quorum(to));
                 if !is_allowed(from, to) || from == to {
                     continue;
                 }
+                checked += 1;
                 if to > from {
                     assert!(
                         new <= from,
@@ -138,6 +140,7 @@ mod tests {
                 }
             }
         }
+        assert!(checked > 0);
     }
 
     #[test]

@@ -98,6 +98,7 @@ fn edit_follows_the_name_of_the_file_on_each_family() {
         .role(mesos_iac::servers::TimeSync)
         .edit(line("/etc/chrony/chrony.conf").content("maxdistance 5"), "slow link");
     let compiled = cluster.build().unwrap().compile().unwrap();
+    assert_eq!(compiled.hosts.len(), 2);
     for (host, path) in compiled
         .hosts
         .iter()

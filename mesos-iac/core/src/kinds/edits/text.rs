@@ -436,13 +436,16 @@ mod tests {
     #[test]
     fn prefilter_accepts_every_matching_line() {
         let lines = all_concatenations(&["a", "b", "A"], 3);
+        let mut valid = 0;
         for pattern in all_concatenations(&["a", "b", "?", "*", "|", "(a|b)", "(ab)", "(?i)", "^"], 3) {
             let Ok(matcher) = Matcher::new(&pattern) else { continue };
             for line in lines.iter().map(String::as_bytes) {
                 let expected = matcher.regex().unwrap().is_match(line);
                 assert_eq!(matcher.is_match(line).unwrap(), expected, "{pattern} in {line:?}");
             }
+            valid += 1;
         }
+        assert!(valid > 100, "{valid} valid patterns");
     }
 
     #[test]

@@ -178,6 +178,7 @@ fn normalize_option(name: &str, value: &str) -> (String, String) {
 mod tests {
     use super::*;
     use crate::system::local::LocalSystem;
+    use crate::system::local::prerequisites::has_program;
     use std::path::Path;
     use std::process::Command;
 
@@ -236,16 +237,13 @@ mod tests {
         ),
     ];
 
-    /// Returns whether the real apt accepts the sources, or `None` if apt is not installed.
-    fn apt_accepts(root: &Path) -> Option<bool> {
+    /// Returns whether the real apt accepts the sources.
+    fn apt_accepts(root: &Path) -> bool {
         let options = ["Dir", "Dir::State", "Dir::Cache"].map(|name| format!("{name}={}", root.display()));
         let options = options.iter().flat_map(|option| ["-o", option]);
         let mut apt = Command::new("apt-get");
         apt.args(options).args(["indextargets", "--format", "$(SITE)"]);
-        apt.env("APT_CONFIG", "/dev/null")
-            .output()
-            .ok()
-            .map(|output| output.status.success())
+        apt.env("APT_CONFIG", "/dev/null").output().unwrap().status.success()
     }
 
     #[test]
@@ -268,8 +266,8 @@ mod tests {
                 );
             }
             std::fs::write(sources.join("own.sources"), MANAGED_SOURCES).unwrap();
-            if let Some(accepts) = apt_accepts(directory.path()) {
-                assert_eq!(accepts, expected.is_none(), "apt: {other}");
+            if has_program("apt-get") {
+                assert_eq!(apt_accepts(directory.path()), expected.is_none(), "apt: {other}");
             }
         }
     }

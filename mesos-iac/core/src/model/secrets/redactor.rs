@@ -330,6 +330,7 @@ mod tests {
     fn finds_doubly_escaped_secrets() {
         let value = "p'a\"$\\";
         let secret = Secret::<String>::from_env("A");
+        let mut checked = 0;
         for inner in SecretForm::ALL {
             for outer in SecretForm::ALL {
                 let formed = inner.of(&secret).within(*outer);
@@ -339,8 +340,10 @@ mod tests {
                 let text = format!("§{}§", String::from_utf8(written).unwrap());
                 let shown = index_secrets(&[("A", value)]).replace_secrets(&text);
                 assert_eq!(shown.as_deref(), Some("§«env:A»§"), "{inner:?} {outer:?}");
+                checked += 1;
             }
         }
+        assert!(checked > SecretForm::ALL.len(), "{checked} pairs of forms");
     }
 
     #[test]

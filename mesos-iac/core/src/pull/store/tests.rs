@@ -1,6 +1,7 @@
 //! Tests directories, and both HTTP clients against a fake server. `tests/tools/stores.rs` uses a real one.
 
 use super::*;
+use crate::system::local::prerequisites::{has_prerequisite, has_program};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
@@ -69,15 +70,6 @@ fn fake_s3(answers: Vec<String>) -> Address {
     }
 }
 
-fn has_curl() -> bool {
-    let is_installed = Path::new("/usr/bin/curl").exists();
-    assert!(
-        is_installed || std::env::var_os("CI").is_none(),
-        "curl is not installed"
-    );
-    is_installed
-}
-
 #[test]
 fn host_leaves_an_unmounted_directory_alone() {
     let top = tempfile::tempdir().unwrap();
@@ -119,8 +111,8 @@ fn directory_follows_no_link_and_reads_no_fifo() {
 #[test]
 fn new_entries_take_owner_and_mode_of_the_store() {
     let root = tempfile::tempdir().unwrap();
-    // Only root can give the directory to another user.
-    chown(&root, Some(1234), Some(1234)).ok();
+    // Only root can give the directory to another user. For other users, the test proves only the modes.
+    has_prerequisite("root privileges", chown(&root, Some(1234), Some(1234)).is_ok());
     fs::set_permissions(&root, fs::Permissions::from_mode(0o770)).unwrap();
     create_directory_store(root.path()).unwrap();
     let (host, _) = directory_store(root.path());
@@ -228,7 +220,8 @@ fn both_clients_classify_answers_and_show_no_signature() {
         let address = fake_s3(vec![answer; 2]);
         let mut results = vec![operator(&address, Duration::ZERO).get("head", SMALL)];
         results.extend(
-            has_curl().then(|| connect_host(&address, Some(&login()), scratch.path(), TIMEOUT).get("head", SMALL)),
+            has_program("curl")
+                .then(|| connect_host(&address, Some(&login()), scratch.path(), TIMEOUT).get("head", SMALL)),
         );
         for result in results.iter().map(|result| format!("{result:?}")) {
             assert!(
@@ -241,7 +234,7 @@ fn both_clients_classify_answers_and_show_no_signature() {
 
 #[test]
 fn host_uploads_with_its_login_and_ends_a_stall() {
-    if !has_curl() {
+    if !has_program("curl") {
         return;
     }
     let scratch = tempfile::tempdir().unwrap();

@@ -589,6 +589,7 @@ fn check_installed(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::local::prerequisites::has_program;
     use std::path::Path;
 
     #[test]
@@ -636,10 +637,10 @@ mod tests {
         );
     }
 
-    /// Runs simulations with the real apt-get. The test does nothing if apt-get is not installed.
+    /// Runs simulations with the real apt-get.
     #[test]
     fn trailing_sign_is_part_of_the_package_name() {
-        if !Path::new("/usr/bin/apt-get").exists() {
+        if !has_program("apt-get") {
             return;
         }
         // apt-get normally reads `dpkg+` as "install `dpkg`" and `dpkg-` as "remove `dpkg`". With `name_operand`,

@@ -36,6 +36,8 @@ mod idle;
 mod interfaces;
 mod local_system;
 mod package_manager;
+#[cfg(test)]
+pub(crate) mod prerequisites;
 mod process;
 mod proxies;
 mod reading;
