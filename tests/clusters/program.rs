@@ -60,6 +60,7 @@ fn selected_cluster() -> Result<Cluster> {
         "kind_workload" => kind_workload::cluster(),
         "kinds" => kinds::cluster(),
         "lab" => lab::cluster(),
+        "named_like_times" => Cluster::new("times").hosts(host("60s").and(host("5m"))).build(),
         "life_cycles" => life_cycles::cluster(),
         "lockout" => lockout::cluster(),
         "machines" => machines::cluster(),

@@ -10,6 +10,7 @@ mod inspect;
 mod limited;
 mod many_hosts;
 mod mirrors;
+mod options;
 mod output;
 pub(crate) mod progress;
 mod report_fleet;

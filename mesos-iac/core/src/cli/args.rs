@@ -19,36 +19,49 @@ pub(super) struct Cli {
     pub(super) command: Command,
 }
 
+// Headings of the options that several commands share. clap prints the options without a heading first, and then the
+// headings in the order of the fields. `next_help_heading` would also apply to the fields after a flattened group.
+pub(super) const TARGETS: &str = "Targets";
+pub(super) const CONNECTION: &str = "Connection";
+const TAKEOVER: &str = "Takeover";
+const GLOBAL: &str = "Global options";
+
 const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in this list wins):
   0  success; with --detailed-exitcode: nothing to change
   2  with --detailed-exitcode: success, with changes made, planned or possible
      with --drift-exitcode: a resource has drifted
   3  a rolling update was paused, or `import` could not convert everything
+     with a store: `publish --no-wait` left the rollout unfinished
   1  invalid definition or command line; no host was changed
-  6  a host is locked by another run
-  4  a resource failed, a host rejected the run, or `diff --fail-on` rejected the change
-  5  a host is unreachable, or the connection was lost
+  6  a host is locked by another run, or the machine directory is locked
+     with a store: another publisher has written to the store
+  4  a resource, a rolling update or a tool failed, a host rejected the run,
+     `diff --fail-on` rejected the change, or `history` found a damaged record
+     with a store: `publish` halted, the store is invalid or refuses the login,
+     or `status` found a failed host, an expired release or an overfull pool
+  5  a host is unreachable, the connection was lost, or the agent did not start
+     with a store: the store is unreachable, or `status` found a silent host
 130  interrupted by a signal";
 
 #[derive(Debug, Args)]
 pub(super) struct GlobalArguments {
     /// Set an attribute on all hosts, overriding the definition
-    #[arg(long, value_name = "KEY=VALUE", global = true)]
+    #[arg(long, value_name = "KEY=VALUE", global = true, help_heading = GLOBAL)]
     pub(super) set: Vec<String>,
     /// Read attributes and host addresses from a TOML file
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = GLOBAL)]
     pub(super) inputs: Vec<PathBuf>,
     /// Use the containers of `lab up` instead of the real hosts
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = GLOBAL)]
     pub(super) lab: bool,
     /// Directory with the addresses and host keys of launched machines
-    #[arg(long, value_name = "DIR", default_value = ".machines", global = true)]
+    #[arg(long, value_name = "DIR", default_value = ".machines", global = true, help_heading = GLOBAL)]
     pub(super) machines: PathBuf,
     /// Output format
-    #[arg(long, value_enum, default_value_t, global = true)]
+    #[arg(long, value_enum, default_value_t, global = true, help_heading = GLOBAL)]
     pub(super) format: Format,
     /// Show more detail; -vv adds the commands that run on hosts, times, and debug logs
-    #[arg(short, long, action = clap::ArgAction::Count, global = true)]
+    #[arg(short, long, action = clap::ArgAction::Count, global = true, help_heading = GLOBAL)]
     pub(super) verbose: u8,
 }
 
@@ -75,7 +88,7 @@ pub(super) enum Command {
     Check(commands::CheckArguments),
     /// List all lints, or describe one
     Lints(commands::LintsArguments),
-    /// List hosts, roles, attributes, resources or workloads
+    /// List hosts, roles, attributes, resources, workloads or kinds of resources
     List(commands::ListArguments),
     /// Show where an attribute value comes from, or why a host has or lacks a resource
     Explain(commands::ExplainArguments),
@@ -145,7 +158,7 @@ pub(super) struct Selection {
     ///
     /// Combine terms with commas, `and` and `not`: --limit 'role=web and not environment=staging'. Roles can still look
     /// up all hosts of the cluster
-    #[arg(long, value_name = "PATTERN,…")]
+    #[arg(long, value_name = "PATTERN,…", help_heading = TARGETS)]
     pub(super) limit: Option<String>,
 }
 
@@ -173,7 +186,7 @@ pub(super) struct InspectArguments {
 #[derive(Debug, Args)]
 pub(super) struct ExitCodeArguments {
     /// Exit with 2 instead of 0 if there are changes, including planned or possible ones
-    #[arg(long)]
+    #[arg(long, help_heading = "Exit code")]
     pub(super) detailed_exitcode: bool,
 }
 
@@ -181,13 +194,13 @@ pub(super) struct ExitCodeArguments {
 #[derive(Debug, Args)]
 pub(super) struct TakeoverArguments {
     /// Discard the old mesos-iac state on a reinstalled or cloned host
-    #[arg(long)]
+    #[arg(long, help_heading = TAKEOVER)]
     pub(super) reimaged: bool,
     /// Previous name of a renamed host
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = TAKEOVER)]
     pub(super) renamed_from: Option<HostName>,
     /// Take over a host from another cluster. Resources of that cluster stay on the host, but are no longer managed
-    #[arg(long)]
+    #[arg(long, help_heading = TAKEOVER)]
     pub(super) adopt: bool,
 }
 
@@ -257,14 +270,14 @@ impl TakeoverArguments {
 pub(super) struct TargetArguments {
     /// Use local directories instead of connecting to the hosts: DIR/HOST is the root directory of HOST. Needs no
     /// root privileges
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = TARGETS)]
     pub(super) sandbox: Option<PathBuf>,
     #[command(flatten)]
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) connection: ConnectionArguments,
     /// Agent executable to upload instead of this program. Repeat the option for each architecture
-    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
+    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     pub(super) agent: Vec<PathBuf>,
 }
 
@@ -272,39 +285,39 @@ pub(super) struct TargetArguments {
 #[derive(Debug, Args)]
 pub(super) struct ConnectionArguments {
     /// SSH client: built in (libssh2) or the `ssh` command (openssh)
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = CONNECTION)]
     pub(super) transport: TransportMethod,
     /// Number of hosts to process in parallel
-    #[arg(long, value_name = "N", default_value = "50")]
+    #[arg(long, value_name = "N", default_value = "50", help_heading = CONNECTION)]
     #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
     pub(super) parallel: NonZeroUsize,
     /// Key file to log in with; ssh-agent may hold its private key. By default, all keys in ssh-agent and ~/.ssh are
     /// tried
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = CONNECTION)]
     pub(super) identity: Vec<PathBuf>,
     /// Known-hosts file to use instead of the user's and the system's files
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = CONNECTION)]
     pub(super) known_hosts: Vec<PathBuf>,
     /// SSH configuration file, or `none`; defaults to ~/.ssh/config
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = CONNECTION)]
     pub(super) ssh_config: Option<PathBuf>,
     /// Login user, overriding the definition and the SSH configuration
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = CONNECTION)]
     pub(super) user: Option<String>,
     /// Ask for the sudo password of the login user, once for all hosts
-    #[arg(short = 'K', long, conflicts_with = "sudo_password_from")]
+    #[arg(short = 'K', long, conflicts_with = "sudo_password_from", help_heading = CONNECTION)]
     pub(super) ask_sudo_password: bool,
     /// Read the sudo password from `env:NAME`, `file:PATH` or `command:PROGRAM ARGUMENT…`
-    #[arg(long, value_name = "SOURCE")]
+    #[arg(long, value_name = "SOURCE", help_heading = CONNECTION)]
     pub(super) sudo_password_from: Option<String>,
     /// Cached sudo password, so that commands that connect several times (`deploy`, `forget`) read it only once.
     #[arg(skip)]
     pub(super) sudo_password: OnceLock<SudoPassword>,
     /// Connection timeout
-    #[arg(long, value_name = "TIME", default_value = "10s")]
+    #[arg(long, value_name = "TIME", default_value = "10s", help_heading = CONNECTION)]
     pub(super) connect_timeout: HumanDuration,
     /// Response timeout: disconnect from a host that sends nothing for this long
-    #[arg(long, value_name = "TIME", default_value = "30s")]
+    #[arg(long, value_name = "TIME", default_value = "30s", help_heading = CONNECTION)]
     pub(super) silence: HumanDuration,
 }
 

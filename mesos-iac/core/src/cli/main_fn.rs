@@ -1,6 +1,7 @@
 use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, Selection};
 use super::commands::{self, ListSubject};
 use super::completions::{self, CompletionsArguments};
+use super::confirm_time;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code;
@@ -87,7 +88,12 @@ fn parse_and_run(
             _ => Err(error),
         })
         .and_then(|matches| run_selected_command(&mut program, &matches, cluster, environment))
-        .unwrap_or_else(|error| print_clap_message(&other_tools::add_hint(error), environment))
+        .unwrap_or_else(
+            |error| match confirm_time::explain_usage_error(&program, &Environment::arguments()) {
+                Some(error) => report_result(Err(error), environment),
+                None => print_clap_message(&other_tools::add_hint(error), environment),
+            },
+        )
 }
 
 /// Runs the selected command, which is either built in or registered by another crate.
@@ -280,7 +286,11 @@ fn run_built_in_command(
             )?;
             commands::print_graphs(&session, command.language, &command.selection)
         }
-        Command::Plan(command) => commands::plan(&limited(define()?, &command.inspect.target.selection)?, &command),
+        Command::Plan(command) => {
+            let cluster = define()?;
+            confirm_time::reject_time_as_host(&cluster, &Environment::arguments())?;
+            commands::plan(&limited(cluster, &command.inspect.target.selection)?, &command)
+        }
         Command::Show(command) => commands::show(&terminal, &command, || define().ok()?.compile().ok()),
         Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
         Command::Secrets(command) => commands::run_secrets_command(&terminal, &command, define, shown),

@@ -7,6 +7,7 @@ mod built_agents;
 mod cargo_project;
 mod commands;
 mod completions;
+mod confirm_time;
 mod connection;
 mod continuation;
 mod environment;

@@ -11,7 +11,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub(super) struct OnlyArgument {
     /// Select a resource or `role=NAME`, with its dependencies. Repeat the option for more
-    #[arg(long, value_name = "RESOURCE")]
+    #[arg(long, value_name = "RESOURCE", help_heading = super::args::TARGETS)]
     pub(super) only: Vec<String>,
 }
 

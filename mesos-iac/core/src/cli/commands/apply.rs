@@ -21,10 +21,6 @@ use std::time::Duration;
 /// Arguments of `apply`.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct ApplyArguments {
-    #[command(flatten)]
-    pub(in crate::cli) target: TargetArguments,
-    #[command(flatten)]
-    pub(in crate::cli) takeover: TakeoverArguments,
     /// Apply only the changes in this plan, created by `plan -o FILE`
     #[arg(value_name = "FILE")]
     pub(in crate::cli) plan: Option<PathBuf>,
@@ -32,8 +28,6 @@ pub(in crate::cli) struct ApplyArguments {
     /// that definition
     #[arg(long, requires = "plan")]
     pub(in crate::cli) force: bool,
-    #[command(flatten)]
-    pub(in crate::cli) only: OnlyArgument,
     /// Reason for the run, which the hosts record in their history
     #[arg(long, value_name = "TEXT", value_parser = run_origin::parse_note)]
     pub(in crate::cli) note: Option<String>,
@@ -50,6 +44,12 @@ pub(in crate::cli) struct ApplyArguments {
     pub(in crate::cli) confirm: Option<HumanDuration>,
     #[command(flatten)]
     pub(in crate::cli) rolling: RollingArguments,
+    #[command(flatten)]
+    pub(in crate::cli) only: OnlyArgument,
+    #[command(flatten)]
+    pub(in crate::cli) target: TargetArguments,
+    #[command(flatten)]
+    pub(in crate::cli) takeover: TakeoverArguments,
     #[command(flatten)]
     pub(in crate::cli) exit_code: ExitCodeArguments,
 }

@@ -1,6 +1,6 @@
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
 use crate::cli::agents::select_agents;
-use crate::cli::args::{ConnectionArguments, HostArgument, Selection};
+use crate::cli::args::{CONNECTION, ConnectionArguments, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
@@ -32,7 +32,7 @@ pub(in crate::cli) struct FactsArguments {
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,
     /// Agent executable to upload instead of this program. Repeat the option for each architecture
-    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
+    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     pub(in crate::cli) agent: Vec<PathBuf>,
     /// Store the facts in the cluster's facts file, for use in the definition
     #[arg(long)]

@@ -55,7 +55,7 @@ pub(in crate::cli) struct HistoryArguments {
     #[command(flatten)]
     pub(in crate::cli) target: TargetArguments,
     /// Read the runs of hosts that pull instead of connecting: `store`, or its address
-    #[arg(long, value_name = "STORE", conflicts_with = "sandbox", help_heading = "Store")]
+    #[arg(long, value_name = "STORE", conflicts_with = "sandbox")]
     from: Option<String>,
     #[command(flatten)]
     store: StoreArguments,

@@ -68,7 +68,7 @@ pub(in crate::cli) fn list(
         ListSubject::Attributes => attribute_rows(&session.cluster, all),
         ListSubject::Resources => resource_rows(&hosts),
         ListSubject::Workloads => workload_rows(session),
-        ListSubject::Kinds => super::reference::kind_rows(),
+        ListSubject::Kinds => super::reference::kind_rows(session.terminal.format),
     };
     table::write(&session.terminal, &rows)?;
     Ok(ExitCode::SUCCESS)

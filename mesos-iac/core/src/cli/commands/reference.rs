@@ -32,7 +32,7 @@ pub(in crate::cli) fn list_kinds(
 ) -> Result<ExitCode, CliError> {
     let names = arguments.selection.limit.as_deref();
     if names.is_none() && !arguments.all {
-        table::write(terminal, &kind_rows())?;
+        table::write(terminal, &kind_rows(terminal.format))?;
         return Ok(ExitCode::SUCCESS);
     }
     let all = collect_pages();
@@ -56,15 +56,25 @@ pub(in crate::cli) fn list_kinds(
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn kind_rows() -> Vec<Row> {
+pub(super) fn kind_rows(format: Format) -> Vec<Row> {
     let row = |page: &KindPage| {
+        let origin = match format {
+            Format::Json => ("module", Cell::text(page.module)),
+            Format::Human => ("family", Cell::text(family_of(page.module))),
+        };
         Row(vec![
             ("name", Cell::text(page.name)),
-            ("module", Cell::text(page.module)),
+            origin,
             ("summary", Cell::text(first_sentence(&page.summary))),
         ])
     };
     collect_pages().iter().map(row).collect()
+}
+
+/// Returns the family of a built-in kind, or the crate of a custom kind. The module itself may be private.
+fn family_of(module: &str) -> &str {
+    let path = module.strip_prefix("mesos_iac_core::kinds::").unwrap_or(module);
+    path.split_once("::").map_or(path, |(first, _)| first)
 }
 
 fn collect_pages() -> Vec<KindPage> {
@@ -187,6 +197,17 @@ fn first_example(doc: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn family_is_never_a_private_path() {
+        for (module, family) in [
+            ("mesos_iac_core::kinds::files::acl", "files"),
+            ("mail_roles::kinds::private::alias", "mail_roles"),
+            ("my_cluster", "my_cluster"),
+        ] {
+            assert_eq!(family_of(module), family);
+        }
+    }
 
     #[test]
     fn first_paragraph_keeps_later_sentences() {

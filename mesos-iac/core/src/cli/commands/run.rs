@@ -19,18 +19,28 @@ pub(in crate::cli) struct RunArguments {
     pub(in crate::cli) selection: Selection,
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,
-    /// Kill the command on a host after this time
+    /// Kill the command on a host after this time [default: 10m]
+    #[arg(long, value_name = "TIME", conflicts_with = "time_out")]
+    timeout: Option<HumanDuration>,
+    // An alias of clap would not have its own entry in the help, from which `tests/released` reads the options.
+    /// Alias of --timeout
     #[arg(long, value_name = "TIME", default_value = "10m")]
-    pub(in crate::cli) time_out: HumanDuration,
+    time_out: HumanDuration,
     /// Command and arguments, executed without a shell
     #[arg(last = true, required = true, value_name = "CMD")]
     pub(in crate::cli) command: Vec<String>,
 }
 
+impl RunArguments {
+    fn time_limit(&self) -> HumanDuration {
+        self.timeout.unwrap_or(self.time_out)
+    }
+}
+
 /// Runs `run -- CMD`: executes a command on the hosts and prefixes each line of output with the host name.
 pub(in crate::cli) fn run(session: &Session<'_>, arguments: RunArguments) -> Result<ExitCode, CliError> {
     let (selected, connection) = (&arguments.selection, &arguments.connection);
-    let (time_out, command) = (arguments.time_out, arguments.command);
+    let (time_out, command) = (arguments.time_limit(), arguments.command);
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
@@ -84,7 +94,7 @@ fn print_result(
                 writeln!(out, "{host}  {}", paint.red(&words))?;
                 writeln!(
                     out,
-                    "{host}  {} increase the limit with `--time-out`",
+                    "{host}  {} increase the limit with `--timeout`",
                     paint.cyan("hint:")
                 )?;
             } else if !captured.status.success() {
@@ -118,5 +128,26 @@ fn to_json(result: &CommandResult) -> serde_json::Value {
             "timed_out": result.timed_out,
         }),
         Err(error) => json!({ "host": result.host, "error": format!("{error}"), "hint": error.hint() }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::args::{Cli, Command};
+    use clap::Parser as _;
+
+    #[test]
+    fn both_names_set_the_time_limit() {
+        let limit = |options: &[&str]| match Cli::try_parse_from([&["lab", "run"], options, &["--", "true"]].concat())
+            .ok()?
+            .command
+        {
+            Command::Run(arguments) => Some(arguments.time_limit().to_string()),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(limit(&[]).unwrap(), "10m");
+        assert_eq!(limit(&["--timeout", "5s"]).unwrap(), "5s");
+        assert_eq!(limit(&["--time-out=7s"]).unwrap(), "7s");
+        assert_eq!(limit(&["--timeout=5s", "--time-out=7s"]), None);
     }
 }

@@ -28,7 +28,7 @@ pub(in crate::cli) struct StatusArguments {
     #[command(flatten)]
     pub(in crate::cli) inspect: InspectArguments,
     /// Read the reports of hosts that pull instead of connecting: `store`, or its address
-    #[arg(long, value_name = "STORE", help_heading = "Store")]
+    #[arg(long, value_name = "STORE")]
     #[arg(conflicts_with_all = ["sandbox", "without_secrets", "reimaged", "renamed_from", "adopt"])]
     pub(in crate::cli) from: Option<String>,
     #[command(flatten)]

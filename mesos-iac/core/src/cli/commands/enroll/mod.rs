@@ -8,7 +8,7 @@ mod progress;
 pub(super) use pool::find_pool;
 
 use crate::cli::agents::select_agents;
-use crate::cli::args::{ConnectionArguments, HostArgument, Selection};
+use crate::cli::args::{CONNECTION, ConnectionArguments, HostArgument, Selection};
 use crate::cli::error::CliError;
 use crate::cli::in_lab::is_in_lab;
 use crate::cli::session::{OutputSettings, Session};
@@ -56,7 +56,7 @@ pub(in crate::cli) struct EnrollArguments {
     #[arg(short, long, value_name = "FILE", requires = "pool", conflicts_with_all = ["hosts", "limit"])]
     output: Option<PathBuf>,
     /// Agent executable to upload instead of this program. Repeat the option for each architecture
-    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
+    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     agent: Vec<PathBuf>,
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,

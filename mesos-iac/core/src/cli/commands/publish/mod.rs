@@ -3,7 +3,7 @@
 mod frontend;
 mod output;
 
-use crate::cli::args::{ConnectionArguments, Selection, TargetArguments, parse_count};
+use crate::cli::args::{CONNECTION, ConnectionArguments, Selection, TargetArguments, parse_count};
 use crate::cli::error::CliError;
 use crate::cli::host_run::Secrets;
 use crate::cli::session::{OutputSettings, Session};
@@ -65,7 +65,7 @@ pub(in crate::cli) struct PublishArguments {
     #[arg(long, help_heading = HEADING)]
     no_wait: bool,
     /// Agent executable to store instead of this program. Repeat the option for each architecture
-    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
+    #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     agent: Vec<PathBuf>,
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,
