@@ -1,6 +1,6 @@
 //! Registers the documentation of builders, which the command `list kinds` prints.
 
-use crate::derive_input::doc_text;
+use crate::derive_input::{attributes_named, doc_text};
 use crate::errors::Errors;
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -74,7 +74,9 @@ fn public_method(item: &ImplItem) -> Option<Method> {
         FnArg::Receiver(_) => None,
     });
     let arguments: Vec<Ident> = arguments.collect();
-    matches!(method.vis, Visibility::Public(_))
+    let is_hidden = attributes_named(&method.attrs, "doc")
+        .any(|attribute| attribute.parse_args::<Ident>().is_ok_and(|word| word == "hidden"));
+    (matches!(method.vis, Visibility::Public(_)) && !is_hidden)
         .then(|| Method::new(&method.sig.ident, &arguments, &doc_text(&method.attrs)))
 }
 

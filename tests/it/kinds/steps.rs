@@ -326,7 +326,7 @@ fn secret_arguments_stay_out_of_plans_and_errors() {
             "exit status 3: «env:PASSWORD»",
         ),
         (
-            command(["sh", "-c", "exec sleep 60"]).time_out(ONE_MILLISECOND),
+            command(["sh", "-c", "exec sleep 60"]).timeout(ONE_MILLISECOND),
             "timed out",
         ),
         (command(["no-such-program"]), "cannot start"),
@@ -560,4 +560,21 @@ fn invalid_steps_are_rejected() {
         let problems = cluster.build().unwrap().compile().unwrap_err().to_string();
         assert!(problems.contains(expected), "{problems}");
     }
+}
+
+#[test]
+fn timeout_has_the_digest_of_time_out() {
+    let limit = Duration::from_secs(7);
+    let digest = |step: mesos_iac::CommandBuilder<mesos_iac::Incomplete>, guard: mesos_iac::Probe| {
+        catalog(cluster_with(step.name("step").unless(guard))).digest().unwrap()
+    };
+    let guard = probe(["false"]).unwrap();
+    for step in [command(["true"]), script("step", "true\n")] {
+        let new = digest(step.clone().timeout(limit), guard.clone().timeout(limit));
+        assert_eq!(new, digest(step.clone().time_out(limit), guard.clone().time_out(limit)));
+        assert_ne!(new, digest(step.clone(), guard.clone().timeout(limit)));
+        assert_ne!(new, digest(step.timeout(limit), guard.clone()));
+    }
+    let call = invoke(["true"]).unwrap();
+    assert_eq!(call.clone().timeout(limit), call.time_out(limit));
 }

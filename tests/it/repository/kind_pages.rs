@@ -32,6 +32,7 @@ fn kinds_by_family() -> BTreeMap<String, Vec<Kind>> {
         let family = kind.module.split("::").nth(2).unwrap().to_owned();
         families.entry(family).or_default().push(kind);
     }
+    assert!(families.len() > 10, "{} families", families.len());
     families
 }
 
@@ -88,6 +89,7 @@ fn every_exported_kind_is_in_the_reference() {
         .map(|kind| kind.name)
         .collect();
     let files = rust_files(&repository().join("mesos-iac/core/src/kinds"));
+    let mut exported = 0;
     for file in files
         .iter()
         .filter(|file| file.ends_with("mod.rs") && !file.ends_with("support/mod.rs"))
@@ -103,8 +105,10 @@ fn every_exported_kind_is_in_the_reference() {
                 !is_function || listed.iter().any(|kind| kind == name),
                 "`{name}` needs `#[reference]`"
             );
+            exported += usize::from(is_function);
         }
     }
+    assert_eq!(exported, listed.len());
 }
 
 #[test]
@@ -125,14 +129,39 @@ fn every_kind_is_declared_on_a_test_host() {
     }
 }
 
-/// A builder method that sets a time limit must be named `timeout`. Only commands keep the name `time_out`, because
-/// that name is already released.
+/// A builder method that sets a time limit must be named `timeout`. The released `time_out` of commands is hidden.
 #[test]
-fn only_commands_have_a_method_named_time_out() {
+fn no_listed_method_is_named_time_out() {
     let options = reference(&["--all"]);
-    let rows: Vec<&str> = options.lines().filter(|line| line.contains("time_out")).collect();
-    assert!(
-        matches!(rows[..], [command, script] if command == script && command.contains("the command is terminated")),
-        "{rows:#?}"
-    );
+    assert!(!options.contains("time_out"));
+    assert_eq!(reference(&["command,script"]).matches("`.timeout(timeout)`").count(), 2);
+}
+
+#[test]
+fn table_of_kinds_shows_the_families() {
+    let table = reference(&[]);
+    let mut rows = table
+        .lines()
+        .map(|row| row.split_whitespace().take(2).collect::<Vec<_>>());
+    assert_eq!(rows.next().unwrap(), ["NAME", "FAMILY"]);
+    let rows: Vec<_> = rows.collect();
+    for (family, kinds) in kinds_by_family() {
+        for kind in kinds {
+            assert!(rows.contains(&vec![&kind.name, &family]), "{}", kind.name);
+        }
+    }
+}
+
+/// The API reference lists the items of `kinds` by name, so the documentation of that module groups them.
+#[test]
+fn api_reference_lists_the_kinds_by_family() {
+    let mut table = "| family | kinds |\n|---|---|\n".to_owned();
+    for (family, kinds) in kinds_by_family() {
+        let links: Vec<String> = kinds
+            .iter()
+            .map(|Kind { name, .. }| format!("[`{name}`]({name}())"))
+            .collect();
+        writeln!(table, "| {family} | {} |", links.join(", ")).unwrap();
+    }
+    assert_page_is_current("../mesos-iac/src/kinds/families.md", &table);
 }

@@ -77,7 +77,7 @@ impl Client {
             .chain(command.arguments().iter().map(String::as_str));
         self.invocation.command = CommandLine::new(words.chain(options.iter().copied()))?;
         Ok(Self {
-            invocation: self.invocation.time_out(timeout),
+            invocation: self.invocation.timeout(timeout),
             preamble: "",
             ..self
         })
@@ -94,7 +94,7 @@ impl Client {
 
     /// Runs `sql` in a read-only session and returns the resulting rows.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
-        let invocation = self.invocation.clone().time_out(QUERY_TIMEOUT);
+        let invocation = self.invocation.clone().timeout(QUERY_TIMEOUT);
         let input = self.input_with_preamble(&format!("{}\n{sql}", self.read_only));
         let output = system.capture_with(&invocation, &input, MAX_OUTPUT_BYTES)?;
         self.require_success(&output)?;

@@ -393,7 +393,7 @@ pub(super) fn build_curl_command(
         variables: proxies.map(|(name, value)| (name, value.into_bytes())).collect(),
         ..PrivateData::default()
     };
-    Ok((invoke(words)?.time_out(timeout + Duration::from_secs(5)), data))
+    Ok((invoke(words)?.timeout(timeout + Duration::from_secs(5)), data))
 }
 
 /// Fails if the host is simulated and therefore cannot run `curl`. The error marks the result as unknown.

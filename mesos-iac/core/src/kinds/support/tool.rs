@@ -100,7 +100,7 @@ impl ToolEnvironment {
         name: &str,
         words: &[&str],
     ) -> Result<ToolCall> {
-        let mut invocation = invoke(words.iter().copied())?.time_out(self.timeout.0);
+        let mut invocation = invoke(words.iter().copied())?.timeout(self.timeout.0);
         invocation.user.clone_from(&self.user);
         let mut data = PrivateData::default();
         for (name, value) in &self.variables {

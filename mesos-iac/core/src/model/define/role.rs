@@ -129,14 +129,15 @@ pub trait Declares {
     /// An attribute is not set, or a resource is invalid.
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()>;
 
-    /// Returns the constraints for rolling updates of the hosts with this role, or `None` if there are none. This
-    /// method is a simpler alternative to [`Declares::rolling_update`].
+    /// Returns the constraints for rolling updates of the hosts with this role, or `None` if there are none.
+    /// [`Declares::rolling_update`] replaces this released method, and derives its default from it.
+    #[doc(hidden)]
     fn rollout(&self) -> Option<Rollout> {
         None
     }
 
     /// Returns the rules for updating the hosts of this role in batches. With `None`, `apply` changes all hosts at
-    /// once. By default, the rules are derived from [`Declares::rollout`].
+    /// once.
     ///
     /// # Errors
     /// An attribute is not set, or a health check or leader check is invalid.

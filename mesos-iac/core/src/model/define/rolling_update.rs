@@ -195,8 +195,7 @@ impl RollingUpdate {
         self
     }
 
-    /// Creates a rolling update from the [`Rollout`] that [`Declares::rollout`](crate::model::Declares::rollout)
-    /// returns.
+    /// Creates a rolling update from a [`Rollout`].
     ///
     /// The rollout's gate becomes the health check. [`Gate::Http`] and [`Gate::Unit`] are built in, but cannot identify
     /// a leader. Any other gate needs a [`GateRegistration`]; without one, the update has no health check.

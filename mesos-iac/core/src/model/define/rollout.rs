@@ -2,8 +2,7 @@ use serde::Serialize;
 use std::fmt;
 
 /// The constraints for a rolling update of a role's hosts: their order, how many may be down at once, and the health
-/// check. Returned by [`Declares::rollout`](crate::model::Declares::rollout).
-/// [`RollingUpdate`](crate::model::RollingUpdate) has further settings.
+/// check. A role declares a [`RollingUpdate`](crate::model::RollingUpdate) instead, which has further settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Rollout {
     /// The order of the hosts.

@@ -82,7 +82,7 @@ pub(crate) trait BuildsSource: std::fmt::Debug + Send + Sync {
 }
 
 fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
-    Ok(invoke(command)?.time_out(DEFAULT_TIMEOUT))
+    Ok(invoke(command)?.timeout(DEFAULT_TIMEOUT))
 }
 
 impl Observation {
