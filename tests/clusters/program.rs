@@ -9,6 +9,7 @@ mod coordinated;
 mod edited;
 mod enrollment;
 mod families;
+mod getting_started;
 mod haproxy;
 mod history;
 mod inventories;
@@ -52,6 +53,7 @@ fn selected_cluster() -> Result<Cluster> {
         "edited" => edited::cluster(),
         "enrollment" => enrollment::cluster(),
         "families" => families::cluster(),
+        "getting_started" => getting_started::cluster(),
         "haproxy" => haproxy::cluster(),
         "history" => history::cluster(),
         "inventories" => inventories::cluster(),

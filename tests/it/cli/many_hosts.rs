@@ -7,10 +7,16 @@ use std::net::TcpListener;
 fn identical_changes_are_reported_in_one_line() {
     let changes = |arguments: &[&str]| {
         let lab = Lab::new("stacki_mesos");
+        // The first run prints a summary instead.
+        lab.run(&["apply", "--sandbox", "{lab}/hosts", "--set", "zookeeper_ip=192.0.2.1"])
+            .expect(0);
         let ran = lab
             .run(&[&["apply", "--sandbox", "{lab}/hosts"], arguments].concat())
             .expect(0);
-        let lines = ran.stdout.lines().filter(|line| line.contains("file[/etc/mesos/zk]"));
+        let lines = ran
+            .stdout
+            .lines()
+            .filter(|line| line.contains("changed  file[/etc/mesos/zk]"));
         lines.map(ToOwned::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(changes(&[]), ["backend-0-[0-4]  changed  file[/etc/mesos/zk]  content"]);

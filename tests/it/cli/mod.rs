@@ -4,6 +4,7 @@ mod bad_input;
 mod completions;
 mod diff;
 mod guides;
+mod first_run;
 mod history;
 mod input_types;
 mod inspect;

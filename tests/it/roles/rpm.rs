@@ -70,12 +70,12 @@ fn examples_have_variants_with_rpm_packages() {
     ] {
         let lab = Lab::new(example);
         let apply = |value| {
-            lab.run_with(&["apply", "--sandbox", "{lab}/hosts"], |command| {
+            lab.run_with(&["apply", "-v", "--sandbox", "{lab}/hosts"], |command| {
                 command.env(variable, value);
             })
         };
         assert!(apply("other").expect(1).stderr.contains(variable));
-        assert!(apply(value).expect(0).stdout.contains(package));
+        assert!(apply(value).expect(0).stdout.contains(&format!("changed  {package}")));
         let again = apply(value).expect(0);
         assert!(again.stdout.contains(" 0 changed"), "{again}");
     }

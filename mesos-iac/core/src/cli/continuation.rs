@@ -21,7 +21,7 @@ pub(super) fn continuation_command(arguments: &[OsString]) -> String {
     words.join(" ")
 }
 
-fn quote_for_shell(word: &[u8]) -> String {
+pub(super) fn quote_for_shell(word: &[u8]) -> String {
     match str::from_utf8(word) {
         Ok(text) if !text.chars().any(is_unsafe_to_display) => crate::words::shell::quote_if_needed(text).into_owned(),
         // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied unescaped.

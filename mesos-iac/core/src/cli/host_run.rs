@@ -7,6 +7,7 @@ use super::continuation::continuation_command;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
+use super::first_run::summary_of_apply;
 use super::only;
 use super::plan_file::{self, PlanFileUsage};
 use super::run_origin::describe_run;
@@ -27,7 +28,9 @@ use crate::fleet::{
 };
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
-use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_planned_turn};
+use crate::report::{
+    Declared, JsonReporter, Overview, Reporter, RunReporter, SandboxSummary, Tally, View, record_planned_turn,
+};
 use crate::state::history::RunOrigin;
 use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, escape_each_line, fold_names};
@@ -178,7 +181,7 @@ impl HostRun<'_> {
         // Ask for the sudo password before the progress display starts, because the display would overwrite the prompt.
         let access = self.prepare_host_access(&hosts.roster)?;
         let mut output = match prints {
-            true => RunOutput::new(self.session, self.hosts, self.request),
+            true => RunOutput::new(self.session, self.hosts, self.request, self.sandbox_summary(&hosts)),
             false => RunOutput::default(),
         };
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
@@ -219,6 +222,28 @@ impl HostRun<'_> {
             self.print_output_error(error);
         }
         Ok(verdict)
+    }
+
+    /// Returns the summary that shortens the text of `apply` and `plan` in a sandbox.
+    fn sandbox_summary(&self, all: &HostsAndSecrets<'_>) -> Option<SandboxSummary> {
+        let directory = self
+            .target
+            .sandbox
+            .as_ref()
+            .filter(|_| !self.session.terminal.verbose)?;
+        match self.request.command {
+            "apply" => {
+                let names: Vec<HostName> = self.hosts.iter().map(|host| host.name().clone()).collect();
+                Some(summary_of_apply(
+                    directory,
+                    &names,
+                    !all.secrets.is_empty(),
+                    &Environment::arguments(),
+                ))
+            }
+            "plan" => Some(SandboxSummary::default()),
+            _ => None,
+        }
     }
 
     /// Runs the request without any output and returns all events.
@@ -566,10 +591,15 @@ pub(super) struct RunOutput {
 }
 
 impl RunOutput {
-    pub(super) fn new(session: &Session<'_>, hosts: &[&CompiledHost], request: &RunRequest<'_>) -> Self {
+    pub(super) fn new(
+        session: &Session<'_>,
+        hosts: &[&CompiledHost],
+        request: &RunRequest<'_>,
+        sandbox: Option<SandboxSummary>,
+    ) -> Self {
         let names: Vec<HostName> = hosts.iter().map(|host| host.name().clone()).collect();
         Self {
-            reporter: Some(create_reporter(session, &names, request)),
+            reporter: Some(create_reporter(session, &names, request, sandbox)),
             ..Self::default()
         }
     }
@@ -613,7 +643,12 @@ impl RunOutput {
     }
 }
 
-fn create_reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
+fn create_reporter(
+    session: &Session<'_>,
+    names: &[HostName],
+    request: &RunRequest<'_>,
+    sandbox: Option<SandboxSummary>,
+) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
     let command = (request.command == "apply").then(|| continuation_command(&Environment::arguments()));
     let overview = Overview::new(request.only_option_values().to_vec(), command);
@@ -623,7 +658,12 @@ fn create_reporter(session: &Session<'_>, names: &[HostName], request: &RunReque
             let progress = Environment::shows_progress();
             let paint = session.terminal.stdout_style();
             let reporter = RunReporter::new(out, paint, names, session.terminal.verbose, request.command, progress);
-            Box::new(reporter.showing(request.view).with_overview(overview))
+            Box::new(
+                reporter
+                    .showing(request.view)
+                    .with_overview(overview)
+                    .with_sandbox(sandbox),
+            )
         }
     }
 }

@@ -13,6 +13,7 @@ mod continuation;
 mod environment;
 mod error;
 pub mod exit_code;
+mod first_run;
 mod help;
 mod history_source;
 mod host_run;

@@ -8,7 +8,7 @@ use crate::model::{Catalog, Change, ChangeCause, Diff, Entry, Ledger, Shown};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
-pub(super) const NOT_CHECKED: &str = "not checked, because it needs a secret";
+pub(crate) const NOT_CHECKED: &str = "not checked, because it needs a secret";
 const HIDDEN: &str = "(hidden)";
 const HIDDEN_MESSAGE: &str = "the reason may contain a secret; omit `--without-secrets` to see it";
 const PUBLIC_PROPERTIES: [&str; 8] = ["mode", "owner", "group", "groups", "uid", "gid", "type", "version"];

@@ -13,6 +13,8 @@ pub(super) struct Line {
     pub(super) text: String,
     /// Indented lines that follow, such as a diff.
     pub(super) details: Vec<String>,
+    /// True if the summary of a sandbox may replace the line.
+    pub(super) is_routine: bool,
 }
 
 /// A line with all hosts that reported it.

@@ -21,6 +21,7 @@ mod pulled;
 mod results;
 mod review;
 mod run;
+mod sandbox;
 mod state;
 mod status;
 mod tally;
@@ -41,6 +42,7 @@ pub(crate) use pulled::PullStatus;
 pub(crate) use results::FleetResults;
 pub(crate) use review::{Language, Review};
 pub use run::RunReporter;
+pub(crate) use sandbox::{NextStep, SandboxSummary};
 pub use state::View;
 pub use tally::Tally;
 

@@ -40,6 +40,11 @@ impl Overview {
         self.undone.record(event);
     }
 
+    /// Returns whether every host has completed the run.
+    pub(super) fn is_complete(&self) -> bool {
+        self.undone.is_empty()
+    }
+
     pub(crate) fn write_text(&self, out: &mut dyn Write, paint: Paint) -> io::Result<()> {
         write_batches(out, paint, &self.batches)?;
         if !self.only.is_empty() {

@@ -4,6 +4,7 @@ use super::notes::shorten_note;
 use super::paint::Paint;
 use super::plan::write_plans;
 use super::results::HostMessage;
+use super::sandbox::{SandboxSummary, Treatment};
 use super::state::{View, write_orphans, write_pending_refreshes};
 use super::status::write_status;
 use super::{Overview, Reporter, Tally};
@@ -44,6 +45,9 @@ pub struct RunReporter<W> {
     has_turns: bool,
     /// Lines held back so that identical lines of several hosts can be merged. `None` if each line is printed at once.
     fold: Option<LineMerger>,
+    sandbox: Option<SandboxSummary>,
+    /// Place of the current event in the report of a sandbox.
+    treatment: Treatment,
 }
 
 /// Maximum width of the column with host names, in characters.
@@ -108,6 +112,8 @@ impl<W: Write> RunReporter<W> {
             started: Instant::now(),
             has_turns: false,
             fold: (!verbose && hosts.len() > 1).then(LineMerger::default),
+            sandbox: None,
+            treatment: Treatment::Listed,
         }
     }
 
@@ -120,6 +126,10 @@ impl<W: Write> RunReporter<W> {
 
     pub(crate) fn with_overview(self, overview: Overview) -> Self {
         Self { overview, ..self }
+    }
+
+    pub(crate) fn with_sandbox(self, sandbox: Option<SandboxSummary>) -> Self {
+        Self { sandbox, ..self }
     }
 
     /// Queues a line for a few seconds, so that it is printed only once for all hosts that report it.
@@ -143,6 +153,7 @@ impl<W: Write> RunReporter<W> {
             label: label.to_owned(),
             text: text.to_owned(),
             details,
+            is_routine: self.treatment == Treatment::Routine,
         };
         fold.add(host, line, milliseconds);
         Ok(())
@@ -166,14 +177,22 @@ impl<W: Write> RunReporter<W> {
         // `self.width` wide. Use at least that width, so that the columns align.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
-            let Line { label, text, details } = folded.line;
-            self.print(&format!(
-                "{hosts:width$}  {label} {text}{}",
-                format_duration_suffix(folded.milliseconds)
-            ))?;
+            let Line {
+                label,
+                text,
+                details,
+                is_routine,
+            } = folded.line;
+            self.print(
+                &format!(
+                    "{hosts:width$}  {label} {text}{}",
+                    format_duration_suffix(folded.milliseconds)
+                ),
+                is_routine,
+            )?;
             for text in details {
                 let painted = self.paint.diff_line(&text);
-                self.print(&format!("{hosts:width$}      {painted}"))?;
+                self.print(&format!("{hosts:width$}      {painted}"), is_routine)?;
             }
         }
         Ok(())
@@ -181,10 +200,20 @@ impl<W: Write> RunReporter<W> {
 
     fn print_host_line(&mut self, host: &HostName, label: &str, text: &str) -> io::Result<()> {
         let width = self.width;
-        self.print(&format!("{host:width$}  {label} {text}"))
+        self.print(
+            &format!("{host:width$}  {label} {text}"),
+            self.treatment == Treatment::Routine,
+        )
     }
 
-    fn print(&mut self, line: &str) -> io::Result<()> {
+    fn print(&mut self, line: &str, is_routine: bool) -> io::Result<()> {
+        match self.sandbox.as_mut().map(|sandbox| sandbox.pass_line(line, is_routine)) {
+            Some(lines) => lines.iter().try_for_each(|line| self.write_line(line)),
+            None => self.write_line(line),
+        }
+    }
+
+    fn write_line(&mut self, line: &str) -> io::Result<()> {
         let out = &mut self.out;
         match self.live {
             Some(_) => print_above_live_lines(|| writeln!(out, "{line}")),
@@ -517,7 +546,16 @@ impl<W: Write> Reporter for RunReporter<W> {
                 "reconnected successfully; changes are kept",
             ),
             FleetEvent::HostAlive { host } => self.report_progress(host),
-            FleetEvent::Host { host, event } => self.report_host_event(host, event),
+            FleetEvent::Host { host, event } => {
+                let sandbox = self.sandbox.as_mut();
+                self.treatment = sandbox.map_or(Treatment::Listed, |sandbox| sandbox.record(host, event));
+                let reported = match self.treatment {
+                    Treatment::Summarized => Ok(()),
+                    Treatment::Listed | Treatment::Routine => self.report_host_event(host, event),
+                };
+                self.treatment = Treatment::Listed;
+                reported
+            }
             FleetEvent::HostFinished { host, result, .. } => match result {
                 HostResult::Planned(plan) => {
                     self.plans.push((host.clone(), plan.clone()));
@@ -552,11 +590,18 @@ impl<W: Write> Reporter for RunReporter<W> {
         self.flush_queued_lines()?;
         let mut plans = std::mem::take(&mut self.plans);
         plans.sort_by_key(|(host, _)| self.order.iter().position(|other| other == host));
+        if let Some(sandbox) = &mut self.sandbox {
+            plans.iter_mut().for_each(|(_, plan)| sandbox.take_unknowns(plan));
+        }
         match self.view {
             View::Changes => write_plans(&mut self.out, self.paint, &plans, self.verbose)?,
             View::Status => write_status(&mut self.out, self.paint, &plans, &self.messages, self.verbose)?,
             View::Pending => write_pending_refreshes(&mut self.out, self.paint, &plans)?,
             View::Orphans => write_orphans(&mut self.out, self.paint, &plans)?,
+        }
+        if let Some(sandbox) = self.sandbox.take() {
+            let lines = sandbox.finish(self.paint, self.overview.is_complete());
+            lines.iter().try_for_each(|line| self.write_line(line))?;
         }
         self.overview.write_text(&mut self.out, self.paint)?;
         let seconds = self.started.elapsed().as_secs_f64();

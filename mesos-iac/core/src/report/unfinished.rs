@@ -198,9 +198,13 @@ impl UnfinishedWork {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.incomplete.is_empty() && self.turns.is_empty() && self.drains.is_empty()
+    }
+
     /// Returns the unfinished work for the JSON output, or `None` after a complete run.
     pub(super) fn to_json(&self, command: &str) -> Option<Value> {
-        if self.incomplete.is_empty() && self.turns.is_empty() && self.drains.is_empty() {
+        if self.is_empty() {
             return None;
         }
         let turns = self.turns.iter();

@@ -183,7 +183,7 @@ impl DeployRun<'_> {
             to_compiled_host(candidate)
         };
         if self.arguments.plan {
-            let mut output = RunOutput::new(self.session, &[&host], &deploy_request(Mode::Plan));
+            let mut output = RunOutput::new(self.session, &[&host], &deploy_request(Mode::Plan), None);
             for event in events {
                 let event = match (prune, leftovers) {
                     (false, Some(id)) => remove_resource_from_plan(event, id),

@@ -28,5 +28,7 @@ pub(crate) use builder::BuildsSource;
 pub(crate) use condition::Expression;
 pub(crate) use entries::{Branch, Branches, RemoteValue};
 pub(crate) use placeholder::{find_placeholders, placeholders_in_json, with_sample_values};
+#[cfg(feature = "controller")]
+pub(crate) use reader::TRY_VALUE_HINT;
 pub(crate) use reader::ValueReader;
 pub(crate) use readings::{Readings, Resolution, Unavailable};

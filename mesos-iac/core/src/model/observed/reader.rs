@@ -13,6 +13,9 @@ use crate::words::{AbsPath, HostName, SecretText, ValueRef};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
+/// End of the message for a value whose file is missing in a sandbox.
+pub(crate) const TRY_VALUE_HINT: &str = "create the file there to try a value";
+
 /// The catalog entry of an observation. It describes where the host reads the value, and how it converts the value.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
@@ -174,7 +177,7 @@ impl ValueReader {
             // provide. The missing file might exist on a real host, so report its content as unknown.
             None if !system.runs_commands() => Err(SystemError::Unknowable {
                 system: "a sandbox".into(),
-                what: format!("the content of {path}: create the file there to try a value"),
+                what: format!("the content of {path}: {TRY_VALUE_HINT}"),
             }
             .into()),
             None => Err(Error::message(format!(
