@@ -112,7 +112,7 @@ fn invalid_declarations_are_rejected() {
         recursive_permissions("/etc").owner("app") => "top-level directory",
         recursive_permissions("/usr/bin").owner("app") => "belongs to packages",
         recursive_permissions("/srv/a") => "expected an owner, a group or a mode",
-        synchronized_directory("/srv/a").from("/no/such/directory") => "on the controller",
+        synchronized_directory("/srv/a").from("/no/such/directory") => "on this machine",
         archive("../a") => "invalid archive name",
         archive("a").only(["../b"]) => "expected a relative path",
         archive_files("a").from("/a.tgz") => "are required",

@@ -17,7 +17,7 @@ const MAX_MEBIBYTES: u64 = 8;
 /// Maximum number of files, directories and links in the source directory.
 const MAX_ENTRIES: usize = 5_000;
 
-/// A directory on the host that is copied from a directory on the controller; see [`synchronized_directory()`].
+/// A directory on the host that is copied from the cluster program's machine; see [`synchronized_directory()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.synchronized-directory", key = path)]
@@ -43,7 +43,7 @@ enum Entry {
     },
 }
 
-/// Ensures that a directory contains the files of a directory on the controller.
+/// Ensures that a directory contains the files of a directory on the cluster program's machine.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -58,13 +58,13 @@ enum Entry {
 /// # }
 /// ```
 ///
-/// The files are read when your program runs on the controller, and become part of the catalog. The catalog digest
+/// The files are read when your cluster program runs, and become part of the catalog. The catalog digest
 /// therefore covers their content, and the host needs no `rsync`. The source is limited to 8 MiB and 5,000 entries; use
 /// an [`archive`](crate::kinds::archive()) for larger trees. The files must not contain secrets, because plans show
 /// their content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
-/// regardless of the controller's umask. Existing entries keep their attributes, except that a file's execute
+/// regardless of the cluster program's umask. Existing entries keep their attributes, except that a file's execute
 /// permission follows the source file. Links are copied as links. Paths that other resources declare are left to those
 /// resources. The parent directory of `path` must exist.
 #[derive(Debug, Clone, Builder)]
@@ -73,7 +73,8 @@ enum Entry {
 pub struct SynchronizedDirectoryBuilder {
     #[param(argument)]
     path: String,
-    /// Sets the source directory on the controller. A relative path is resolved against the working directory.
+    /// Sets the source directory on the cluster program's machine. A relative path is resolved against the working
+    /// directory.
     #[param(method = from(directory))]
     from: Option<PathBuf>,
     #[param(skip)]
@@ -134,7 +135,7 @@ impl Declare for SynchronizedDirectoryBuilder {
 }
 
 fn read_error(path: &Path, reason: impl std::fmt::Display) -> Error {
-    Error::message(format!("cannot read {} on the controller: {reason}", path.display()))
+    Error::message(format!("cannot read {} on this machine: {reason}", path.display()))
 }
 
 /// Lists the entries below `top`, without reading any file content. Fails as soon as the number of entries or their

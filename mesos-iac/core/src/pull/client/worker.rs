@@ -368,7 +368,7 @@ impl Worker<'_> {
             None
         } else {
             Some(format!(
-                "the update of {roles} needs a controller; run `apply --limit {}`",
+                "the update of {roles} needs a push; run `apply --limit {}`",
                 self.catalog.host
             ))
         }

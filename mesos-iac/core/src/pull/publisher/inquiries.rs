@@ -142,7 +142,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 obstacles.add(
                     name,
                     format!(
-                        "a change of {} needs a controller, because {need}{error}",
+                        "a change of {} needs a push, because {need}{error}",
                         short_role_name(role)
                     ),
                 );
