@@ -3,8 +3,8 @@
 mod bad_input;
 mod completions;
 mod diff;
-mod guides;
 mod first_run;
+mod guides;
 mod history;
 mod input_types;
 mod inspect;
