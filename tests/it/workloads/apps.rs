@@ -206,7 +206,11 @@ fn apps_are_rendered_for_each_version() {
 fn marathon_schemas_accept_rendered_apps() {
     let schemas = std::env::var_os("MARATHON_SCHEMAS").expect("missing MARATHON_SCHEMAS: set it to a directory");
     let directory = tempfile::tempdir().unwrap();
-    for (name, version, json) in render_sample_apps() {
+    // The schemas cover Marathon 0.8 to 1.5.
+    for (name, version, json) in render_sample_apps()
+        .into_iter()
+        .filter(|(_, version, _)| *version <= V1_5)
+    {
         let path = directory.path().join(format!("v{version}"));
         std::fs::create_dir_all(&path).unwrap();
         std::fs::write(path.join(format!("{name}.app.json")), json.to_string()).unwrap();

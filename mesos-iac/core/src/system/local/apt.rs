@@ -590,7 +590,6 @@ fn check_installed(dpkg: &Dpkg, packages: &[PackageRequest]) -> Result<()> {
 mod tests {
     use super::*;
     use crate::system::local::prerequisites::has_program;
-    use std::path::Path;
 
     #[test]
     fn install_is_unattended_and_removes_nothing() {
