@@ -101,6 +101,7 @@ impl Mode {
     }
 
     /// Returns the ambiguous modes that `serialize` visits. This finds them in any field of any kind.
+    #[cfg(feature = "lint")]
     pub(crate) fn find_ambiguous(serialize: impl FnOnce()) -> Vec<Self> {
         if !HAS_AMBIGUOUS_MODES.load(Relaxed) {
             return Vec::new();

@@ -8,6 +8,10 @@ use crate::words::Mode;
 use std::cell::RefCell;
 
 /// Lint for a mode that looks like the decimal spelling of another mode.
+#[cfg_attr(
+    not(feature = "lint"),
+    expect(unreachable_pub, reason = "only the module `lint` exports it")
+)]
 pub static DECIMAL_MODE: Lint = Lint {
     name: "decimal-mode",
     level: Level::Warning,
@@ -16,6 +20,10 @@ pub static DECIMAL_MODE: Lint = Lint {
 };
 
 /// Lint for a `cron_job` or `timer` that does not run as declared.
+#[cfg_attr(
+    not(feature = "lint"),
+    expect(unreachable_pub, reason = "only the module `lint` exports it")
+)]
 pub static JOB_MISREAD: Lint = Lint {
     name: "job-misread",
     level: Level::Warning,
