@@ -37,16 +37,12 @@ impl Listed {
                 }
             })
     }
-
-    pub(crate) fn release(self) -> &'static str {
-        self.name.split_once('/').unwrap().0
-    }
 }
 
 /// A frozen program with a temporary working directory.
 pub(crate) struct Frozen {
     lab: Lab,
-    /// Name that selects the program in `program.rs`.
+    /// Name of the program in `programs.txt`, or of a definition in `program.rs`.
     pub(crate) program: &'static str,
     /// Further environment variables.
     pub(crate) variables: Vec<(&'static str, &'static str)>,

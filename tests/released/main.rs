@@ -21,6 +21,7 @@ mod paths;
 mod pins;
 #[path = "1ed8d685/mod.rs"]
 mod release_1ed8d685;
+mod runs;
 #[expect(dead_code, reason = "shared with the other tests")]
 #[path = "../it/support.rs"]
 mod support;
