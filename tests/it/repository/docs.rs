@@ -191,8 +191,9 @@ fn anchors(page: &str) -> BTreeSet<String> {
 #[test]
 fn quoted_output_is_current() {
     const QUOTE_START: &str = "```text\n$ my-cluster ";
-    let lab = Lab::new("stacki_mesos");
-    for (path, text) in read_readme_and_manual() {
+    let (lab, pages) = (Lab::new("stacki_mesos"), read_readme_and_manual());
+    assert!(pages.iter().any(|(_, text)| text.contains(QUOTE_START)));
+    for (path, text) in pages {
         let mut updated = text.clone();
         for quote in text
             .split(QUOTE_START)
@@ -221,6 +222,7 @@ fn quoted_output_is_current() {
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();
     read_sources(&repository().join("tests/third-party"), &mut sources);
+    let mut count = 0;
     for (path, text) in read_readme_and_manual() {
         let text = text.split(super::kind_pages::MARKER).next().unwrap();
         for example in text
@@ -230,8 +232,10 @@ fn ignored_examples_are_compiled_elsewhere() {
         {
             let is_compiled = sources.iter().any(|(_, source)| source.contains(example));
             assert!(is_compiled, "{}: no source contains\n{example}", path.display());
+            count += 1;
         }
     }
+    assert!(count > 0, "no page has such an example");
 }
 
 #[test]

@@ -476,8 +476,6 @@ fn deploy_writes_no_state_to_the_host() {
     }
 }
 
-/// Runs `check`, `list`, `render` and `deploy` on a cluster with Marathon apps, and compares their output with
-/// snapshots. No Marathon server is running.
 #[test]
 fn deploy_warns_about_an_unplaceable_app() {
     let lab = Lab::of_cluster("unplaceable");
@@ -488,6 +486,8 @@ fn deploy_warns_about_an_unplaceable_app() {
     );
 }
 
+/// Runs `check`, `list`, `render` and `deploy` on a cluster with Marathon apps, and compares their output with
+/// snapshots. No Marathon server is running.
 #[test]
 fn workload_commands_match_snapshots() {
     for (name, arguments, status) in [
