@@ -20,7 +20,7 @@ const ROWS_OF_WRAPPED_STEPS: usize = 2;
 const MAX_ROWS_OF_ADDITIONS: usize = 6;
 const MAX_ROWS_OF_UNKNOWNS: usize = 5;
 
-const LIMITS: &str = "a sandbox writes files, only records packages, services and users, and runs no programs";
+const LIMITS: &str = "a sandbox writes files, simulates packages, services and users, and runs no programs";
 
 /// A suggestion after a first run.
 pub(crate) struct NextStep {
@@ -211,7 +211,7 @@ struct KindCounts(BTreeMap<String, (usize, BTreeSet<String>)>);
 impl KindCounts {
     /// Counts a resource, or a refresh of it.
     fn add(&mut self, refresh: Option<String>, id: &ResourceId) {
-        let label = refresh.unwrap_or_else(|| id.to_string().split('[').next().unwrap_or_default().to_owned());
+        let label = refresh.unwrap_or_else(|| id.kind.short().to_owned());
         let (count, names) = self.0.entry(label).or_default();
         *count += 1;
         // A command without a name is named after its words, and a quoted word may be a whole script.

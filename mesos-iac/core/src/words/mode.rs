@@ -170,6 +170,7 @@ impl FromStr for Mode {
 
 impl Serialize for Mode {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // `find_ambiguous` collects the modes of a resource by serializing it.
         if self.is_ambiguous() {
             SERIALIZED.with_borrow_mut(|found| {
                 if let Some(found) = found {

@@ -77,8 +77,8 @@ pub(super) fn check(
             let is_known = members.iter().any(|member| member.name == word);
             let subject = format!("value {word:?} of `{path}`");
             let error = (!is_known).then(|| unknown_member_error(&subject, word, &members, version));
-            // Before 1.5, Mesos exits for any unknown word. It then still exits without a mode of DNS, and an entity
-            // without its type matches nothing.
+            // Mesos before 1.5 exits for any unknown word. Later releases still exit for an unknown network mode, and an
+            // ACL entity with an unknown type matches nothing.
             let is_harmless = version >= Version::new(1, 5, 0)
                 && type_name != "ACL.Entity.Type"
                 && !type_name.ends_with(".NetworkMode");

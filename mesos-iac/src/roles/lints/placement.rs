@@ -1,5 +1,5 @@
-//! Lints for workloads that the flags of the agents or of the scheduler keep from running. The schedulers themselves
-//! check constraints and total amounts when the definition is compiled.
+//! Lints for workloads that the flags of the agents or of the scheduler keep from running. A workload that fits no agent
+//! even without these flags is an error of the compilation.
 
 use super::apps::read_agent_views;
 use super::read::framework::{FrameworkConfig, read_frameworks};
@@ -16,7 +16,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 
 lints! {
-    UNPLACEABLE_WORKLOAD = Warning "unplaceable-workload": "no Mesos agent has the containerizer or the resources of the roles that a workload needs";
+    UNPLACEABLE_WORKLOAD = Warning "unplaceable-workload": "no Mesos agent has the attributes, the containerizer or the resources that a workload needs";
     PORT_NOT_REQUIRED = Warning "port-not-required": "the health check of an app asks a random port instead of the app's port";
 }
 
@@ -58,7 +58,7 @@ fn check_workloads(cx: &LintCx<'_>) {
 /// Reports the workloads that only the flags `attributes`, `resources` and `domain` of agents keep from running, and
 /// returns their locations. All other findings of these checks are errors of the compilation.
 fn check_constraints(cx: &LintCx<'_>, apps: &[App], jobs: &[&Job]) -> Vec<Location> {
-    // A part of the agents would seem to have too little room.
+    // If only some hosts are compiled, their agents would seem to have too little room.
     let named = cx.hosts().iter().filter(|host| host.view().pool_name().is_none());
     if named.count() < cx.cluster().hosts().len() {
         return Vec::new();

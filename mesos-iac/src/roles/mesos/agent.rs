@@ -132,7 +132,7 @@ pub struct MesosAgentAt {
     pub(in crate::roles) drains: bool,
     pub(super) credential: Option<Credential>,
     /// The attributes and resources of the role's methods, which flags can override.
-    own: (Attributes, Resources),
+    before_flags: (Attributes, Resources),
 }
 
 impl Endpoint for MesosAgentAt {}
@@ -140,7 +140,7 @@ impl Endpoint for MesosAgentAt {}
 impl MesosAgentAt {
     /// Returns the agent as it would be without the flags `attributes`, `resources` and `domain`.
     pub(crate) fn without_flags(mut self) -> Self {
-        (self.attributes, self.resources) = self.own.clone();
+        (self.attributes, self.resources) = self.before_flags.clone();
         self.domain = None;
         self
     }
@@ -537,7 +537,7 @@ impl Declares for MesosAgent {
         let domain_name = |part: &str| Some(domain.as_ref()?["fault_domain"][part]["name"].as_str()?.to_owned());
         let attributes = self.resolve_attributes(cx)?;
         let agent = MesosAgentAt {
-            own: (attributes.clone(), self.resources.clone()),
+            before_flags: (attributes.clone(), self.resources.clone()),
             attributes: flag("attributes")
                 .and_then(|text| text.parse().ok())
                 .unwrap_or(attributes),

@@ -46,8 +46,8 @@ pub struct CronJobBuilder {
     /// Sets the user that runs the command. Defaults to root.
     #[param(parse = validate_user, default = Some("root".to_owned()))]
     user: Option<String>,
-    /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
-    /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
+    /// Sets the command, which must be a single line. mesos-iac escapes `%` and `\` for cron, so `/bin/sh` runs the line
+    /// as written. The lint `job-misread` reports the exceptions: more than 998 bytes, and `\%` on the rpm families.
     #[param(method = command(line), parse = |line| validate_single_line("cron command", line))]
     command: Option<String>,
     #[param(skip)]

@@ -5,7 +5,7 @@ use super::methods::{Action, Amendable, Amendment, AnyBuilder};
 use crate::kinds::Edit;
 use crate::model::define::declare::Links;
 use crate::model::define::member_data::rejecting_member_data;
-use crate::model::warnings::collect_warnings;
+use crate::model::warnings::capture_warnings;
 use crate::model::{
     Add, Anchor, Code, Cx, Draft, Error, HostView, Parts, Problem, Problems, Resource, Result, RoleInstance,
     catch_panic, short_role_name, short_type_name,
@@ -116,7 +116,7 @@ impl State {
     fn to_json(&self, host: &HostView<'_>) -> Option<Value> {
         let Self::Builder(builder) = self else { return None };
         // Only the result of all amendments can cause warnings.
-        let (built, _) = collect_warnings(|| builder.build_on(host));
+        let (built, _) = capture_warnings(|| builder.build_on(host));
         serde_json::to_value(built.ok()?).ok()
     }
 }
@@ -276,7 +276,7 @@ impl Cx<'_> {
             return Ok(());
         };
         let (built, _) =
-            collect_warnings(|| [&one.amendment.builder, after].map(|builder| builder.build_on(&self.host).ok()));
+            capture_warnings(|| [&one.amendment.builder, after].map(|builder| builder.build_on(&self.host).ok()));
         let [Some(selector), Some(after)] = built else {
             return Ok(());
         };

@@ -1,6 +1,6 @@
 use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::rolling_update::UpdateDrafts;
-use crate::model::warnings::collect_warnings;
+use crate::model::warnings::capture_warnings;
 use crate::model::{
     Add, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint, EndpointInstance, Error,
     Expression, Finding, Handle, HostView, LeftOut, Observation, Observed, ObservedCondition, Parts, Problem, Problems,
@@ -386,7 +386,7 @@ impl<'w> Cx<'w> {
     /// Declares exactly one resource.
     pub(crate) fn add_one<A: Add>(&mut self, declaration: A, at: Location) -> Handle<A::Out> {
         let id = self.resolve_id(&declaration);
-        let (built, warnings) = collect_warnings(|| self.build_amended(declaration, id.as_ref()));
+        let (built, warnings) = capture_warnings(|| self.build_amended(declaration, id.as_ref()));
         match built {
             Ok(parts) => {
                 self.report_warnings(warnings, id.as_ref(), &at);

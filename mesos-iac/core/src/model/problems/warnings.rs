@@ -32,7 +32,7 @@ pub static JOB_MISREAD: Lint = Lint {
 };
 
 thread_local! {
-    /// The warnings in the innermost call of `collect_warnings`. `None` outside of such a call.
+    /// The warnings in the innermost call of `capture_warnings`. `None` outside of such a call.
     static WARNINGS: RefCell<Option<Vec<Finding>>> = const { RefCell::new(None) };
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn warn(finding: Finding) {
 }
 
 /// Returns the result of `build` with the warnings that it records.
-pub(crate) fn collect_warnings<T>(build: impl FnOnce() -> T) -> (T, Vec<Finding>) {
+pub(crate) fn capture_warnings<T>(build: impl FnOnce() -> T) -> (T, Vec<Finding>) {
     let outer = WARNINGS.replace(Some(Vec::new()));
     let result = build();
     (result, WARNINGS.replace(outer).unwrap_or_default())
