@@ -73,6 +73,11 @@ pub(super) fn cases() -> Vec<Case> {
             good: || on_debian(file("/etc/app").mode(0o500)),
         },
         Case {
+            lint: &lint::MODE_LOCKS_OUT,
+            bad: || on_debian(file("/etc/ssh/ssh_host_ed25519_key").mode(400)),
+            good: || on_debian(file("/etc/ssh/ssh_host_ed25519_key").mode(0o400)),
+        },
+        Case {
             lint: &lint::JOB_MISREAD,
             bad: || on_debian(daily("true").env("T", "value ")),
             good: || on(Os::rocky("9"), daily("true").env("T", "value ")),
@@ -167,6 +172,19 @@ fn ambiguous_modes_warn_only_as_numbers() {
         }
         assert_eq!(with_mode!(number).map(catalog_json), with_mode!(text).map(catalog_json));
     }
+}
+
+#[test]
+fn ambiguous_mode_is_an_error_if_it_stops_logins() {
+    for cluster in [
+        on_debian(private_key("/etc/ssh/ssh_host_rsa_key").mode(400)),
+        on_debian(file("/root/.ssh/authorized_keys").mode(444)),
+        on_debian(directory("/root/.ssh").mode(500)),
+    ] {
+        assert_rejects(cluster, "mode-locks-out");
+    }
+    let public = file("/etc/ssh/ssh_host_rsa_key.pub").mode(Mode::new(444).unwrap());
+    assert_warns(on_debian(public), &lint::DECIMAL_MODE, "0674");
 }
 
 #[test]

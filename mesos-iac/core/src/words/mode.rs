@@ -81,6 +81,10 @@ impl Mode {
         if bits > 0o7777 {
             return Err(ModeError(format!("0o{bits:o}")));
         }
+        if AMBIGUOUS_NUMBERS.contains(&bits) {
+            HAS_AMBIGUOUS_MODES.store(true, Relaxed);
+            return Ok(Self { bits, mark: -0.0 });
+        }
         Ok(Self::from_bits(bits))
     }
 
@@ -90,7 +94,8 @@ impl Mode {
         self.bits
     }
 
-    const fn from_bits(bits: u32) -> Self {
+    /// Creates a mode that is not ambiguous. The caller ensures that `bits` is at most `0o7777`.
+    pub(super) const fn from_bits(bits: u32) -> Self {
         Self { bits, mark: 0.0 }
     }
 
@@ -121,10 +126,6 @@ impl TryFrom<u32> for Mode {
         if bits > 0o777 {
             // Show both octal and decimal, because the user may have written either.
             return Err(ModeError(format!("0o{bits:o} ({bits} in decimal)")));
-        }
-        if AMBIGUOUS_NUMBERS.contains(&bits) {
-            HAS_AMBIGUOUS_MODES.store(true, Relaxed);
-            return Ok(Self { bits, mark: -0.0 });
         }
         Self::new(bits)
     }
@@ -164,7 +165,7 @@ impl FromStr for Mode {
         if text.len() < 3 || text.len() > 4 || !text.bytes().all(|b| b.is_ascii_digit()) {
             return Err(invalid());
         }
-        Self::new(u32::from_str_radix(text, 8).map_err(|_| invalid())?)
+        u32::from_str_radix(text, 8).map(Self::from_bits).map_err(|_| invalid())
     }
 }
 

@@ -22,7 +22,7 @@ impl ModeChange {
             self.try_apply(0o777, false)?,
             self.try_apply(0, true)?,
         ];
-        Mode::new(results[0]).ok().filter(|_| results == [results[0]; 3])
+        (results[0] <= 0o7777 && results == [results[0]; 3]).then(|| Mode::from_bits(results[0]))
     }
 
     pub(crate) fn apply(&self, mode: Mode, is_directory: bool) -> Mode {

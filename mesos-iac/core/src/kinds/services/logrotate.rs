@@ -1,6 +1,6 @@
 use crate::kinds::files::rendered::{RenderedFile, declare_rendered_file};
 use crate::kinds::prelude::*;
-use crate::model::warnings::{decimal_mode_finding, warn};
+use crate::model::warnings::{DECIMAL_MODE, decimal_mode_finding, warn};
 
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
@@ -212,7 +212,7 @@ impl RenderedFile for LogrotateBuilder {
             )));
         }
         if let Some(mode) = self.new_file_mode.filter(|mode| mode.is_ambiguous()) {
-            warn(decimal_mode_finding("a new log file", mode));
+            warn(decimal_mode_finding(&DECIMAL_MODE, "a new log file", mode));
         }
         Ok(format!(
             "{} {{\n    {}\n}}\n",

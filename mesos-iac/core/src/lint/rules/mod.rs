@@ -24,7 +24,7 @@ pub use duplicates::DEFINED_TWICE;
 pub use file_names::FILE_NAME_IGNORED;
 pub use imports::{SUSPICIOUS_IMPORT, UNAPPLIED_IMPORT};
 pub use package_managers::PACKAGE_MANAGER;
-pub use permissions::{CRON_FILE_IGNORED, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
+pub use permissions::{CRON_FILE_IGNORED, MODE_LOCKS_OUT, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use repositories::UNSIGNED_REPOSITORY;
 pub use secrets::{DEFAULT_PASSWORD, PRIVATE_KEY_IN_DEFINITION, SECRET_READABLE};
 pub use ssh::SSH_ROOT_LOGIN;

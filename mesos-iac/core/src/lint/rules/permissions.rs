@@ -30,7 +30,17 @@ pub static CRON_FILE_IGNORED: Lint = Lint {
     page: include_str!("../pages/cron-file-ignored.md"),
 };
 
-lint_rule!(check_permissions => [&WORLD_WRITABLE, &DECIMAL_MODE, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED]);
+/// Lint for a mode without `0o` with which the SSH server refuses a file that logins need.
+pub static MODE_LOCKS_OUT: Lint = Lint {
+    name: "mode-locks-out",
+    level: Level::Error,
+    summary: "a mode was probably written without `0o`, and would stop logins over SSH",
+    page: include_str!("../pages/mode-locks-out.md"),
+};
+
+lint_rule!(check_permissions => [
+    &WORLD_WRITABLE, &DECIMAL_MODE, &MODE_LOCKS_OUT, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED
+]);
 
 /// Directories whose files are executed.
 const PROGRAM_DIRECTORIES: [&str; 11] = [
@@ -47,11 +57,28 @@ const PROGRAM_DIRECTORIES: [&str; 11] = [
     "/etc/cron.weekly/",
 ];
 
+/// Returns whether the SSH server needs `path` for logins, and refuses it with this mode.
+fn is_refused_by_sshd(path: &str, mode: Mode) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let forbidden = match name {
+        ".ssh" | "authorized_keys" | "authorized_keys2" => 0o022,
+        _ if name.starts_with("ssh_host_") && name.ends_with("_key") => 0o077,
+        _ => 0,
+    };
+    mode.bits() & forbidden != 0
+}
+
 fn check_permissions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
             for mode in Mode::find_ambiguous(|| drop(serde_json::to_writer(std::io::sink(), &entry.resource))) {
-                cx.report(decimal_mode_finding(&entry.id.key, mode).on(host.name()).of(&entry.id));
+                let is_lockout = is_refused_by_sshd(&entry.id.key, mode);
+                let lint = if is_lockout { &MODE_LOCKS_OUT } else { &DECIMAL_MODE };
+                cx.report(
+                    decimal_mode_finding(lint, &entry.id.key, mode)
+                        .on(host.name())
+                        .of(&entry.id),
+                );
             }
             let resource: &dyn Any = &*entry.resource;
             let (path, mode, is_shared) = if let Some(file) = resource.downcast_ref::<File>() {

@@ -53,9 +53,8 @@ pub(crate) fn capture_warnings<T>(build: impl FnOnce() -> T) -> (T, Vec<Finding>
 }
 
 /// Creates the finding for an ambiguous mode of `subject`.
-pub(crate) fn decimal_mode_finding(subject: &str, mode: Mode) -> Finding {
+pub(crate) fn decimal_mode_finding(lint: &'static Lint, subject: &str, mode: Mode) -> Finding {
     let number = mode.bits();
-    DECIMAL_MODE
-        .finding(format!("{subject} gets the mode {mode}, which is {number} in decimal"))
+    lint.finding(format!("{subject} gets the mode {mode}, which is {number} in decimal"))
         .hint(format!("write the mode as text: `\"0{number}\"` or `\"{mode}\"`"))
 }
