@@ -222,6 +222,11 @@ fn ignored_schedule_is_an_error_only_without_others() {
     assert_rejects(on_debian(invalid()), "every monday");
     let range = timer("a").on_calendar("Mon..Fri 04:00").on_calendar("weekly");
     assert_warns(on(Os::centos("7"), range), &lint::JOB_MISREAD, "systemd 219");
+    let stuck = findings(&on_debian(invalid().on_unit_active(minute)).build().unwrap());
+    assert!(
+        stuck.warnings().to_string().contains("never starts its service"),
+        "{stuck:?}"
+    );
     let idle = on_debian(timer("a").on_unit_active(minute));
     assert_warns(idle, &lint::TIMER_NEVER_STARTS, "no initial trigger");
 }

@@ -121,7 +121,7 @@ fn format_duration(duration: Duration) -> String {
 
 /// Warns about the schedules that the systemd of `host` ignores. Fails if they leave the timer without a trigger, because
 /// systemd refuses to start such a timer.
-fn check_schedules(schedules: &[String], has_other_trigger: bool, host: &HostView<'_>) -> Result<()> {
+fn check_schedules(schedules: &[String], file: &UnitFileBuilder, host: &HostView<'_>) -> Result<()> {
     let version = host.os().and_then(|os| os.version.as_deref()?.split('.').next());
     let lacks_ranges = host.family() == Some(Family::RedHat) && matches!(version, Some("7" | "2"));
     let find_error = |times: &String| {
@@ -132,13 +132,20 @@ fn check_schedules(schedules: &[String], has_other_trigger: bool, host: &HostVie
         })
     };
     let errors: Vec<Error> = schedules.iter().filter_map(find_error).collect();
-    let has_trigger = has_other_trigger || errors.len() < schedules.len();
+    let is_other = |key: &str| key.starts_with("On") && key != "OnCalendar";
+    let has_schedule = errors.len() < schedules.len();
+    let has_trigger = has_schedule || file.has_setting("Timer", is_other);
+    // `OnUnitActiveSec` and `OnUnitInactiveSec` count from an earlier run of the service.
+    let hint = match has_schedule || file.has_setting("Timer", |key| is_other(key) && !key.starts_with("OnUnit")) {
+        true => "correct the schedule; systemd starts the timer without it",
+        false => "correct the schedule; the timer has no other initial trigger, so it never starts its service",
+    };
     for error in errors {
         if !has_trigger {
             return Err(error);
         }
         let finding = JOB_MISREAD.finding(error.to_string());
-        warn(finding.hint("correct the schedule; systemd starts the timer without it"));
+        warn(finding.hint(hint));
     }
     Ok(())
 }
@@ -154,10 +161,7 @@ impl Declare for TimerBuilder {
     fn build(self, host: &HostView<'_>) -> Result<File> {
         self.deferred_error.check()?;
         if self.file.is_present() {
-            let has_other_trigger = self
-                .file
-                .has_setting("Timer", |key| key.starts_with("On") && key != "OnCalendar");
-            check_schedules(&self.schedules, has_other_trigger, host)?;
+            check_schedules(&self.schedules, &self.file, host)?;
         }
         if self.file.is_present() && !self.file.has_setting("Timer", |key| key.starts_with("On")) {
             return Err(Error::message(format!(
