@@ -301,6 +301,18 @@ fn ignored_json_is_an_error_only_if_it_restricts() {
         ("acls", format!(r#"{{"run_task":{}}}"#, rule("NONE")), "run_task"),
         ("acls", format!(r#"{{"run_tasks":{}}}"#, rule("none")), "none"),
         ("acls", r#"{"permisive":false}"#.to_owned(), "permisive"),
+        ("acls", r#"{"acls":{"permissive":false}}"#.to_owned(), "`acls`"),
+        ("acls", r#"{"default":"deny"}"#.to_owned(), "default"),
+        (
+            "acls",
+            r#"{"run_tasks":[{"principals":{"type":"SOME","names":["a"]},"users":{"type":"NONE"}}]}"#.to_owned(),
+            "names",
+        ),
+        (
+            "firewall_rules",
+            r#"{"disabled_endpoints":{"endpoints":["/x"],"paths":[]}}"#.to_owned(),
+            "endpoints.endpoints",
+        ),
         (
             "firewall_rules",
             r#"{"disabled_endpoint":{"paths":["/a"]}}"#.to_owned(),

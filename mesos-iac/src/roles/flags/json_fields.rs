@@ -147,10 +147,13 @@ fn check_object(
     }
 }
 
-/// Returns whether the unknown field `name` of an object may be meant to restrict access.
+/// Returns whether the unknown field `name` of an object may be meant to restrict access. In ACLs and firewall rules,
+/// that holds for every field except comments, lists of grants, and fields of ACLs that deny by default.
 fn may_restrict_access(fields: &Map<String, Json>, type_name: &str, members: &[Member], name: &str) -> bool {
     let names: Vec<&str> = members.iter().map(|member| member.name).collect();
-    let closest = find_closest_word(name, &names);
+    if fields[name].is_string() && matches!(name.trim_start_matches('_'), "comment" | "description") {
+        return false;
+    }
     match type_name {
         // Without its rules, an action is denied to all or allowed to all. Only the type `NONE` denies.
         "ACLs" => {
@@ -158,11 +161,11 @@ fn may_restrict_access(fields: &Map<String, Json>, type_name: &str, members: &[M
                 .get("permissive")
                 .is_some_and(|own| *own == false || own == "false");
             let denies = fields[name].to_string().to_uppercase().contains("\"NONE\"");
-            !denies_by_default && (denies || closest == Some("permissive"))
+            let has_only_grants =
+                fields[name].is_array() && !denies && find_closest_word(name, &names) != Some("permissive");
+            !denies_by_default && !has_only_grants
         }
-        "ACL.Entity" | "Firewall" | "Firewall.DisabledEndpointsRule" => {
-            closest.is_some() || !names.iter().any(|known| fields.contains_key(*known))
-        }
+        "ACL.Entity" | "Firewall" | "Firewall.DisabledEndpointsRule" => true,
         _ => false,
     }
 }
