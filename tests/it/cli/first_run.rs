@@ -193,10 +193,25 @@ fn failures_of_a_first_run_are_listed() {
 fn suggestions_repeat_inputs_and_quote_paths() {
     let cluster = Example::new("stacki_mesos");
     fs::write(cluster.lab.path("my inputs"), "[set]\nzookeeper_ip = '192.0.2.7'\n").unwrap();
-    let set = "--set=mesos_cluster_name=it's $HOME";
-    let ran = cluster.run_with(&["--inputs", "my inputs", "apply", set, "--sandbox=-a b*", "--note", "x"]);
+    let ran = cluster.run_with(&["--inputs", "my inputs", "apply", "--sandbox=-a b*", "--note", "x"]);
     let outputs = cluster.paste_suggestions(&ran.expect(0));
     assert!(outputs[2].contains("0 to change"), "{outputs:?}");
+}
+
+#[test]
+fn suggestions_never_print_a_value_of_set() {
+    for set in [
+        &["--set=mesos_cluster_name=hunter2"][..],
+        &["--set", "mesos_cluster_name=hunter2"],
+    ] {
+        let ran = Example::new("stacki_mesos")
+            .run_with(&[set, &["apply", "--sandbox", "lab"]].concat())
+            .expect(0);
+        assert!(
+            ran.stdout.contains("list the files") && !ran.stdout.contains("hunter2"),
+            "{ran}"
+        );
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 /// Options that change the definition. A suggested command must repeat them to see the same cluster.
-const DEFINITION_OPTIONS: [&str; 3] = ["--set", "--inputs", "--machines"];
+const DEFINITION_OPTIONS: [&str; 2] = ["--inputs", "--machines"];
 
 /// Returns the summary for `apply`. Call this function before the run creates the directories of the hosts.
 pub(super) fn summary_of_apply(
@@ -54,6 +54,13 @@ fn suggest_steps(directory: &Path, host: &HostName, has_secrets: bool, arguments
     let history = format!("{program} history {host} --sandbox {sandbox}{options}");
     let find = format!("find {root} -type f -not -path '*/.mesos-iac/*'");
     let plan = format!("{program} plan {host} --sandbox {sandbox}{secrets}{options}");
+    // The other commands would have to repeat the values of `--set`, which may be secret.
+    if arguments
+        .iter()
+        .any(|word| word == "--set" || word.as_bytes().starts_with(b"--set="))
+    {
+        return vec![step("list the files", find, true)];
+    }
     vec![
         step("see the changes", history, false),
         step("list the files", find, true),
