@@ -67,7 +67,8 @@ fn run_rustc(source: &Path, name: &str, output: &Path, options: &[OsString]) {
     let compiled = Command::new(std::env::var_os("RUSTC").unwrap_or(default.into()))
         .args([
             "--edition=2024",
-            "--cap-lints=allow",
+            "-Awarnings",
+            "-Ddeprecated",
             "-Cstrip=symbols",
             "--crate-name",
             name,

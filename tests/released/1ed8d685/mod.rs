@@ -4,6 +4,7 @@ mod catalogs;
 mod command_line;
 mod stored_data;
 
+#[deny(deprecated, reason = "a warning fails the programs that deny warnings")]
 #[rustfmt::skip]
 mod api {
     mod macro_crate;

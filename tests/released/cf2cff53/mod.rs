@@ -6,6 +6,7 @@ pub(crate) mod literals;
 mod macros;
 pub(crate) mod stored_data;
 
+#[deny(deprecated, reason = "a warning fails the programs that deny warnings")]
 #[rustfmt::skip]
 mod api {
     mod macro_crate;
