@@ -100,6 +100,10 @@ pub(crate) struct Release {
 /// Builds release 0.1.2 from the history of the repository. Later test runs reuse the build.
 pub(crate) fn first_release_that_pulls() -> &'static Release {
     const COMMIT: &str = "1ed8d685";
+    // The alias `agent` of that release. Cargo would append it to today's alias, because the checkout is in `target`.
+    const AGENT_OPTIONS: &str = "--profile=agent --package=mesos-iac --bin=mesos-iac-agent --no-default-features
+        --target=x86_64-unknown-linux-gnu
+        --config=target.x86_64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crt-static','-Crelocation-model=static']";
     static RELEASE: OnceLock<Release> = OnceLock::new();
     RELEASE.get_or_init(|| {
         let checkout = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(COMMIT);
@@ -118,7 +122,7 @@ pub(crate) fn first_release_that_pulls() -> &'static Release {
         };
         Release {
             clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
-            agent: build_there(&mut cargo("agent")),
+            agent: build_there(cargo("build").args(AGENT_OPTIONS.split_whitespace())),
         }
     })
 }

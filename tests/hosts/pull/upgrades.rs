@@ -75,7 +75,7 @@ fn release_upgrades_old_agents_without_a_restart(site: &mut Site<'_>) {
     assert_eq!((site.apps(&fleet), site.events()), (before, Vec::new()));
 
     site.roll_out("--note=new");
-    assert_eq!(notes(site), ["new", "old"]);
+    assert_eq!(notes(site), ["old", "new"]);
     let drift = "echo drifted >/etc/text && mesos-iac-agent pull && ! grep drifted /etc/text";
     site.bed.run_on(site.nodes[0], drift);
 
