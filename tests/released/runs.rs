@@ -28,6 +28,8 @@ fn list_effects(json_lines: &str) -> BTreeSet<String> {
         let outcome = outcome.as_str().or_else(|| Some(outcome.as_object()?.keys().next()?));
         runs += usize::from(event == "RunFinished");
         let (id, effect) = match (event.as_str(), outcome) {
+            // These lists are updated once they reach an age, so the stored sandbox cannot keep them current.
+            ("ResourceFinished", Some("Changed")) if fields["id"]["kind"] == "core.package-lists" => continue,
             ("ResourceFinished", Some("Changed")) => (&fields["id"], "changed"),
             ("ResourceFinished", Some("Failed")) => (&fields["id"], "failed"),
             ("RefreshFinished", _) => (&fields["target"], "refreshed"),
