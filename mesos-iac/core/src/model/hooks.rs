@@ -4,7 +4,7 @@
 //! It asks every other kind through these traits. Implement a trait, and return `Some(self)` from the function of
 //! [`Converge`](super::Converge) that has its name. Every function has a default.
 
-use super::{Diff, Effect, Ownership, ReadSystem, Resource, Result, RunContext, Sha256Digest};
+use super::{Catalog, Diff, Effect, Ownership, ReadSystem, Resource, Result, RunContext, Sha256Digest};
 use crate::words::{AbsPath, Mode, ResourceId};
 
 /// A function that changes another resource of the same host, and returns whether it may have.
@@ -146,6 +146,19 @@ pub trait Pruning {
         None
     }
 }
+
+/// A check that must pass before `--prune` touches a host that has an orphan of one kind. Register it with
+/// `inventory::submit!`. Unlike a check of the inverse, it also covers the orphans that earlier releases recorded.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct OrphanGuard {
+    /// Name of the kind.
+    pub kind: &'static str,
+    /// Returns an error that says why all orphans must stay.
+    pub check: fn(&Catalog, &dyn ReadSystem) -> Result<()>,
+}
+
+inventory::collect!(OrphanGuard);
 
 /// Questions to the program that uses a resource. They find problems that a comparison with the declaration misses.
 pub trait Verification {
