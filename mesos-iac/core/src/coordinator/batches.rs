@@ -1,9 +1,10 @@
 //! Selects the next batch of a rolling update from the states of its hosts.
 
+use super::rules::{Limits, Rank, Room, group_key, precedes};
 use super::turns::RollingUpdateOptions;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates, RoleUpdate};
-use crate::model::{MaxUnavailable, short_role_name};
+use crate::model::short_role_name;
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,9 +58,8 @@ pub(super) struct Member {
 pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
-    /// Limits on unavailable hosts. Members may declare different limits, so there is one list per declaration, and the
-    /// strictest applies. Each list holds the limit for the first batch, the second batch, and so on.
-    limits: Vec<Vec<MaxUnavailable>>,
+    key: String,
+    limits: Limits,
     predecessors: BTreeSet<usize>,
     /// Groups that share a host with this group, or whose hosts drain this group's hosts or are drained by them. Two
     /// neighbors are never updated in the same batch, unless one host requests both updates together.
@@ -70,35 +70,10 @@ pub(super) struct UpdateGroup {
 }
 
 impl UpdateGroup {
-    fn needs_quorum(&self) -> bool {
-        self.limits
-            .iter()
-            .any(|limits| limits.contains(&MaxUnavailable::OneWithQuorum))
-    }
-
     /// Returns how many hosts may be unavailable after the given number of successful `batches`.
     pub(super) fn max_unavailable(&self, batches: usize) -> usize {
-        let limits = self
-            .limits
-            .iter()
-            .filter_map(|limits| limits.get(batches).or(limits.last()));
-        limits.map(|limit| limit.of(self.members.len())).min().unwrap_or(1)
+        self.limits.after(batches, self.members.len())
     }
-}
-
-/// Availability of a member. Members are updated in the order of these variants. Within one batch, all members of a
-/// group have the same rank.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum AvailabilityRank {
-    /// The member is out of service, so updating it cannot reduce availability.
-    Down,
-    Unhealthy,
-    /// The member is healthy, but has an unfinished update or is still drained.
-    Interrupted,
-    Healthy,
-    Leader,
-    /// The member installs the role for the first time, and waits until the other members are updated.
-    Joining,
 }
 
 /// An exception to the usual update order. The scheduler makes an exception only if no host could continue otherwise.
@@ -115,33 +90,26 @@ enum OrderException {
 /// The numbers that determine how many members of a group fit into the next batch.
 #[derive(Debug)]
 struct BatchCapacity {
-    limit: usize,
-    /// Number of unavailable members of each rank. An unavailable member that has no pending update is ranked
-    /// `AvailabilityRank::Down`, so that it counts against the limit for all higher ranks.
-    unavailable: BTreeMap<AvailabilityRank, usize>,
+    room: Room,
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
     has_pending_followers: bool,
     has_pending_members: bool,
-    taken: Vec<AvailabilityRank>,
+    /// Ranks of the members in the batch, which are all equal.
+    taken: Vec<Rank>,
 }
 
 impl BatchCapacity {
-    fn has_room_for(&self, rank: AvailabilityRank, relaxation: OrderException, allowed_down: usize) -> bool {
-        // To decide whether a member of this `rank` may be updated, count only the unavailable members that are in a
-        // worse state. If unhealthy members counted against each other, they could fill the limit, and none of them
-        // would get the update that fixes it.
-        let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
-        let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
+    fn has_room_for(&self, rank: Rank, relaxation: OrderException) -> bool {
         let keeps_quorum = self.taken.len() < self.spare;
         let may_lead = !self.has_pending_followers || relaxation >= OrderException::EarlyLeader;
         self.taken.first().is_none_or(|first| *first == rank)
+            && self.room.admits(rank, self.taken.len())
             && match rank {
-                AvailabilityRank::Down => true,
-                AvailabilityRank::Unhealthy => has_room,
-                AvailabilityRank::Interrupted | AvailabilityRank::Healthy => has_room && keeps_quorum,
-                AvailabilityRank::Leader => has_room && keeps_quorum && may_lead && self.taken.is_empty(),
-                AvailabilityRank::Joining => !self.has_pending_members || relaxation >= OrderException::PartialTurn,
+                Rank::Down | Rank::Unhealthy => true,
+                Rank::Leader => keeps_quorum && may_lead && self.taken.is_empty(),
+                Rank::New => !self.has_pending_members || relaxation >= OrderException::PartialTurn,
+                _ => keeps_quorum,
             }
     }
 }
@@ -159,12 +127,8 @@ impl UpdateState {
             state.add_host(name, updates, &mut first_updates);
         }
         for (group, later) in state.groups.iter_mut().zip(&first_updates) {
-            let precedes = |earlier: &RoleUpdate| {
-                let environments = earlier.environment.as_ref().zip(later.environment.as_ref());
-                later.after.contains(&earlier.role) && environments.is_none_or(|(one, other)| one == other)
-            };
             group.predecessors = (0..first_updates.len())
-                .filter(|index| precedes(first_updates[*index]))
+                .filter(|index| precedes(first_updates[*index], later))
                 .collect();
         }
         for (host, (_, updates)) in hosts.iter().enumerate() {
@@ -175,25 +139,25 @@ impl UpdateState {
 
     fn add_host<'u>(&mut self, name: &HostName, updates: &'u HostUpdates, first_updates: &mut Vec<&'u RoleUpdate>) {
         let (host, mut roles) = (self.hosts.len(), Vec::new());
-        let key = |update: &'u RoleUpdate| (&update.role, &update.environment, &update.group);
         for (role, update) in updates.roles.iter().enumerate() {
-            let index = first_updates
+            let key = group_key(update);
+            let index = self
+                .groups
                 .iter()
-                .position(|first| key(first) == key(update))
+                .position(|group| group.key == key)
                 .unwrap_or(first_updates.len());
             if index == first_updates.len() {
                 first_updates.push(update);
                 let name = short_role_name(&update.role).to_owned();
                 self.groups.push(UpdateGroup {
                     name,
+                    key,
                     ..UpdateGroup::default()
                 });
             }
             let group = &mut self.groups[index];
             group.members.push(Member { host, role });
-            if !group.limits.contains(&update.rules.limits) {
-                group.limits.push(update.rules.limits.clone());
-            }
+            group.limits.add(&update.rules.limits);
             roles.push(HostRole {
                 group: index,
                 target: DrainTarget {
@@ -340,22 +304,22 @@ impl UpdateState {
         status.progress == RoleProgress::Failed || (self.role(member).had_turn && is_down)
     }
 
-    fn rank(&self, member: Member) -> AvailabilityRank {
+    fn rank(&self, member: Member) -> Rank {
         let status = self.status(member);
         let is_drained = self.is_drained_by(member, &self.role(member).exclusive_drainers);
-        match (status.health, status.is_open || is_drained) {
-            _ if !self.hosts[member.host].is_present => AvailabilityRank::Down,
-            _ if status.is_new && self.hosts[member.host].status.requested.contains(&member.role) => {
-                AvailabilityRank::Joining
-            }
-            (Health::Stopped, _) | (Health::Unhealthy, true) => AvailabilityRank::Down,
-            (Health::Unhealthy, false) => AvailabilityRank::Unhealthy,
+        // A run checks all members before it selects a batch. A forecast takes the unchecked ones to be healthy.
+        let health = match status.health {
+            Health::Unchecked => Health::Healthy,
+            checked => checked,
+        };
+        match Rank::of(health, status.is_open || is_drained) {
+            _ if !self.hosts[member.host].is_present => Rank::Away,
+            _ if status.is_new && self.hosts[member.host].status.requested.contains(&member.role) => Rank::New,
             // A drained member is out of service, so it counts as down. But if the group needs a quorum, the member is
             // not down, because it still counts toward the quorum.
-            _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => AvailabilityRank::Down,
-            (_, true) => AvailabilityRank::Interrupted,
-            _ if status.is_leader => AvailabilityRank::Leader,
-            _ => AvailabilityRank::Healthy,
+            _ if is_drained && !self.groups[self.role(member).group].limits.need_quorum() => Rank::Down,
+            Rank::Healthy if status.is_leader => Rank::Leader,
+            rank => rank,
         }
     }
 
@@ -364,25 +328,19 @@ impl UpdateState {
         // A host that is new to the role may stay unhealthy until an update adds it to the existing members'
         // configuration. Do not count such a host as unavailable, or it could block that update.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
-        let mut unavailable = BTreeMap::new();
-        for &member in installed
-            .iter()
-            .filter(|member| self.rank(**member) < AvailabilityRank::Healthy)
-        {
-            let rank = if self.is_pending(member) {
-                self.rank(member)
-            } else {
-                AvailabilityRank::Down
-            };
-            *unavailable.entry(rank).or_default() += 1;
+        let mut room = Room::new(
+            group.max_unavailable(group.successful_batches),
+            self.options.allowed_down,
+        );
+        for &member in &installed {
+            room.count(self.rank(member), self.is_pending(member));
         }
         let serving = members
-            .filter(|member| (AvailabilityRank::Interrupted..AvailabilityRank::Joining).contains(&self.rank(*member)))
+            .filter(|member| (Rank::Interrupted..Rank::New).contains(&self.rank(*member)))
             .count();
         BatchCapacity {
-            limit: group.max_unavailable(group.successful_batches),
-            unavailable,
-            spare: match group.needs_quorum() && group.members.len() > 2 && installed.len() > 1 {
+            room,
+            spare: match group.limits.need_quorum() && group.members.len() > 2 && installed.len() > 1 {
                 true => serving.saturating_sub(installed.len() / 2 + 1),
                 false => usize::MAX,
             },
@@ -436,10 +394,10 @@ impl UpdateState {
                 .filter(|status| status.is_leader)
                 .map(|status| status.has_own_change)
                 .max();
-            let urgency = ranks.fold(AvailabilityRank::Healthy, AvailabilityRank::min);
+            let urgency = ranks.fold(Rank::Healthy, Rank::min);
             // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. If
             // such a host is down, update it first, because it cannot drain any host until it is back.
-            let blocks_drains = urgency == AvailabilityRank::Down && !self.hosts[*host].drains.is_empty();
+            let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,
                 !blocks_drains,
@@ -467,7 +425,7 @@ impl UpdateState {
                 let group = self.role(member).group;
                 let mut neighbors = self.groups[group].neighbors.difference(&own);
                 neighbors.all(|other| capacities[*other].taken.is_empty())
-                    && capacities[group].has_room_for(self.rank(member), relaxation, self.options.allowed_down)
+                    && capacities[group].has_room_for(self.rank(member), relaxation)
             };
             let is_ready = !self.hosts[host].status.is_partial || relaxation == OrderException::PartialTurn;
             if is_ready && self.requested_members(host).all(fits) {
@@ -515,11 +473,7 @@ impl UpdateState {
         let describe = |member: Member| {
             let group = &self.groups[self.role(member).group];
             let capacity = self.capacity(group);
-            if capacity.has_room_for(
-                self.rank(member),
-                OrderException::PartialTurn,
-                self.options.allowed_down,
-            ) {
+            if capacity.has_room_for(self.rank(member), OrderException::PartialTurn) {
                 return None;
             }
             let (name, down) = (&group.name, self.describe_unavailable_hosts(group));
@@ -527,7 +481,7 @@ impl UpdateState {
                 0 => format!("{name} would lose its quorum ({down}); repair these hosts first"),
                 _ => format!(
                     "{name} has reached its limit of {} unavailable ({down}); repair these hosts, or use `--allow-down`",
-                    capacity.limit
+                    capacity.room.limit
                 ),
             })
         };
@@ -539,7 +493,7 @@ impl UpdateState {
         for &member in group
             .members
             .iter()
-            .filter(|member| self.rank(**member) < AvailabilityRank::Healthy)
+            .filter(|member| self.rank(**member) < Rank::Healthy)
         {
             let (host, status) = (&self.hosts[member.host], self.status(member));
             let cause = match status.health {

@@ -5,9 +5,12 @@
 
 mod batches;
 mod dispatch;
+#[cfg(all(test, feature = "controller"))]
+pub(crate) mod fake_push;
 mod in_process;
 mod only;
 mod roster;
+pub(crate) mod rules;
 mod turns;
 mod values;
 

@@ -1,10 +1,11 @@
 //! The sets of hosts that share a limit, or that must change before others.
 
+use crate::coordinator::rules::{Limits, group_key, precedes};
 use crate::mirror::MirrorPackages;
+use crate::model::Catalog;
 use crate::model::run::updates::RoleUpdate;
-use crate::model::{Catalog, MaxUnavailable};
 use crate::words::HostName;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The hosts of one rolling update, or one mirror server.
@@ -14,23 +15,12 @@ pub(super) struct Group {
     pub(super) key: String,
     /// Qualified name of the role.
     pub(super) role: String,
-    /// Limits by batch, for each different declaration. The strictest applies.
-    pub(super) limits: Vec<Vec<MaxUnavailable>>,
+    pub(super) limits: Limits,
     /// Groups that go first, including indirect ones.
     pub(super) after: Vec<usize>,
     pub(super) pause: Duration,
     pub(super) timeout: Duration,
     pub(super) new_hosts_go_last: bool,
-}
-
-impl Group {
-    pub(super) fn limit(&self, batches: usize, members: usize) -> usize {
-        let limits = self
-            .limits
-            .iter()
-            .filter_map(|limits| limits.get(batches).or(limits.last()));
-        limits.map(|limit| limit.of(members)).min().unwrap_or(usize::MAX)
-    }
 }
 
 /// The groups of a host, by index.
@@ -58,8 +48,8 @@ impl Membership {
 #[derive(Default)]
 pub(super) struct GroupCollector {
     groups: Vec<Group>,
-    /// Index, environment and preceding roles of each rolling update.
-    updates: BTreeMap<String, (usize, Option<String>, BTreeSet<String>)>,
+    /// Index and first declaration of each rolling update.
+    updates: BTreeMap<String, (usize, RoleUpdate)>,
     pub(super) servers: BTreeMap<HostName, usize>,
 }
 
@@ -71,30 +61,18 @@ impl GroupCollector {
         is_controlled: impl Fn(&str) -> bool,
     ) -> Membership {
         let mut membership = Membership::default();
-        for RoleUpdate {
-            role,
-            environment,
-            group,
-            after,
-            rules,
-            ..
-        } in roles
-        {
-            let known = self
-                .updates
-                .entry(format!("{role} {environment:?} {group:?}"))
-                .or_insert_with_key(|key| {
-                    self.groups.push(Group {
-                        key: key.clone(),
-                        role: role.clone(),
-                        ..Group::default()
-                    });
-                    (self.groups.len() - 1, environment.clone(), after.clone())
+        for update in roles {
+            let RoleUpdate { role, rules, .. } = update;
+            let known = self.updates.entry(group_key(update)).or_insert_with_key(|key| {
+                self.groups.push(Group {
+                    key: key.clone(),
+                    role: role.clone(),
+                    ..Group::default()
                 });
+                (self.groups.len() - 1, update.clone())
+            });
             let group = &mut self.groups[known.0];
-            if !group.limits.contains(&rules.limits) {
-                group.limits.push(rules.limits.clone());
-            }
+            group.limits.add(&rules.limits);
             group.pause = group.pause.max(rules.pause.0);
             group.timeout = group.timeout.max(rules.timeout.0);
             group.new_hosts_go_last |= rules.new_hosts_go_last;
@@ -119,14 +97,9 @@ impl GroupCollector {
     }
 
     pub(super) fn finish(mut self) -> Vec<Group> {
-        for (later, environment, after) in self.updates.values().filter(|(_, _, after)| !after.is_empty()) {
-            for (earlier, other, _) in self.updates.values() {
-                if after.contains(&self.groups[*earlier].role)
-                    && (environment.is_none() || other.is_none() || environment == other)
-                {
-                    self.groups[*later].after.push(*earlier);
-                }
-            }
+        for (group, later) in self.updates.values().filter(|(_, later)| !later.after.is_empty()) {
+            let earlier = self.updates.values().filter(|(_, earlier)| precedes(earlier, later));
+            self.groups[*group].after = earlier.map(|(index, _)| *index).collect();
         }
         self.groups
     }

@@ -1,9 +1,10 @@
-//! Selects the hosts of the next wave. The limits have the same meaning as in `coordinator::batches`.
+//! Selects the hosts of the next wave, within the rules of `coordinator::rules`.
 
 use super::abridge_names;
 use super::groups::Group;
 use super::manifest::Mark;
 use super::rollout::{Node, Rollout, Status};
+use crate::coordinator::rules::{Rank, Room};
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::short_role_name;
 use crate::pull::format::{Progress, Report};
@@ -12,27 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const DEFAULT_WAVES: &[u8] = &[1, 10, 50];
 
-/// The availability of a host in one role. Only worse ranks count against a host, so that it can get its repair.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// The host is silent or paused, or may be in a turn.
-    Away,
-    /// The role is out of service, so a turn cannot reduce availability.
-    Down,
-    Unhealthy,
-    Interrupted,
-    Healthy,
-    /// No bundle has told the host to check the role. It may serve nonetheless, so its turn needs room.
-    Unknown,
-    New,
-}
-
 /// The numbers of one group.
 #[derive(Debug, Clone, Default)]
 struct Tally {
     members: usize,
-    limit: usize,
-    unavailable: BTreeMap<Rank, usize>,
+    room: Room,
     waiting: usize,
     has_waiting_veteran: bool,
     deferred: usize,
@@ -54,11 +39,16 @@ pub(super) struct Census<'r> {
 
 impl<'r> Census<'r> {
     pub(super) fn new(rollout: &'r Rollout) -> Self {
+        let allowed_down = rollout.checkpoint.rules.allowed_down.unwrap_or(0);
+        let empty = Tally {
+            room: Room::new(0, allowed_down),
+            ..Tally::default()
+        };
         let mut census = Self {
             rollout,
-            tallies: vec![Tally::default(); rollout.groups.len()],
+            tallies: vec![empty; rollout.groups.len()],
             proven: BTreeSet::new(),
-            allowed_down: rollout.checkpoint.rules.allowed_down.unwrap_or(0),
+            allowed_down,
             waiting: Vec::new(),
             batches: rollout.checkpoint.batches.clone(),
         };
@@ -75,7 +65,9 @@ impl<'r> Census<'r> {
             *census.batches.entry(rollout.groups[group].key.clone()).or_default() += usize::from(is_success);
         }
         for (tally, group) in census.tallies.iter_mut().zip(&rollout.groups) {
-            tally.limit = group.limit(census.batches.get(&group.key).copied().unwrap_or(0), tally.members);
+            tally.room.limit = group
+                .limits
+                .after(census.batches.get(&group.key).copied().unwrap_or(0), tally.members);
         }
         census
     }
@@ -102,13 +94,9 @@ impl<'r> Census<'r> {
             tally.has_waiting_veteran |= is_waiting && rank < Rank::Unknown;
             tally.deferred += usize::from(matches!(status, Status::Deferred | Status::Working));
             tally.lagging.extend(is_lagging.then_some(host));
-            if rank < Rank::Healthy {
-                let can_be_repaired = is_waiting && node.membership.turns.contains(&group);
-                *tally
-                    .unavailable
-                    .entry(if can_be_repaired { rank } else { Rank::Away })
-                    .or_default() += 1;
-            }
+            tally
+                .room
+                .count(rank, is_waiting && node.membership.turns.contains(&group));
         }
     }
 
@@ -131,12 +119,7 @@ impl<'r> Census<'r> {
             _ if node.is_paused() => Rank::Away,
             None if has_problem && node.progress() != Some(&Progress::Waiting) => Rank::Unhealthy,
             None => Rank::Unknown,
-            Some(role) => match (role.health, role.is_open) {
-                (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
-                (Health::Unhealthy | Health::Unchecked, _) => Rank::Unhealthy,
-                (Health::Healthy, true) => Rank::Interrupted,
-                (Health::Healthy, false) => Rank::Healthy,
-            },
+            Some(role) => Rank::of(role.health, role.is_open),
         }
     }
 
@@ -148,26 +131,13 @@ impl<'r> Census<'r> {
             .fold(Rank::Healthy, Rank::min)
     }
 
-    fn count_worse(&self, group: usize, rank: Rank) -> usize {
-        self.tallies[group]
-            .unavailable
-            .range(..rank)
-            .map(|(_, count)| count)
-            .sum::<usize>()
-            .saturating_sub(self.allowed_down)
-    }
-
     /// Returns a group without room for the host. `taken` counts the turns of the wave so far.
     fn full_group(&self, node: &Node, taken: &[usize]) -> Option<usize> {
         node.membership
             .turns
             .iter()
             .copied()
-            .find(|&group| match self.rank(node, group) {
-                Rank::Away => true,
-                Rank::Down | Rank::New => false,
-                rank => self.count_worse(group, rank) + taken[group] >= self.tallies[group].limit,
-            })
+            .find(|&group| !self.tallies[group].room.admits(self.rank(node, group), taken[group]))
     }
 
     fn lagging_predecessor(&self, node: &Node) -> Option<usize> {
@@ -270,7 +240,7 @@ impl<'r> Census<'r> {
                 break;
             }
             for &group in &node.membership.turns {
-                taken[group] += usize::from(!matches!(self.rank(node, group), Rank::Down | Rank::New));
+                taken[group] += usize::from(self.rank(node, group).needs_room());
             }
             length += 1;
         }
@@ -298,7 +268,7 @@ impl<'r> Census<'r> {
                 format!(
                     "{} has reached its limit of {} unavailable with",
                     role(group),
-                    self.tallies[group].limit
+                    self.tallies[group].room.limit
                 ),
                 down,
             ))
@@ -331,7 +301,8 @@ impl<'r> Census<'r> {
         hosts.retain(|host| {
             let turns = &nodes[*host].membership.turns;
             let has_room = |&group: &usize| {
-                self.count_worse(group, Rank::Healthy).max(taken[group] + 1) <= self.tallies[group].limit
+                let room = &self.tallies[group].room;
+                room.count_worse(Rank::Healthy).max(taken[group] + 1) <= room.limit
             };
             let fits = turns.iter().all(has_room) && self.lagging_predecessor(&nodes[*host]).is_none();
             turns.iter().for_each(|group| taken[*group] += usize::from(fits));
@@ -361,7 +332,7 @@ pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
         // Groups alternate batch by batch, so that a wave can fill all of them.
         let (node, mut batch) = (&nodes[host], 0_usize);
         for &group in &node.membership.turns {
-            batch = batch.max(counts[group] / groups[group].limit(usize::MAX, members[group]).max(1));
+            batch = batch.max(counts[group] / groups[group].limits.after(usize::MAX, members[group]).max(1));
             counts[group] += 1_usize;
         }
         order.push((stage(node), !classes.insert(node.class), batch, host));

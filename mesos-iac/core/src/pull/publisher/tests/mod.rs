@@ -1,2 +1,3 @@
+mod both_schedulers;
 mod releases;
 mod simulations;

@@ -26,13 +26,14 @@ struct Simulation {
 }
 
 fn group(role: &str, limits: &[MaxUnavailable], after: &[usize]) -> Group {
-    Group {
+    let mut group = Group {
         key: role.into(),
         role: role.into(),
-        limits: vec![limits.to_vec()],
         after: after.to_vec(),
         ..Group::default()
-    }
+    };
+    group.limits.add(limits);
+    group
 }
 
 fn bundle(release: u64) -> Digest {
@@ -199,6 +200,24 @@ impl Simulation {
         };
         self.hosts.iter().filter(|host| is_down(&host.report)).count()
     }
+}
+
+/// Returns the waves of a release that repairs every host. `hosts` has the status of each host in each of its groups.
+pub(super) fn waves_of_repair(groups: Vec<Group>, hosts: &[Vec<(usize, RoleStatus)>]) -> Vec<Vec<usize>> {
+    let mut simulation = Simulation::new(hosts.len(), groups, |host| {
+        hosts[host].iter().map(|(group, _)| *group).collect()
+    });
+    for (host, roles) in simulation.hosts.iter_mut().zip(hosts) {
+        for (group, status) in roles {
+            host.report
+                .roles
+                .insert(simulation.rollout.groups[*group].role.clone(), *status);
+        }
+    }
+    simulation.rollout.checkpoint.rules.waves = Some(vec![100]);
+    simulation.publish_anew();
+    simulation.run();
+    simulation.waves
 }
 
 fn plain(count: usize) -> Simulation {
