@@ -1,10 +1,13 @@
 //! Writes the file of `status --metrics`.
 
 use super::error::CliError;
+use super::own_files::check_replaceable;
 use crate::report::{FleetResults, PullStatus, write_metrics};
+use rustix::fs::{XattrFlags, fsetxattr, getxattr};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -13,11 +16,44 @@ const HINT: &str = "choose a regular file in a writable directory; no host was c
 /// Checks that the file can be replaced, and leaves it unchanged.
 pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
     create_draft(path)
-        .and_then(|(draft, _)| fs::remove_file(draft))
-        .map_err(|error| CliError::usage(describe(path, &error)).with_hint(HINT))
+        .and_then(|(draft, file)| {
+            let kept = keep_readers(path, &file);
+            fs::remove_file(draft).and(kept)
+        })
+        .map_err(|error| CliError::usage(describe(path, &error)).with_hint(HINT))?;
+    check_replaceable(path, "a file of `status --metrics`", |start| {
+        // The last line may be cut off.
+        let end = start.iter().rposition(|byte| *byte == b'\n').unwrap_or(start.len());
+        String::from_utf8_lossy(&start[..end]).split('\n').all(|line| {
+            line.trim_start_matches("# HELP ")
+                .trim_start_matches("# TYPE ")
+                .starts_with("mesos_iac_")
+        })
+    })
 }
 
-/// Replaces the file atomically, and keeps its mode.
+/// Gives the draft the owner, group, mode and ACL of the file that it replaces.
+fn keep_readers(path: &Path, draft: &File) -> io::Result<()> {
+    const ACL: &str = "system.posix_acl_access";
+    let Ok(old) = fs::metadata(path) else { return Ok(()) };
+    // Only root can give a file away. The old owner may still read as a member of the group, or like everybody.
+    let is_readable = fchown(draft, Some(old.uid()), Some(old.gid())).is_ok()
+        || fchown(draft, None, Some(old.gid())).is_ok() && old.mode() & 0o040 != 0
+        || old.mode() & 0o004 != 0;
+    if !is_readable {
+        return Err(io::Error::other(
+            "this user cannot keep the owner and group, so readers would lose access",
+        ));
+    }
+    draft.set_permissions(old.permissions())?;
+    let mut acl = vec![0_u8; 1 << 16];
+    if let Ok(length) = getxattr(path, ACL, &mut acl[..]) {
+        fsetxattr(draft, ACL, &acl[..length], XattrFlags::empty())?;
+    }
+    Ok(())
+}
+
+/// Replaces the file atomically, and keeps it readable for the same users.
 pub(super) fn save(
     path: &Path,
     cluster: &str,
@@ -26,9 +62,7 @@ pub(super) fn save(
 ) -> Result<(), CliError> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let replace = |draft: &Path, file: &File| {
-        if let Ok(old) = fs::metadata(path) {
-            file.set_permissions(old.permissions())?;
-        }
+        keep_readers(path, file)?;
         let mut out = BufWriter::new(file);
         write_metrics(&mut out, cluster, results, now.as_secs())?;
         pulled.map_or(Ok(()), |status| status.write_metrics(&mut out))?;

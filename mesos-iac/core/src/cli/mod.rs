@@ -24,6 +24,7 @@ mod main_fn;
 mod metrics_file;
 mod only;
 mod other_tools;
+mod own_files;
 mod password;
 mod plan_file;
 mod registered;

@@ -1,6 +1,7 @@
 //! Reads, writes and validates plan files. `plan -o` writes such a file, `show` prints it and `apply FILE` applies it.
 
 use super::error::CliError;
+use super::own_files;
 use super::session::Session;
 use crate::agent::unsupported_kinds;
 use crate::compile::{Compiled, CompiledHost, compile_as_first_release};
@@ -35,9 +36,26 @@ const CREATE_PLAN_HINT: &str = "create a plan with `plan -o FILE`";
 
 /// Reads a plan file.
 pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
+    load_with_json(file).map(|(plan, _)| plan)
+}
+
+/// Reads a plan file, and also returns its content.
+pub(super) fn load_with_json(file: &Path) -> Result<(SavedPlan, Vec<u8>), CliError> {
     let invalid = |reason: String| CliError::usage(format!("{}: {reason}", file.display())).with_hint(CREATE_PLAN_HINT);
-    let json = std::fs::read(file).map_err(|error| invalid(format!("cannot read the plan: {error}")))?;
-    SavedPlan::from_json(&json).map_err(|error| invalid(error.to_string()))
+    let json =
+        own_files::read_json::<SavedPlan>(file).map_err(|error| invalid(format!("cannot read the plan: {error}")))?;
+    let plan = SavedPlan::from_json(&json).map_err(|error| invalid(error.to_string()))?;
+    Ok((plan, json))
+}
+
+/// Fails if the file holds anything but a plan, which an interrupted run may have cut off.
+pub(super) fn check_replaceable(file: &Path) -> Result<(), CliError> {
+    own_files::check_replaceable(file, "a saved plan", |start| {
+        match serde_json::from_slice::<SavedPlan>(start) {
+            Ok(_) => true,
+            Err(error) => error.is_eof() && start.starts_with(b"{\n  \"format\": "),
+        }
+    })
 }
 
 /// Adds the plan of one host to `planned`.

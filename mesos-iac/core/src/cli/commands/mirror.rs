@@ -1,5 +1,6 @@
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
+use crate::cli::own_files;
 use crate::cli::session::OutputSettings;
 use crate::mirror::directory::{self, DirectoryError};
 use crate::mirror::lock::Lock;
@@ -149,7 +150,8 @@ pub(in crate::cli) fn run_mirror_command(
 }
 
 fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
-    let text = fs::read_to_string(file).map_err(|error| {
+    let text = own_files::read_json::<Lock>(file).and_then(|json| std::io::read_to_string(&json[..]));
+    let text = text.map_err(|error| {
         CliError::usage(format!("cannot read the lock file {}: {error}", file.display()))
             .with_hint("create it with `mirror lock DIR`, or name another file with `--lock FILE`")
     })?;

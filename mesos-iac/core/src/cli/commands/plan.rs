@@ -5,7 +5,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::host_run::{RunRequest, execute, execute_and_observe};
 use crate::cli::only::OnlyArgument;
-use crate::cli::plan_file::PlanFileUsage;
+use crate::cli::plan_file::{self, PlanFileUsage};
 use crate::cli::session::Session;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::report::{FleetResults, Language, Paint, Review, View};
@@ -46,6 +46,10 @@ pub(super) struct ReviewArguments {
 /// Runs `plan`.
 pub(in crate::cli) fn plan(session: &Session<'_>, arguments: &PlanArguments) -> Result<ExitCode, CliError> {
     let PlanArguments { inspect, review, .. } = arguments;
+    arguments
+        .output
+        .as_deref()
+        .map_or(Ok(()), plan_file::check_replaceable)?;
     let request = RunRequest {
         plan: arguments
             .output

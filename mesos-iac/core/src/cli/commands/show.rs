@@ -1,6 +1,6 @@
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
-use crate::cli::plan_file::load;
+use crate::cli::plan_file::load_with_json;
 use crate::cli::session::OutputSettings;
 use crate::compile::Compiled;
 use crate::plan::Plan;
@@ -30,7 +30,7 @@ pub(in crate::cli) fn show(
     compile: impl FnOnce() -> Option<Compiled>,
 ) -> Result<ExitCode, CliError> {
     let (file, language) = (&arguments.plan, arguments.language);
-    let saved = load(file)?;
+    let (saved, json) = load_with_json(file)?;
     let mut out = std::io::stdout().lock();
     let plans: Vec<(HostName, Plan)> = saved
         .hosts
@@ -38,7 +38,7 @@ pub(in crate::cli) fn show(
         .map(|(host, saved)| (host.clone(), saved.plan.clone()))
         .collect();
     match (terminal.format, language) {
-        (Format::Json, _) => out.write_all(std::fs::read(file)?.as_slice())?,
+        (Format::Json, _) => out.write_all(&json)?,
         (Format::Human, Language::Markdown | Language::Html) => {
             let compiled = (language == Language::Html).then(compile).flatten();
             let mut catalogs: Vec<_> = compiled
