@@ -1,9 +1,20 @@
 //! A definition for the tests of `diff`. The environment variable `EDIT` selects one edit.
 
+use mesos_iac::SecretForm;
 use mesos_iac::prelude::*;
+
+const KEYS: [&str; 2] = [
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna",
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 ben",
+];
 
 fn is_edit(name: &str) -> bool {
     std::env::var("EDIT").is_ok_and(|edit| edit == name)
+}
+
+/// Returns the value, changed by `edit` if that edit is selected.
+fn edited<T>(name: &str, value: T, edit: impl FnOnce(T) -> T) -> T {
+    if is_edit(name) { edit(value) } else { value }
 }
 
 #[derive(Role, Clone)]
@@ -12,13 +23,30 @@ struct Voter;
 
 impl Declares for Voter {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        Ok(Some(RollingUpdate::new(MaxUnavailable::OneWithQuorum)))
+        Ok((!is_edit("at-once")).then(|| RollingUpdate::new(MaxUnavailable::OneWithQuorum)))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let config = file("/etc/voter.conf").content(if is_edit("content") { "b\n" } else { "a\n" });
         let config = cx.add(if is_edit("backups") { config.backups(3) } else { config });
-        cx.add(service("voter").running().restart_on(config));
+        let voter = service("voter");
+        if is_edit("stopped") {
+            cx.add(voter.stopped());
+        } else if is_edit("masked") {
+            cx.add(voter.masked());
+        } else if is_edit("no-trigger") {
+            cx.add(voter.running());
+        } else if !is_edit("no-service") {
+            cx.add(voter.running().restart_on(config));
+        }
+        if std::env::var_os("SITE").is_some() {
+            declare_restarts(cx);
+            declare_removals(cx);
+        }
+        if let Ok(key) = std::env::var("KEY_FILE") {
+            let secret: Secret = Secret::from_file(key);
+            cx.add(file("/etc/key").content(secret).mode(0o600));
+        }
         if is_edit("user") {
             cx.add(group("admins"));
             cx.add(user("intern").uid(2001).groups(["admins"]).shell("/bin/bash"));
@@ -83,7 +111,77 @@ fn declare_existing(cx: &mut Cx<'_>) {
     }
 }
 
+/// Declares resources whose edits lead to restarts by a detour.
+fn declare_restarts(cx: &mut Cx<'_>) {
+    let secret: Secret = Secret::from_age("token.age");
+    let config = file("/etc/site.json").mode(0o600);
+    let config = cx.add(if is_edit("form") {
+        config.content(SecretForm::Json.of(&secret))
+    } else {
+        config.content(secret)
+    });
+    let program = cx.add(edited("released", package("site").held(), |_| package("site").latest()));
+    if !is_edit("fragment") {
+        cx.add(file("/etc/site.d/a").content("a\n"));
+    }
+    let assembled = cx.add(assembled_file("/etc/site.conf").from("/etc/site.d"));
+    let fetch = cx.add(command(["fetch"]).on_every_apply());
+    let mut site = service("site").running().restart_on((config, program, assembled));
+    if !is_edit("watched") {
+        site = site.restart_on(cx.add(file("/etc/site.extra").content("a\n")));
+    }
+    cx.add(edited("every-run", site, |site| site.restart_on(fetch)));
+    cx.add(file("/srv/compose.yml").content(edited("compose", "a: 1\n", |_| "a: 2\n")));
+    cx.add(compose_project("shop").file("/srv/compose.yml"));
+    if is_edit("installed") {
+        let server = cx.add(package("cron"));
+        let config = cx.add(file("/etc/cron.allow").content("root\n"));
+        cx.add(service("cron").running().restart_on(config).after(server));
+    }
+}
+
+/// Declares resources whose edits delete something, although nothing becomes absent.
+fn declare_removals(cx: &mut Cx<'_>) {
+    let (tree, copied) = (
+        synchronized_directory("/srv/site").from("site"),
+        copy("/srv/copy").from("/opt/site"),
+    );
+    cx.add(if is_edit("tree") { tree.exclusive() } else { tree });
+    cx.add(if is_edit("copy") { copied.exclusive() } else { copied });
+    let docs = synchronized_directory("/srv/docs").from("docs").exclusive();
+    cx.add(docs.excluding([edited("excluding", "/uploads", |_| "/cache")]));
+    let patterns = edited("keep-more", vec!["*.local"], |_| vec!["*.local", "*.bak"]);
+    cx.add(
+        directory("/etc/flags.d")
+            .exclusive()
+            .keeping(edited("keep-less", patterns, |_| Vec::new())),
+    );
+    if is_edit("new-exclusive") {
+        cx.add(directory("/etc/other.d").exclusive());
+    }
+    let keys = edited("more-keys", &KEYS[..1], |_| &KEYS[..]);
+    cx.add(authorized_keys(
+        "web",
+        edited("other-key", keys, |_| &KEYS[1..]).iter().copied(),
+    ));
+    let rights = edited("revoke", vec!["SELECT", "DELETE"], |_| vec!["SELECT"]);
+    cx.add(mysql_privileges("shop", "shop").grant(rights).revoke_others());
+    let setting = line("/etc/motd.conf").content("quiet");
+    cx.add(if is_edit("position") {
+        setting.insert_after("^#")
+    } else {
+        setting
+    });
+}
+
 pub(crate) fn cluster() -> Result<Cluster> {
     let names = if is_edit("shrink") { "voter-1" } else { "voter-[1-3]" };
-    Cluster::new("edited").hosts(hosts(names).role(Voter)).build()
+    Cluster::new("edited")
+        .hosts(hosts(names).role(Voter))
+        .hosts_matching("voter-1", |host| {
+            let host = edited("connect", host, |host| host.connect("production.example.org"));
+            let host = edited("name", host, |host| host.addr("voter.example.org"));
+            edited("login", host, |host| host.user("admin").port(2222))
+        })
+        .build()
 }

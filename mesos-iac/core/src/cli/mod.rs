@@ -22,6 +22,7 @@ mod inputs_file;
 mod limited_compile;
 mod main_fn;
 mod metrics_file;
+mod old_tree;
 mod only;
 mod other_tools;
 mod own_files;

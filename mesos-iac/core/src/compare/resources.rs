@@ -3,21 +3,20 @@
 //! Only a kind knows which of its options change a host. So the old declaration is applied to a host in memory, and the
 //! new one is checked there. If that is impossible, the declared properties are compared.
 
-use super::definition::Declaration;
-use crate::kinds::{Command, Directory, Edit, File, Package, Service};
-use crate::model::{Check, Diff, Effect, Entry, Kind as _, RefreshAction, Resource, Result, Shown, hex, registry};
+use super::consequences::{Harm, Interruption, is_built_in, is_passive, option};
+use super::definition::{Declaration, Variants};
+use super::differences::{Difference, differences};
+use crate::kinds::{Command, Edit};
+use crate::model::{Catalog, Check, Diff, Effect, Entry, Kind as _, Result, Shown, hex};
 use crate::plan::{Because, Doubt, Planned, PredictedResult, Properties, call_kind_catching_panics};
 use crate::system::FakeSystem;
 use crate::words::SecretSource;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
-use std::collections::BTreeSet;
 
-/// The kinds that a host in memory imitates well enough to prove that nothing changes.
-const EXACT_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Package::KIND, Service::KIND, Command::KIND];
-
-/// The options of those kinds that require no state. Any other option may differ from the state of a real host, even if
-/// the host in memory happens to match.
-const PASSIVE_OPTIONS: [&str; 5] = ["backups", "ports", "timeout", "verify", "watch"];
+/// A list whose JSON is longer shows only the items that differ.
+const MAX_LIST_BYTES: usize = 80;
 
 /// The effect of a new or changed declaration.
 #[derive(Debug, Clone)]
@@ -25,78 +24,54 @@ pub(super) struct ResourceChange {
     pub(super) planned: Planned,
     /// The effect on the resources that watch this one.
     pub(super) result: PredictedResult,
-    /// True if the change itself stops or replaces something that runs.
-    pub(super) interrupts: bool,
-    /// True if the change deletes something.
-    pub(super) removes: bool,
+    pub(super) harm: Harm,
 }
-
-/// Returns the kinds that may run on a host in memory. A custom kind might bypass `System`, and change this machine.
-pub(super) fn simulated_kinds() -> BTreeSet<&'static str> {
-    let kinds = registry::crates_of_kinds().into_iter();
-    kinds
-        .filter(|(_, name)| registry::is_own_library(name))
-        .map(|(kind, _)| kind)
-        .collect()
-}
-
-type Variants = Vec<(Option<String>, Value)>;
 
 /// Returns the change from `old` to `new`, which is the declaration of `entry`, or `None` if both are equal.
 pub(super) fn compare_resource(
+    catalog: &Catalog,
     entry: &Entry,
     old: Option<&Declaration>,
     new: &Declaration,
-    may_simulate: bool,
 ) -> Option<ResourceChange> {
-    let parse = |declaration: &Declaration| serde_json::from_str::<Variants>(&declaration.variants).unwrap_or_default();
-    let (old, new) = (old.map(parse), parse(new));
-    if old.as_ref() == Some(&new) {
+    let (before, now) = (old.map(Declaration::parse), new.parse());
+    if before.as_ref() == Some(&now) && !now.is_empty() {
         return None;
     }
     let (behavior, kind) = (entry.resource.behavior(), entry.id.kind.as_str());
-    let is_conditional = old
+    let is_conditional = before
         .iter()
         .flatten()
-        .chain(&new)
+        .chain(&now)
         .any(|(condition, _)| condition.is_some());
     let has_state = behavior.step().is_none() && !entry.id.is_observed_value();
-    let checked = (may_simulate && has_state && !is_conditional)
-        .then(|| simulate(entry, old.as_ref()))
+    // A custom kind might bypass `System`, and change this machine.
+    let checked = (is_built_in(&entry.id) && has_state && !is_conditional)
+        .then(|| simulate(entry, old))
         .flatten();
-    let (before, now) = (old.as_ref().map(|old| properties(entry, old)), properties(entry, &new));
-    let is_passive =
-        EXACT_KINDS.contains(&kind) && before.as_ref().is_some_and(|before| differs_passively(before, &now));
+    let (found, harm) = judge_variants(catalog, entry, before.as_ref(), &now);
+    let active = found.iter().filter(|one| !is_passive(&entry.id, one)).count();
     let (is_certain, result) = match &checked {
-        Some(Check::Change(diff)) if !behavior.is_noticed(diff) => (true, PredictedResult::Same),
-        Some(Check::Change(_)) => (true, PredictedResult::Changes),
-        Some(Check::NoChange) if is_passive => (false, PredictedResult::Same),
+        Some(Check::Change(diff)) if behavior.is_noticed(diff) => (true, PredictedResult::Changes),
+        // A change that triggers nothing explains one difference. Another one may still matter on a real host.
+        Some(Check::Change(_)) if active == 1 => (true, PredictedResult::Same),
+        Some(Check::Change(_)) => (true, PredictedResult::Open),
+        Some(Check::NoChange) if active == 0 => (false, PredictedResult::Same),
         None if has_state && !is_conditional && kind != Command::KIND => (true, PredictedResult::Changes),
         Some(Check::NoChange) | None => (false, PredictedResult::Open),
     };
-    let is_simulated = checked.is_some();
-    let mut diff = match checked {
-        Some(Check::Change(diff)) => diff,
-        _ => Diff::new(),
-    };
-    // The properties name the secrets that the diff only hides. The line numbers of an edit depend on the real file.
-    let is_useful = |shown: &Shown| *shown != Shown::Secret && kind != Edit::KIND;
-    diff.changes
-        .retain(|change| is_useful(&change.from) && is_useful(&change.to));
-    now.add_changes(before.as_ref(), &mut diff);
-    if diff.is_empty() && old.is_none() {
+    let mut diff = describe(entry, checked, before.clone(), now.clone());
+    if old.is_some() {
+        add_hidden_differences(&found, &mut diff);
+    } else if diff.is_empty() {
         diff.push("declared", false, true);
     }
-    let stops = diff.change("running").is_some_and(|change| change.to == false.into());
-    let replaces = old.is_some() && !is_simulated && behavior.is_refreshed_by_boot(RefreshAction::Restart);
-    let becomes_exclusive = kind == Directory::KIND
-        && now.has("exclusive", true)
-        && before.is_some_and(|before| !before.has("exclusive", true));
-    let is_absent = behavior.declares_absence() || now.has("present", false) || now.has("absent", true);
-    let removes = is_absent || becomes_exclusive;
     Some(ResourceChange {
-        interrupts: stops || replaces || entry.is_reboot(),
-        removes: removes && result != PredictedResult::Same,
+        harm: if result == PredictedResult::Same {
+            Harm::default()
+        } else {
+            harm
+        },
         planned: match (is_certain, result) {
             (true, _) => Planned::WouldChange(diff),
             (false, PredictedResult::Same) => uncertain("the declaration differs, but no change is expected", diff),
@@ -106,15 +81,123 @@ pub(super) fn compare_resource(
     })
 }
 
-fn differs_passively(old: &Properties, new: &Properties) -> bool {
-    let mut diff = Diff::new();
-    new.add_changes(Some(old), &mut diff);
-    diff.changes
-        .iter()
-        .all(|change| PASSIVE_OPTIONS.contains(&change.property.as_str()))
+/// Returns the differences and the worst harm. A host may have any old variant, and may get any new one.
+pub(super) fn judge_variants<'v>(
+    catalog: &Catalog,
+    entry: &Entry,
+    old: Option<&'v Variants>,
+    new: &'v Variants,
+) -> (Vec<Difference<'v>>, Harm) {
+    let (kind, mut all, mut harm) = (entry.id.kind.as_str(), Vec::new(), Harm::default());
+    for ((condition, now), (_, resource)) in new.iter().zip(catalog.variants(entry)) {
+        let mut earlier: Vec<&Value> = old.into_iter().flatten().map(|(_, before)| &before[kind]).collect();
+        // The host may also have had none of the variants.
+        let is_new = !old
+            .into_iter()
+            .flatten()
+            .any(|(before, _)| before.is_none() || before == condition);
+        earlier.extend(is_new.then_some(&Value::Null));
+        for before in earlier {
+            let found = differences(before, &now[kind]);
+            harm = harm.worst(Harm::of_edit(&entry.id, resource.behavior(), &found, old.is_none()));
+            all.extend(found);
+        }
+    }
+    if entry.is_reboot() {
+        harm.interruption = Interruption::Possible;
+    }
+    (all, harm)
 }
 
-fn uncertain(reason: &str, diff: Diff) -> Planned {
+/// Returns the diff for the report: the result of the check, and the properties that it does not show.
+fn describe(entry: &Entry, checked: Option<Check>, mut old: Option<Variants>, mut new: Variants) -> Diff {
+    let kind = entry.id.kind.as_str();
+    let mut diff = match checked {
+        Some(Check::Change(diff)) => diff,
+        _ => Diff::new(),
+    };
+    // The properties name the secrets that the diff only hides. The line numbers of an edit depend on the real file.
+    let is_useful = |shown: &Shown| *shown != Shown::Secret && kind != Edit::KIND;
+    diff.changes
+        .retain(|change| is_useful(&change.from) && is_useful(&change.to));
+    if is_built_in(&entry.id) {
+        for (_, resource) in old.iter_mut().flatten().chain(&mut new) {
+            simplify_tree(resource.get_mut(kind), !diff.is_empty());
+        }
+        for ((_, before), (_, now)) in old.iter_mut().flatten().zip(&mut new) {
+            omit_common_items(before.get_mut(kind), now.get_mut(kind));
+        }
+    }
+    properties(entry, &new).add_changes(old.map(|old| properties(entry, &old)).as_ref(), &mut diff);
+    diff
+}
+
+/// Decodes the files of a tree, or omits them if the diff already has them.
+fn simplify_tree(fields: Option<&mut Value>, is_shown: bool) {
+    let Some(Value::Object(entries)) = fields.and_then(|fields| fields.get_mut("entries")) else {
+        return;
+    };
+    if is_shown {
+        entries.clear();
+    }
+    for file in entries
+        .values_mut()
+        .filter_map(|entry| entry.get_mut("file")?.as_object_mut())
+    {
+        let bytes = file
+            .remove("base64")
+            .and_then(|text| BASE64.decode(text.as_str()?).ok());
+        let content = match Shown::content(&bytes.unwrap_or_default()) {
+            Shown::Text(text) => text,
+            digest => digest.to_string(),
+        };
+        file.insert("content".to_owned(), content.into());
+    }
+}
+
+/// Reduces each long list of words, such as the keys of an account, to the items that are added or removed.
+fn omit_common_items(old: Option<&mut Value>, new: Option<&mut Value>) {
+    let (Some(Value::Object(old)), Some(Value::Object(new))) = (old, new) else {
+        return;
+    };
+    for (name, to) in new {
+        let Some(from) = old.get_mut(name) else { continue };
+        let only_in = |list: &Value, other: &Value| {
+            let (list, other) = (list.as_array()?, other.as_array()?);
+            let own: Vec<_> = list.iter().filter(|item| !other.contains(item)).cloned().collect();
+            list.iter()
+                .all(Value::is_string)
+                .then(|| Value::from((!own.is_empty()).then_some(own)))
+        };
+        if let (Some(removed), Some(added)) = (only_in(from, to), only_in(to, from))
+            && removed != added
+            && from.to_string().len().max(to.to_string().len()) > MAX_LIST_BYTES
+        {
+            (*from, *to) = (removed, added);
+        }
+    }
+}
+
+/// Names the options that differ although they look the same, for example because a secret has another form.
+pub(super) fn add_hidden_differences(found: &[Difference<'_>], diff: &mut Diff) {
+    if !diff.is_empty() {
+        return;
+    }
+    let words = |list: &Value| {
+        let words: Option<Vec<_>> = list.as_array()?.iter().map(Value::as_str).collect();
+        Some(format!("[{}]", words?.join(", ")))
+    };
+    for difference in found {
+        let name = option(difference);
+        match words(difference.from).zip(words(difference.to)) {
+            _ if diff.has(name) => {}
+            Some((from, to)) => diff.push(name, from, to),
+            None => diff.push(name, "old form", "new form"),
+        }
+    }
+}
+
+pub(super) fn uncertain(reason: &str, diff: Diff) -> Planned {
     Planned::Unknown {
         doubt: Doubt::Whether,
         because: Because::Unknowable(reason.to_owned()),
@@ -130,23 +213,26 @@ fn properties(entry: &Entry, variants: &Variants) -> Properties {
     properties.insert("if", &condition.clone().into());
     for (condition, resource) in others {
         let name = format!("if {}", condition.as_deref().unwrap_or_default());
-        properties.insert(&name, &resource[entry.id.kind.as_str()]);
+        let mut own = Diff::new();
+        Properties::of(&entry.id, resource).add_changes(None, &mut own);
+        for change in own.changes {
+            let text = match change.to {
+                Shown::Text(text) => text,
+                other => other.to_string(),
+            };
+            properties.insert(&format!("{name}.{}", change.property), &text.into());
+        }
     }
     properties
 }
 
 /// Checks `new` on a host in memory that matches the `old` declaration. Returns `None` if that host cannot tell.
-fn simulate(new: &Entry, old: Option<&Variants>) -> Option<Check> {
+fn simulate(new: &Entry, old: Option<&Declaration>) -> Option<Check> {
     let old = match old {
-        Some(variants) => {
-            let resource: Box<dyn Resource> = serde_json::from_value(variants.first()?.1.clone()).ok()?;
-            // A damaged file could name another kind, which must not run.
-            (resource.id().ok()? == new.id).then_some(())?;
-            Some(Entry {
-                resource,
-                ..new.clone()
-            })
-        }
+        Some(old) => Some(Entry {
+            resource: old.resource()?,
+            ..new.clone()
+        }),
         None => None,
     };
     let system = old

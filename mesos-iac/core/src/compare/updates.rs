@@ -1,5 +1,6 @@
 //! Predicts the rolling updates that follow from a comparison, for healthy hosts.
 
+use super::consequences::Interruption;
 use super::definition::StoredDefinition;
 use super::hosts::Comparison;
 use crate::compile::Compiled;
@@ -18,7 +19,7 @@ pub(crate) struct Quorum {
     group: String,
     /// Number of members before the change.
     members: usize,
-    /// Number of those members that are neither removed nor in their turn.
+    /// Number of those members that are not removed, stopped or in their turn.
     serving: usize,
     needed: usize,
     pub(crate) holds: bool,
@@ -42,7 +43,7 @@ impl fmt::Display for Quorum {
 }
 
 /// Returns the name of the group that shares a quorum, or `None` if the role needs no quorum.
-fn quorum_group(update: &RoleUpdate) -> Option<String> {
+pub(super) fn quorum_group(update: &RoleUpdate) -> Option<String> {
     update.rules.limits.contains(&MaxUnavailable::OneWithQuorum).then(|| {
         let parts = [
             Some(short_role_name(&update.role)),
@@ -102,6 +103,7 @@ pub(super) fn forecast_updates(
     new: &StoredDefinition,
     compiled: &Compiled,
     statuses: &BTreeMap<&HostName, TurnStatus>,
+    interruptions: &BTreeMap<&HostName, BTreeMap<ResourceId, Interruption>>,
     comparison: &mut Comparison,
 ) {
     comparison.events.extend(forecast_turns(compiled, statuses));
@@ -115,11 +117,30 @@ pub(super) fn forecast_updates(
                     roles.any(|role| quorum_group(role).as_ref() == Some(group))
                 })
         };
+        // A turn limits only restarts of the role's own resources, and brings back nothing that is declared to stop.
+        let goes_down = |host: &HostName| {
+            let has = |definition: &StoredDefinition, id: &ResourceId| {
+                let own = definition
+                    .details(host)
+                    .and_then(|details| details.quorum_resources.get(group));
+                own.map(|own| own.iter().any(|index| definition.declarations[*index].id == *id))
+            };
+            interruptions
+                .get(host)
+                .into_iter()
+                .flatten()
+                .any(|(id, interruption)| match interruption {
+                    Interruption::Stop => has(old, id) != Some(false),
+                    _ => has(old, id) == Some(true) && has(new, id) != Some(true),
+                })
+        };
         let staying = new
             .quorums
             .get(group)
-            .map_or(0, |now| members.intersection(now).count());
-        let serving = staying.saturating_sub(usize::from(members.iter().any(takes_turn)));
+            .into_iter()
+            .flat_map(|now| members.intersection(now));
+        let staying: Vec<&HostName> = staying.filter(|host| !goes_down(host)).collect();
+        let serving = staying.len() - usize::from(staying.iter().copied().any(takes_turn));
         let needed = members.len() / 2 + 1;
         comparison.quorums.extend((serving < members.len()).then(|| Quorum {
             group: group.clone(),

@@ -1,6 +1,7 @@
 use crate::cli::args::{ExitCodeArguments, Format, GlobalArguments, Selection};
 use crate::cli::error::CliError;
 use crate::cli::exit_code;
+use crate::cli::own_files::{check_replaceable, read_json};
 use crate::cli::revision::RevisionProgram;
 use crate::cli::selection::{select_compiled_hosts, with_pools_as_hosts};
 use crate::cli::session::Session;
@@ -12,11 +13,11 @@ use crate::report::{FleetResults, Language, Review};
 use crate::words::{fold_names, join_list};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const MAX_FILE_BYTES: u64 = 1 << 30;
+const OLD_RELEASE_NOTE: &str = "release 0.1.2 saved the old definition, so connections, triggers and the rules of rolling updates are not compared";
 
 /// Arguments of `diff`.
 #[derive(Debug, clap::Args)]
@@ -53,7 +54,7 @@ struct BaseArguments {
 enum Consequence {
     /// A service, container or workload may restart or stop, or a host may reboot
     Restart,
-    /// A resource, workload or host is removed, or a resource is declared absent
+    /// A resource, workload or host is removed, or a resource may delete something
     Removal,
     /// A role loses its quorum
     QuorumLoss,
@@ -100,12 +101,10 @@ pub(in crate::cli) fn diff<'e>(
     let store = || -> Result<_, CliError> {
         let mut session = compile()?;
         // The members of a pool are unknown, so their batches cannot be predicted.
-        session.compiled.pool_updates.clear();
-        let session = with_pools_as_hosts(session);
-        Ok((
-            StoredDefinition::new(session.cluster.name(), &session.compiled)?,
-            session,
-        ))
+        let pool_updates = std::mem::take(&mut session.compiled.pool_updates);
+        let mut session = with_pools_as_hosts(session);
+        session.compiled.pool_updates = pool_updates;
+        Ok((StoredDefinition::new(&session.cluster, &session.compiled)?, session))
     };
     if let Some(file) = &arguments.base.save {
         return save(&store()?.0, file);
@@ -122,18 +121,20 @@ pub(in crate::cli) fn diff<'e>(
         .against
         .clone()
         .unwrap_or_else(|| file.display().to_string());
+    // The old program runs alone, so that its reads can be distinguished from those of the new definition.
+    let printed = program.as_ref().map(|program| program.definition(global)).transpose()?;
     let load = || {
         let invalid = |reason: String| {
             CliError::usage(format!("cannot read the definition of {base}: {reason}"))
                 .with_hint("`diff --save FILE` writes a definition; the program must print nothing else")
         };
-        let json = match &program {
-            Some(program) => program.definition(global)?,
-            None => read_file(&file).map_err(|error| invalid(error.to_string()))?,
+        let json = match printed {
+            Some(json) => json,
+            None => read_json::<StoredDefinition>(&file).map_err(|error| invalid(error.to_string()))?,
         };
         StoredDefinition::from_json(&json).map_err(|error| invalid(error.to_string()))
     };
-    // Both definitions compile at the same time.
+    // The old definition is parsed while the new one compiles.
     let (new, old) = std::thread::scope(|scope| {
         let old = scope.spawn(load);
         (
@@ -143,7 +144,9 @@ pub(in crate::cli) fn diff<'e>(
     });
     let ((new, session), old) = (new?, old?);
     let selected = select_compiled_hosts(&session, arguments.selection.limit.as_deref())?;
-    let comparison = compare(&old, &new, &session.compiled, &selected);
+    let comparison = compare(&old, &new, &session.compiled, &selected, &|path| {
+        program.as_ref()?.old_file(path)
+    });
     let rejections = BTreeSet::from_iter(&arguments.fail_on)
         .into_iter()
         .filter_map(|one| one.find_in(&comparison));
@@ -161,36 +164,17 @@ pub(in crate::cli) fn diff<'e>(
 
 fn save(definition: &StoredDefinition, file: &Path) -> Result<ExitCode, CliError> {
     let json = serde_json::to_vec(definition)?;
-    let has_other_content = || {
-        file.is_file()
-            && read_file(file).map_or(true, |old| {
-                !old.is_empty() && StoredDefinition::from_json(&old).is_err()
-            })
-    };
-    match file == Path::new("-") {
-        true => std::io::stdout().write_all(&json)?,
-        false if has_other_content() => {
-            let error = CliError::usage(format!(
-                "cannot replace {}: it is not a saved definition",
-                file.display()
-            ));
-            return Err(error.with_hint("choose another file, or delete this one"));
-        }
-        false => std::fs::write(file, json).map_err(|error| {
+    if file == Path::new("-") {
+        std::io::stdout().write_all(&json)?;
+    } else {
+        check_replaceable(file, "a saved definition", |_| {
+            read_json::<StoredDefinition>(file).is_ok_and(|old| StoredDefinition::from_json(&old).is_ok())
+        })?;
+        std::fs::write(file, json).map_err(|error| {
             CliError::usage(format!("cannot write {}: {error}", file.display())).with_hint("choose a writable file")
-        })?,
+        })?;
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
-    let (file, mut json) = (std::fs::File::open(path)?, Vec::new());
-    match file.metadata()?.len() > MAX_FILE_BYTES
-        || file.take(MAX_FILE_BYTES + 1).read_to_end(&mut json)? as u64 > MAX_FILE_BYTES
-    {
-        true => Err(std::io::Error::other("it exceeds the limit of 1 GiB")),
-        false => Ok(json),
-    }
 }
 
 fn print(session: &Session<'_>, mut comparison: Comparison, base: &str, language: Language) -> Result<(), CliError> {
@@ -213,11 +197,15 @@ fn print(session: &Session<'_>, mut comparison: Comparison, base: &str, language
             "quorums": comparison.quorums,
             "new_hosts": comparison.new_hosts,
             "removed_hosts": comparison.removed_hosts,
+            "restarts": comparison.restarts,
+            "removals": comparison.removals,
+            "is_partial": comparison.lacks_details,
             "notes": host_notes,
         });
         return Ok(writeln!(std::io::stdout(), "{report}")?);
     }
     let mut notes: Vec<String> = comparison.quorums.iter().map(ToString::to_string).collect();
+    notes.extend(comparison.lacks_details.then(|| OLD_RELEASE_NOTE.to_owned()));
     for (label, hosts) in [
         ("new hosts", &comparison.new_hosts),
         ("removed hosts", &comparison.removed_hosts),

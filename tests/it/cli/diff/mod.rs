@@ -1,5 +1,8 @@
 //! Tests `diff`, and the details that plans give reviewers.
 
+mod files;
+mod revisions;
+
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -7,7 +10,6 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::process::Command;
 
 const DIFF: &str = "diff --against-file old.json";
 
@@ -83,6 +85,117 @@ fn diff_allows_for_the_state_of_real_hosts() {
     }
 }
 
+/// The definition `edited` with its site, saved without an edit.
+struct Site(Lab);
+
+impl Site {
+    fn saved() -> Self {
+        let site = Self(Lab::of_cluster("edited"));
+        for path in ["site/index.html", "docs/a", "docs/b", "token.age"] {
+            site.write(path, "old text\n");
+        }
+        run(&site.0, "diff --save old.json", ("SITE", "yes")).expect(0);
+        site
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        std::fs::create_dir_all(self.0.path(path).parent().unwrap()).unwrap();
+        std::fs::write(self.0.path(path), text).unwrap();
+    }
+
+    /// Returns the report, after checking the consequences that `--fail-on` rejects.
+    fn diff(&self, edit: &str, rejected: &str) -> String {
+        let line = format!("{DIFF} --detailed-exitcode --fail-on restart,removal,quorum-loss");
+        let ran = self.0.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
+            command.envs([("SITE", "yes"), ("EDIT", edit)]);
+        });
+        let found: Vec<_> = ran
+            .stderr
+            .split('`')
+            .filter_map(|part| part.strip_prefix("--fail-on "))
+            .collect();
+        assert_eq!(found.join(","), rejected, "{edit}: {ran}");
+        ran.expect(if rejected.is_empty() { 2 } else { 4 }).stdout
+    }
+}
+
+#[test]
+fn diff_never_understates() {
+    let site = Site::saved();
+    for (edit, rejected, expected) in [
+        ("form", "restart", "service[site]"),
+        ("released", "restart", "service[site]"),
+        ("every-run", "restart", "service[site]"),
+        ("installed", "restart", "if it already runs"),
+        ("compose", "restart", "[shop] may restart"),
+        ("watched", "restart,removal", "service[site]"),
+        ("fragment", "restart,removal", "service[site]"),
+        ("tree", "removal", "[/srv/site] may delete"),
+        ("copy", "removal", "[/srv/copy] may delete"),
+        ("excluding", "removal", "[/srv/docs] may delete"),
+        ("keep-less", "removal", "[/etc/flags.d] may delete"),
+        ("keep-more", "", "*.bak"),
+        ("new-exclusive", "removal", "[/etc/other.d] may delete"),
+        ("other-key", "removal", "anna"),
+        ("revoke", "removal", "DELETE"),
+        ("connect", "", "connect: not declared → production.example.org"),
+        ("name", "", "address: not declared → voter.example.org"),
+        ("login", "", "port: not declared → 2222"),
+        ("no-trigger", "", "triggers"),
+        ("at-once", "quorum-loss", "rolling update of voter: no longer declared"),
+        ("stopped", "restart,quorum-loss", "keeps 0"),
+        ("masked", "restart,quorum-loss", "keeps 0"),
+        ("no-service", "restart,removal,quorum-loss", "keeps 0"),
+    ] {
+        let report = site.diff(edit, rejected);
+        assert!(report.contains(expected), "{edit}: {report}");
+    }
+}
+
+#[test]
+fn diff_follows_local_files() {
+    let site = Site::saved();
+    site.write("docs/a", "new text\n");
+    site.write("docs/c", "more\n");
+    let report = site.diff("", "");
+    assert!(
+        report.matches("new text").count() == 1 && !report.contains("entries"),
+        "{report}"
+    );
+    std::fs::remove_file(site.0.path("docs/b")).unwrap();
+    site.diff("", "removal");
+    site.write("token.age", "rotated");
+    assert!(site.diff("", "restart,removal").contains("age:token.age has changed"));
+}
+
+#[test]
+fn diff_shows_one_line_for_one_difference() {
+    let site = Site::saved();
+    for (edit, rejected, unwanted) in [
+        ("more-keys", "", "anna"),
+        ("revoke", "removal", "absent"),
+        ("position", "", "rule."),
+    ] {
+        let report = site.diff(edit, rejected);
+        assert!(
+            report.matches('→').count() == 1 && !report.contains(unwanted),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn orphan_may_restart_any_service_if_triggers_are_unknown() {
+    let site = Site::saved();
+    site.diff("orphan", "removal");
+    let mut old: Value = serde_json::from_str(&site.0.read("old.json")).unwrap();
+    for host in old["hosts"].as_object_mut().unwrap().values_mut() {
+        host.as_object_mut().unwrap().remove("details");
+    }
+    site.write("old.json", &old.to_string());
+    assert!(site.diff("orphan", "restart,removal").contains("are not compared"));
+}
+
 #[test]
 fn diff_shows_changed_and_removed_workloads() {
     let lab = with_saved_definition(Lab::new("marathon_apps"));
@@ -120,50 +233,6 @@ fn diff_rejects_damaged_and_newer_files() {
         let ran = run(&lab, DIFF, ("EDIT", "")).expect(1);
         assert!(ran.stderr.contains(expected), "{ran}");
     }
-}
-
-/// The committed program is a fake that prints its inputs file, which saves a build of the library.
-/// `tests/new-project.sh` compares two real programs.
-#[test]
-fn diff_builds_a_revision_and_keeps_the_repository() {
-    const PROJECT: &str = r#"set -e
-        cargo new -q --lib --vcs none outside; cargo new -q clusters; cd clusters
-        echo 'outside = { path = "../outside" }' >>Cargo.toml
-        echo 'fn main() { print!("{}", std::fs::read_to_string(std::env::args().nth(5).unwrap()).unwrap()) }' >src/main.rs
-        cp ../old.json inputs.toml; git add .; git -c user.name=test -c user.email=test@example.org commit -qm old
-        : >inputs.toml; echo edited >src/main.rs"#;
-    let lab = with_saved_definition(Lab::of_cluster("edited"));
-    let shell = |script| {
-        let output = Command::new("sh")
-            .args(["-c", script])
-            .current_dir(lab.path(""))
-            .output()
-            .unwrap();
-        ProgramOutput::new(&output, "{lab}").expect(0).stdout
-    };
-    shell(PROJECT);
-    let diff = |revision| {
-        lab.run_with(&["diff", revision, "--inputs", "inputs.toml"], |command| {
-            let is_for_rust =
-                |name: &str| ["PATH", "HOME", "CARGO", "CARGO_HOME"].contains(&name) || name.starts_with("RUSTUP");
-            command.envs(std::env::vars().filter(|(name, _)| is_for_rust(name)));
-            command.env("EDIT", "content").current_dir(lab.path("clusters"));
-        })
-    };
-    let first = diff("--against=HEAD").expect(0);
-    assert!(first.stdout.contains("restart service[voter]"), "{first}");
-    let second = diff("--against=HEAD").expect(0);
-    assert!(
-        second.stdout == first.stdout && !second.stderr.contains("Compiling"),
-        "{second}"
-    );
-    for revision in ["--against=missing", "--against=--all"] {
-        assert!(diff(revision).expect(1).stderr.contains("unknown revision"));
-    }
-    assert_eq!(
-        shell("git -C clusters status --short"),
-        " M inputs.toml\n M src/main.rs\n"
-    );
 }
 
 #[test]
