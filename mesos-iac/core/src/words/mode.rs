@@ -94,6 +94,14 @@ impl Mode {
         self.bits
     }
 
+    /// Returns the mode that a program keeps if it gets another owner or group. A set-ID bit would give it the rights
+    /// of the new account.
+    pub(crate) const fn without_set_ids(self, of_user: bool, of_group: bool) -> Self {
+        let user = if of_user { 0o4000 } else { 0 };
+        let group = if of_group { 0o2000 } else { 0 };
+        Self::from_bits(self.bits & !(user | group))
+    }
+
     /// Creates a mode that is not ambiguous. The caller ensures that `bits` is at most `0o7777`.
     pub(super) const fn from_bits(bits: u32) -> Self {
         Self { bits, mark: 0.0 }

@@ -28,6 +28,24 @@ pub struct TreeAttributes<'a> {
     pub is_kept: &'a dyn Fn(&str) -> bool,
 }
 
+impl TreeAttributes<'_> {
+    /// Returns the mode to set on an entry. A symbolic mode applies to the bits that `chown` leaves.
+    pub(crate) fn mode_for(&self, current: Option<Mode>, is_directory: bool, needs_chown: bool) -> Option<Mode> {
+        let fixed = if is_directory {
+            self.directory_mode
+        } else {
+            self.file_mode
+        };
+        let loses_ids = needs_chown && !is_directory;
+        fixed.or_else(|| {
+            Some(
+                self.mode_change?
+                    .apply(current?.without_set_ids(loses_ids, loses_ids), is_directory),
+            )
+        })
+    }
+}
+
 impl fmt::Debug for TreeAttributes<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TreeAttributes").finish_non_exhaustive()
@@ -121,22 +139,13 @@ pub(crate) fn list_tree<S: ReadSystem + ?Sized>(
 
 /// Returns the attributes to set on an entry, or `None` if it needs no change.
 fn required_attribute_change(found: &TreeEntry, desired: &TreeAttributes<'_>) -> Option<PathAttributes> {
-    let mode = match found.entry.kind {
-        _ if (desired.is_kept)(&found.name) => return None,
-        PathKind::File => desired.file_mode,
-        PathKind::Directory => desired.directory_mode,
-        _ => return None,
-    };
-    let mode = mode.or_else(|| {
-        Some(
-            desired
-                .mode_change?
-                .apply(found.entry.mode?, found.entry.kind == PathKind::Directory),
-        )
-    });
-    let differs = mode.is_some() && mode != found.entry.mode
-        || desired.owner.is_some() && desired.owner != found.entry.owner.as_deref()
+    if (desired.is_kept)(&found.name) || !matches!(found.entry.kind, PathKind::File | PathKind::Directory) {
+        return None;
+    }
+    let needs_chown = desired.owner.is_some() && desired.owner != found.entry.owner.as_deref()
         || desired.group.is_some() && desired.group != found.entry.group.as_deref();
+    let mode = desired.mode_for(found.entry.mode, found.entry.kind == PathKind::Directory, needs_chown);
+    let differs = needs_chown || mode.is_some() && mode != found.entry.mode;
     differs.then(|| PathAttributes {
         mode,
         owner: desired.owner.map(str::to_owned),

@@ -180,16 +180,14 @@ impl Files {
     ) -> Result<Option<String>> {
         let action = "set the owner and mode of";
         self.walk_tree(action, top, desired.is_excluded, &mut |entry| {
-            let mode = match entry.kind() {
-                FileType::RegularFile => desired.file_mode,
-                FileType::Directory => desired.directory_mode,
-                _ => return Ok(()),
-            };
-            let current = crate::words::Mode::new(entry.stat.st_mode & 0o7777).ok();
-            let mode = mode.or_else(|| Some(desired.mode_change?.apply(current?, entry.kind() == FileType::Directory)));
-            let mode = mode.map(crate::words::Mode::bits);
+            if !matches!(entry.kind(), FileType::RegularFile | FileType::Directory) {
+                return Ok(());
+            }
             let uid = uid.filter(|uid| *uid != entry.stat.st_uid);
             let gid = gid.filter(|gid| *gid != entry.stat.st_gid);
+            let current = crate::words::Mode::new(entry.stat.st_mode & 0o7777).ok();
+            let mode = desired.mode_for(current, entry.kind() == FileType::Directory, uid.or(gid).is_some());
+            let mode = mode.map(crate::words::Mode::bits);
             let is_same = uid.or(gid).is_none() && mode.is_none_or(|mode| mode == entry.stat.st_mode & 0o7777);
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
