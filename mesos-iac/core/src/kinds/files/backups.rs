@@ -2,14 +2,44 @@
 
 use super::existing_entry::create_parents;
 use crate::kinds::prelude::*;
+use std::sync::{MutexGuard, PoisonError};
 
 /// Directory that holds all backups. A backup is not stored beside its original, because some programs read every file
 /// in a directory and would read the backup too.
 const BACKUP_DIRECTORY: &str = "/var/backups/mesos-iac";
 
+fn backed_up_files(system: &dyn System) -> Option<MutexGuard<'_, Vec<AbsPath>>> {
+    Some(system.backed_up_files()?.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Lets each file get a backup again. A run calls this function when it starts.
+pub(crate) fn start_new_backups(system: &dyn System) {
+    if let Some(mut files) = backed_up_files(system) {
+        files.clear();
+    }
+}
+
+/// Runs `change`, with a backup if it is the first change of the file in this run. Backups of half-edited versions
+/// would displace the original.
+pub(in crate::kinds) fn with_backup(
+    path: &AbsPath,
+    limit: u16,
+    system: &dyn System,
+    change: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    if backed_up_files(system).is_some_and(|files| files.contains(path)) {
+        return change();
+    }
+    back_up_and_change(path, limit, system, change)?;
+    if let Some(mut files) = backed_up_files(system) {
+        files.push(path.clone());
+    }
+    Ok(())
+}
+
 /// Backs up the file at `path`, runs `change`, and then removes all but the newest `limit` backups. If `path` is not an
 /// existing file, only runs `change`.
-pub(in crate::kinds) fn with_backup(
+fn back_up_and_change(
     path: &AbsPath,
     limit: u16,
     system: &dyn System,

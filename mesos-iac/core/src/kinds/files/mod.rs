@@ -22,6 +22,7 @@ pub(super) mod tree;
 
 pub use acl::{Acl, AclBuilder, acl};
 pub use assembled_file::{AssembledFile, AssembledFileBuilder, assembled_file};
+pub(crate) use backups::start_new_backups;
 pub use copy::{CopiedPath, CopyBuilder, copy};
 pub use directory::{Directory, DirectoryBuilder, directory};
 pub use file::{File, FileBuilder, file};

@@ -944,6 +944,12 @@ pub trait System: ReadSystem {
         })
     }
 
+    /// Returns the files that need no further backup in the current run.
+    #[doc(hidden)]
+    fn backed_up_files(&self) -> Option<&std::sync::Mutex<Vec<AbsPath>>> {
+        None
+    }
+
     /// Sets the name of the current run. Where supported, the run's commands start in a cgroup with this name, so that
     /// a later run can find leftover processes. If setting up the cgroup fails, [`System::notes`] reports it.
     fn announce_run(&self, run: &str) {

@@ -58,6 +58,7 @@ pub struct LocalSystem {
     systemd: Systemd,
     secrets: KnownSecrets,
     run_cgroup: RunCgroup,
+    backed_up_files: std::sync::Mutex<Vec<AbsPath>>,
     uploads: Option<Box<dyn Uploads>>,
     /// True if a command may have written data that is not on the disk yet.
     has_unflushed_commands: AtomicBool,
@@ -93,6 +94,7 @@ impl LocalSystem {
             ),
             systemd: Systemd::default(),
             secrets: KnownSecrets::default(),
+            backed_up_files: std::sync::Mutex::default(),
             run_cgroup: RunCgroup::default(),
             uploads: None,
             has_unflushed_commands: AtomicBool::new(false),
@@ -706,6 +708,10 @@ impl System for LocalSystem {
     fn change_group(&self, name: &str, gid: u32) -> Result<()> {
         self.require_running("change a group")?;
         account_tools::change_group_id(name, gid)
+    }
+
+    fn backed_up_files(&self) -> Option<&std::sync::Mutex<Vec<AbsPath>>> {
+        Some(&self.backed_up_files)
     }
 
     fn remove_group(&self, name: &str) -> Result<()> {
