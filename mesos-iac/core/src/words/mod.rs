@@ -7,6 +7,7 @@ mod arguments;
 mod command_line;
 mod duration;
 pub(crate) mod escape;
+pub(crate) mod file_format;
 mod fold;
 pub(crate) mod glob;
 mod host_pattern;

@@ -2,6 +2,7 @@ use super::sql::{Client, Mysql, Postgres};
 use crate::kinds::files::tree::missing_path_error;
 use crate::kinds::prelude::*;
 use crate::model::Rerun;
+use crate::words::file_format::FileFormat;
 
 /// SQL statements that run in one database when their condition holds.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -261,10 +262,25 @@ impl SqlStatements {
     }
 
     fn read_script(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
-        match &self.script {
-            Script::Text(text) => text.reveal(system),
-            Script::File(path) => system.read(path)?.ok_or_else(|| missing_path_error(path, system)),
-        }
+        let (script, name) = match &self.script {
+            Script::Text(text) => (text.reveal(system)?, "the text of `.sql(…)`"),
+            Script::File(path) => (
+                system.read(path)?.ok_or_else(|| missing_path_error(path, system))?,
+                path.as_str(),
+            ),
+        };
+        let Some(format) = FileFormat::of(&script) else {
+            return Ok(script);
+        };
+        let hint = match format {
+            FileFormat::Compressed(_) | FileFormat::Tar | FileFormat::Zip => "unpack it first",
+            FileFormat::PostgresDump => "convert it with `pg_restore --file`",
+            FileFormat::Utf16 => "convert it to UTF-8",
+            FileFormat::Markup | FileFormat::Sqlite => "check its source",
+        };
+        Err(Error::message(format!(
+            "cannot run {name}: it is {format}; expected SQL as plain text; {hint}"
+        )))
     }
 
     fn describe_run(&self, script: &[u8]) -> String {
@@ -317,7 +333,7 @@ impl SqlStatements {
         }
         match self.is_due(system)? {
             true => Err(Error::message(
-                "the statements succeeded, but their condition still holds, so every run would repeat them; correct the query",
+                "the statements succeeded, but their condition still holds, so every run would repeat them; correct the query; the texts `f`, `false`, `NULL` and `0` count as false, so use `SELECT 1 FROM …` to find a row",
             )),
             false => Ok(()),
         }
@@ -354,6 +370,13 @@ impl Converge for SqlStatements {
         }
         let mut diff = Diff::new();
         if self.is_due(system)? {
+            if let Script::File(path) = &self.script
+                && self.condition != When::Changed
+                && exists(system, path)?
+            {
+                // A plan then reports a file that is no SQL.
+                self.read_script(system)?;
+            }
             diff.push(
                 "runs",
                 Shown::Absent,
