@@ -138,8 +138,9 @@ impl PostgresDatabase {
 }
 
 /// Converts the name of an encoding or locale to lower case and removes hyphens, so that different spellings compare
-/// equal.
+/// equal. The server stores the locale `POSIX` as `C`.
 fn normalize_spelling(name: &str) -> String {
+    let name = if name == "POSIX" { "C" } else { name };
     name.to_lowercase().replace('-', "")
 }
 

@@ -182,6 +182,24 @@ pub(super) struct DocumentSetting {
 }
 
 impl DocumentSetting {
+    /// Fails if the document has the key only with other nesting, such as `a.b: 1` for `a: {b: 1}`. Some programs read
+    /// both as one setting, and others do not.
+    fn reject_other_spelling(&self, text: &str) -> Result<()> {
+        let data = match self.format {
+            Format::Json => serde_json::from_str(text).ok(),
+            Format::Yaml => super::yaml_data::parse(text).ok(),
+        };
+        let (data, dotted): (Json, _) = (data.unwrap_or_default(), self.keys.join("."));
+        if self.keys.iter().try_fold(&data, |data, key| data.get(key)).is_none()
+            && let Some(pointer) = find_pointer(&data, &dotted)
+        {
+            return Err(Error::message(format!(
+                "the file nests the key {dotted:?} in another way, so its old value would stay; write the key as {pointer:?}"
+            )));
+        }
+        Ok(())
+    }
+
     /// Sets the key, or removes it if `content` is `None`.
     pub(super) fn change(&self, lines: &mut Lines<'_>, content: Option<&[u8]>) -> Result<()> {
         let invalid = |_| Error::message("expected UTF-8 text");
@@ -193,11 +211,15 @@ impl DocumentSetting {
         };
         let body = lines.body();
         let text = str::from_utf8(&body).map_err(invalid)?.replace("\r\n", "\n");
-        if let Some(changed) = self
+        let changed = self
             .format
             .change(&text, &self.keys, value.as_ref())
-            .map_err(Error::message)?
-        {
+            .map_err(Error::message)?;
+        // Only a new value and a needless removal can have missed the key.
+        if changed.is_some() == value.is_some() {
+            self.reject_other_spelling(&text)?;
+        }
+        if let Some(changed) = changed {
             lines.set_body(
                 changed
                     .replace('\n', &String::from_utf8_lossy(lines.newline()))
@@ -206,4 +228,15 @@ impl DocumentSetting {
         }
         Ok(())
     }
+}
+
+/// Returns the JSON pointer of a value whose keys, joined with dots, are `dotted`.
+fn find_pointer(data: &Json, dotted: &str) -> Option<String> {
+    data.as_object()?.iter().find_map(|(key, value)| {
+        let below = match dotted.strip_prefix(key.as_str())? {
+            "" => String::new(),
+            rest => find_pointer(value, rest.strip_prefix('.')?)?,
+        };
+        Some(format!("/{}{below}", key.replace('~', "~0").replace('/', "~1")))
+    })
 }

@@ -49,7 +49,11 @@ fn split_name(name: &str) -> (String, &str) {
 /// such as `UTF-8` and `utf8` are equal.
 fn split_and_normalize_name(name: &str) -> (String, String) {
     let (source, charset) = split_name(name);
-    (source, charset.replace(['-', '_'], "").to_lowercase())
+    (source, normalize_charset(charset))
+}
+
+fn normalize_charset(charset: &str) -> String {
+    charset.replace(['-', '_'], "").to_lowercase()
 }
 
 impl Locale {
@@ -94,6 +98,18 @@ impl Locale {
             charset => charset,
         };
         Ok((self.name.clone(), charset.to_owned()))
+    }
+
+    /// Returns the normalized name with the character set. `localedef` adds it to a name such as `en_US`. Returns
+    /// `None` if `/etc/locale.gen` lists that name as a locale of its own.
+    fn implied_name(&self, system: &dyn ReadSystem) -> Option<(String, String)> {
+        let charset = self.name_and_charset(system).ok()?.1;
+        let name = (split_name(&self.name).0, normalize_charset(&charset));
+        let list = read_text(system, LOCALE_GEN).ok()?.unwrap_or_default();
+        let mut listed = list.lines().filter_map(|line| line.split_whitespace().next());
+        listed
+            .all(|other| split_and_normalize_name(other) != name)
+            .then_some(name)
     }
 
     fn language_pack(&self) -> String {
@@ -186,7 +202,9 @@ impl Converge for Locale {
             )?;
         } else if diff.has(GENERATED_PROPERTY) {
             let names = query(system, &["localedef", "--list-archive"])?;
-            for name in names.lines().filter(|name| self.is_named_in(name)) {
+            let implied = self.implied_name(system);
+            let is_own = |name: &&str| self.is_named_in(name) || Some(split_and_normalize_name(name)) == implied;
+            for name in names.lines().filter(is_own) {
                 run(system, &["localedef", "--delete-from-archive", name])?;
             }
             if self.is_generated(system)? {
