@@ -18,6 +18,9 @@ const MOUNT_FLAGS: [(&str, &str); 5] = [
     ("noatime", "relatime"),
 ];
 
+/// The options of a tmpfs that is mounted with `defaults`.
+const TMPFS_DEFAULTS: [&str; 5] = ["size=50%", "mode=1777", "uid=0", "gid=0", "huge=never"];
+
 /// A mount point; see [`mount()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
@@ -194,6 +197,10 @@ impl MountTableEntry {
                 options: fields.next()?.to_owned(),
             })
         })
+    }
+
+    fn all_options(&self) -> impl Iterator<Item = &str> {
+        self.flags.split(',').chain(self.options.split(','))
     }
 
     fn has_option(&self, option: &str) -> bool {
@@ -489,26 +496,63 @@ impl Mount {
                 options.push(set);
             }
         }
+        // The kernel keeps each option that a remount omits.
+        let old = old.as_ref().map_or("", |old| &old.options);
+        let dropped: Vec<&str> = remountable_options(old)
+            .map(option_name)
+            .filter(|name| !self.declares(name))
+            .collect();
+        let is_tmpfs = !self.is_bind() && current.as_ref().is_some_and(|current| current.fstype == "tmpfs");
+        let is_reset = |default: &&str| is_tmpfs && dropped.contains(&option_name(default));
+        let resets: Vec<&str> = TMPFS_DEFAULTS.into_iter().filter(is_reset).collect();
+        options.extend(&resets);
         options.extend(remountable_options(&self.options));
         self.run_mount_command(&options.join(","), system)?;
         // A remount ignores the owner and the mode of a tmpfs.
-        if current.is_some_and(|current| current.fstype == "tmpfs")
-            && !self.is_bind()
-            && self.declared_flag(MOUNT_FLAGS[0]) != Some(true)
-        {
-            system.set_attributes(&system.resolve(&self.path)?, &self.top_attributes())?;
+        if is_tmpfs && self.declared_flag(MOUNT_FLAGS[0]) != Some(true) {
+            system.set_attributes(&system.resolve(&self.path)?, &top_attributes(&options.join(",")))?;
         }
-        Ok(())
+        let is_left =
+            |name: &&str| !["rw", "relatime"].contains(name) && !resets.iter().any(|reset| option_name(reset) == *name);
+        self.record_lasting_options(&dropped.iter().copied().filter(is_left).collect::<Vec<_>>(), system)
     }
 
-    /// Returns the attributes that the options of a tmpfs give to its top directory.
-    fn top_attributes(&self) -> PathAttributes {
-        let value = |name| option_value(&self.options, name);
-        PathAttributes {
-            mode: value("mode").and_then(|mode| Mode::new(u32::from_str_radix(mode, 8).ok()?).ok()),
-            owner: value("uid").map(str::to_owned),
-            group: value("gid").map(str::to_owned),
+    fn declares(&self, name: &str) -> bool {
+        self.options.split(',').any(|option| option_name(option) == name)
+    }
+
+    /// Records the options that have outlasted a remount without them. `/etc/fstab` no longer names them.
+    fn record_lasting_options(&self, dropped: &[&str], system: &dyn System) -> Result<()> {
+        let Some(current) = self.current_mount(system)? else {
+            return Ok(());
+        };
+        let mut options = self.lasting_options(&current, system)?;
+        options.extend(
+            current
+                .all_options()
+                .filter(|option| dropped.contains(&option_name(option))),
+        );
+        if options.is_empty() {
+            return Ok(());
         }
+        let boot = system.boot()?.unwrap_or_default();
+        let texts: Vec<String> = options.iter().map(|option| format!("{boot} {option}")).collect();
+        write_records(self, &texts.iter().map(String::as_str).collect::<Vec<_>>(), system)
+    }
+
+    /// Returns the options of earlier declarations that are still in force.
+    fn lasting_options<'m>(&self, current: &'m MountTableEntry, system: &dyn ReadSystem) -> Result<Vec<&'m str>> {
+        let (boot, mut options) = (system.boot()?.unwrap_or_default(), Vec::new());
+        for option in current
+            .all_options()
+            .filter(|option| !self.declares(option_name(option)))
+        {
+            let Some(is_recorded) = has_record(self, &format!("{boot} {option}"), system)? else {
+                break;
+            };
+            options.extend(is_recorded.then_some(option));
+        }
+        Ok(options)
     }
 
     /// Returns whether a path in `/etc/fstab` is the mount point, possibly through a link. Only the parents are
@@ -521,6 +565,20 @@ impl Mount {
                     && parent(&target).is_some_and(|real| Some(real) == parent(&self.path))
         })
     }
+}
+
+/// Returns the attributes that the options of a tmpfs give to its top directory.
+fn top_attributes(options: &str) -> PathAttributes {
+    let value = |name| option_value(options, name);
+    PathAttributes {
+        mode: value("mode").and_then(|mode| Mode::new(u32::from_str_radix(mode, 8).ok()?).ok()),
+        owner: value("uid").map(str::to_owned),
+        group: value("gid").map(str::to_owned),
+    }
+}
+
+fn option_name(option: &str) -> &str {
+    option.split_once('=').map_or(option, |(name, _)| name)
 }
 
 fn option_value<'o>(options: &'o str, name: &str) -> Option<&'o str> {
@@ -564,7 +622,7 @@ impl Verification for Mount {
             compare_attributes(
                 &mut diff,
                 system.entry(&system.resolve(&self.path)?)?.as_ref(),
-                &self.top_attributes(),
+                &top_attributes(&self.options),
                 system,
             )?;
         }
@@ -582,7 +640,10 @@ impl Verification for Mount {
                 change.property, change.from, change.to
             )
         });
-        Ok(warnings.collect())
+        let lasting = self.lasting_options(&current, system)?.into_iter().map(|option| {
+            format!("`{option}` is still in force, because a remount keeps it; declare the new value, or unmount the file system")
+        });
+        Ok(warnings.chain(lasting).collect())
     }
 }
 
