@@ -5,6 +5,18 @@ use crate::model::warnings::{DECIMAL_MODE, decimal_mode_finding, warn};
 /// Directives that start a script.
 const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", "lastaction", "preremove"];
 
+/// Directives whose value starts with a number. `check` tests them, because a new host may get logrotate after the file.
+const NUMERIC_DIRECTIVES: [&str; 8] = [
+    "maxage",
+    "maxsize",
+    "minage",
+    "minsize",
+    "rotate",
+    "shredcycles",
+    "size",
+    "start",
+];
+
 /// Ensures that log files are rotated. Declares the [`File`](crate::kinds::File) `/etc/logrotate.d/NAME`.
 ///
 /// ```
@@ -27,9 +39,8 @@ const SCRIPT_DIRECTIVES: [&str; 5] = ["prerotate", "postrotate", "firstaction", 
 /// for all log files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. This
 /// resource does not install logrotate.
 ///
-/// The configuration file is not validated with logrotate, so some errors appear only at the next rotation. For
-/// example, a directive may be unknown, or two configuration files may list the same log file. To find such errors, run
-/// `logrotate --debug /etc/logrotate.conf` on the host.
+/// If logrotate is installed, it tests the new file first. An invalid value fails the change, and so does a log that
+/// another file lists too.
 #[derive(Debug, Clone, Builder)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 #[builder(logrotate, standalone)]
@@ -151,6 +162,9 @@ impl LogrotateBuilder {
                 .catch(validate_single_line("logrotate directive", line)),
         );
         let word = line.split_whitespace().next().unwrap_or_default();
+        let value = line.split_whitespace().nth(1).unwrap_or_default();
+        let lacks_number = NUMERIC_DIRECTIVES.contains(&word) && value.starts_with(|c: char| c.is_ascii_alphabetic());
+        self = self.defer_error_unless(!lacks_number, "logrotate directive", line, "a number as its value");
         let is_valid = word.starts_with(|c: char| c.is_ascii_lowercase()) && word != "endscript";
         let expected = "a directive that neither starts nor ends a script";
         self.defer_error_unless(
