@@ -1,6 +1,7 @@
 use crate::kinds::files::rendered::root_owned_file;
 use crate::kinds::prelude::*;
 use crate::kinds::{File, file};
+use crate::model::warnings::{SUDO_PATTERN, warn};
 
 /// Ensures that users may run commands with `sudo`. Declares the [`File`] `/etc/sudoers.d/NAME`.
 ///
@@ -41,6 +42,9 @@ pub struct SudoRuleBuilder {
     /// in the path of the program as `\ `.
     #[param(each = command, parse = escape_command)]
     commands: Vec<String>,
+    /// The items of `commands` whose characters have an explicit meaning.
+    #[param(skip)]
+    unambiguous: Vec<String>,
     /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
     /// rule.
     #[param(each = line, parse = |line| validate_single_line("sudoers line", line))]
@@ -61,6 +65,24 @@ impl SudoRuleBuilder {
     pub fn group<D>(mut self, group: impl Text<D>) -> Self {
         let group = group.as_text();
         self.users.extend(self.deferred_error.catch(format_account("%", group)));
+        self
+    }
+
+    /// Adds an allowed command with exactly these arguments, or with none. No character is a wildcard.
+    pub fn exact_command<D>(self, command: impl Text<D>) -> Self {
+        self.add_unambiguous(escape_exact_command(command.as_text()))
+    }
+
+    /// Adds allowed commands with the wildcards `*`, `?` and `[…]`, or with `^…$` as a regular expression for the
+    /// arguments.
+    pub fn command_pattern<D>(self, pattern: impl Text<D>) -> Self {
+        self.add_unambiguous(escape_command(pattern.as_text()))
+    }
+
+    fn add_unambiguous(mut self, escaped: Result<String>) -> Self {
+        let escaped = self.deferred_error.catch(escaped);
+        self.unambiguous.extend(escaped.clone());
+        self.commands.extend(escaped);
         self
     }
 
@@ -137,6 +159,54 @@ fn escape_command(command: &str) -> Result<String> {
     Ok(escaped)
 }
 
+/// Splits a command at its first space without a backslash.
+fn split_program(command: &str) -> (&str, &str) {
+    let mut spaces = command.match_indices(' ').map(|(index, _)| index);
+    let end = spaces.find(|index| !command[..*index].ends_with('\\'));
+    let (program, arguments) = command.split_at(end.unwrap_or(command.len()));
+    (program, arguments.trim())
+}
+
+/// Escapes a command so that sudo matches nothing else.
+fn escape_exact_command(command: &str) -> Result<String> {
+    let command = validate_single_line("sudo command", command)?;
+    let (program, arguments) = split_program(&command);
+    let is_editor = program == "sudoedit" && arguments.starts_with('/');
+    let is_one_program = program.starts_with('/') && !program.ends_with('/') && !program.contains(['*', '?', '[', ']']);
+    require_valid(
+        is_editor || is_one_program,
+        "sudo command",
+        &command,
+        "the absolute path of one program, without wildcards, or `sudoedit PATH`",
+    )?;
+    let mut escaped = if is_editor {
+        program.to_owned()
+    } else {
+        escape_command(program)?
+    };
+    escaped.push_str(if arguments.is_empty() { " \"\"" } else { " " });
+    for c in arguments.chars() {
+        escaped.push_str(match c {
+            '\\' => r"\\\",
+            '*' | '?' | '[' | ']' | '^' | '"' => r"\\",
+            ',' | ':' | '=' | '#' | '\t' => r"\",
+            ' ' if escaped.ends_with(' ') => r"\",
+            _ => "",
+        });
+        escaped.push(c);
+    }
+    Ok(escaped)
+}
+
+/// Returns whether an escaped command has other pattern syntax than `*`.
+fn has_pattern(escaped: &str) -> bool {
+    let unquoted = with_sample_values(escaped)
+        .replace(r"\\\\", "")
+        .replace(r"\\?", "")
+        .replace(r"\\[", "");
+    unquoted.contains(['?', '[']) || split_program(escaped).1.starts_with('^')
+}
+
 impl Declare for SudoRuleBuilder {
     type Out = File;
     crate::amendable!();
@@ -150,6 +220,16 @@ impl Declare for SudoRuleBuilder {
         self.deferred_error.check()?;
         if self.is_absent {
             return file(path).absent().build(host);
+        }
+        for command in &self.commands {
+            if has_pattern(command) && !self.unambiguous.contains(command) {
+                let message = format!("sudo reads `{command}` as a pattern, which allows other commands");
+                warn(
+                    SUDO_PATTERN
+                        .finding(message)
+                        .hint("use `.exact_command(…)`, or `.command_pattern(…)` for a pattern"),
+                );
+            }
         }
         let has_rule = self.users.len() + self.commands.len() + self.run_as.len() + self.tags.len() > 0;
         if has_rule || self.lines.is_empty() {

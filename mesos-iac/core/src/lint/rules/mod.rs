@@ -16,7 +16,7 @@ mod triggers;
 mod units;
 mod upgrades;
 
-pub use crate::model::warnings::{DECIMAL_MODE, JOB_MISREAD};
+pub use crate::model::warnings::{DECIMAL_MODE, JOB_MISREAD, SUDO_PATTERN};
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};

@@ -38,6 +38,7 @@ pub static MODE_LOCKS_OUT: Lint = Lint {
     page: include_str!("../pages/mode-locks-out.md"),
 };
 
+lint_rule!([&super::SUDO_PATTERN]);
 lint_rule!(check_permissions => [
     &WORLD_WRITABLE, &DECIMAL_MODE, &MODE_LOCKS_OUT, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED
 ]);

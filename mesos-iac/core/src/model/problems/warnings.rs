@@ -31,6 +31,18 @@ pub static JOB_MISREAD: Lint = Lint {
     page: include_str!("../../lint/pages/job-misread.md"),
 };
 
+/// Lint for a command of a `sudo_rule` that sudo reads as a pattern.
+#[cfg_attr(
+    not(feature = "lint"),
+    expect(unreachable_pub, reason = "only the module `lint` exports it")
+)]
+pub static SUDO_PATTERN: Lint = Lint {
+    name: "sudo-pattern",
+    level: Level::Warning,
+    summary: "sudo reads a command of a `sudo_rule` as a pattern",
+    page: include_str!("../../lint/pages/sudo-pattern.md"),
+};
+
 thread_local! {
     /// The warnings in the innermost call of `capture_warnings`. `None` outside of such a call.
     static WARNINGS: RefCell<Option<Vec<Finding>>> = const { RefCell::new(None) };
