@@ -41,7 +41,13 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             Effect::Permissions(top) => !is_owned && path.is_within(top),
             written => *written == effect,
         };
-        let is_owner = |owner: &&Node| owner.effects.writes.iter().any(covers) && may_both_apply(node, owner);
+        let sets_mode = |owner: &Node| {
+            let mode = |is_directory| owner.rules()?.mode_in_tree(path, is_directory);
+            !is_owned && rules.depends_on_mode() && mode(false).or_else(|| mode(true)).is_some()
+        };
+        let is_owner = |owner: &&Node| {
+            (owner.effects.writes.iter().any(covers) || sets_mode(owner)) && may_both_apply(node, owner)
+        };
         for owner in nodes.iter().filter(is_owner) {
             if let Some((message, hint)) = rules.conflict_with(&*owner.draft.parts.resource) {
                 problems.push(conflict_error(node, owner, message, host).hint(hint));

@@ -39,8 +39,7 @@ pub trait Compilation {
         None
     }
 
-    /// Returns the mode that the resource gives to a file or directory in the tree whose
-    /// [permissions](super::Effect::Permissions) it sets.
+    /// Returns the mode that the resource gives to a file or directory among several, such as those of a tree.
     fn mode_in_tree(&self, _path: &AbsPath, _is_directory: bool) -> Option<Mode> {
         None
     }
@@ -48,6 +47,13 @@ pub trait Compilation {
     /// Returns a path of which the resource changes a part, although another resource may own it.
     fn shared_path(&self) -> Option<&AbsPath> {
         None
+    }
+
+    /// Returns whether a change of the mode of the [shared path](Self::shared_path) can undo this resource. A resource
+    /// that sets this [mode in a tree](Self::mode_in_tree) then counts as an owner.
+    #[doc(hidden)]
+    fn depends_on_mode(&self) -> bool {
+        false
     }
 
     /// Returns a message and a hint if `owner`, which owns the [shared path](Self::shared_path), would undo the changes
@@ -95,6 +101,12 @@ pub trait Pruning {
     /// Returns whether the resource needs the object that `inverse` would remove. The orphan then stays.
     fn needs(&self, _inverse: &dyn Resource, _system: &dyn ReadSystem) -> bool {
         false
+    }
+
+    /// Returns why this inverse needs no change, although its object still exists.
+    #[doc(hidden)]
+    fn reason_to_leave(&self, _system: &dyn ReadSystem) -> Option<String> {
+        None
     }
 
     /// Returns a path that this inverse leaves on the host, such as a home directory. The report names it.

@@ -231,6 +231,16 @@ impl Converge for Archive {
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Archive {
+    fn mode(&self) -> Option<Mode> {
+        self.attributes.mode
+    }
 }
 
 impl Simulation for Archive {

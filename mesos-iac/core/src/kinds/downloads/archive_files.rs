@@ -247,6 +247,19 @@ impl Converge for ArchiveFiles {
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for ArchiveFiles {
+    fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
+        // The directory has other files too, and existing directories keep their mode.
+        let name = tree::relative_name(path, &self.to)?;
+        let is_unpacked = !is_directory && self.only.iter().any(|only| is_within(name, only));
+        self.options.mode_of(name, false).filter(|_| is_unpacked)
+    }
 }
 
 impl Simulation for ArchiveFiles {

@@ -205,6 +205,16 @@ impl Converge for Download {
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Download {
+    fn mode(&self) -> Option<Mode> {
+        self.attributes.mode
+    }
 }
 
 impl Simulation for Download {

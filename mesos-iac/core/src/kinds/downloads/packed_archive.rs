@@ -250,4 +250,14 @@ impl Converge for PackedArchive {
             .read_if(self.owner.clone().map(Effect::User))
             .read_if(self.group.clone().map(Effect::Group))
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for PackedArchive {
+    fn mode(&self) -> Option<Mode> {
+        Some(self.mode)
+    }
 }

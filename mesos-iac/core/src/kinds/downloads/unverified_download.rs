@@ -189,6 +189,16 @@ impl Converge for UnverifiedDownload {
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for UnverifiedDownload {
+    fn mode(&self) -> Option<Mode> {
+        self.attributes.mode
+    }
 }
 
 impl Simulation for UnverifiedDownload {

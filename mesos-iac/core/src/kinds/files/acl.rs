@@ -69,8 +69,8 @@ enum EntryType {
 /// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
 ///
 /// The ACL mask limits the permissions of all named users and groups. Applying an entry adds only that entry's
-/// permissions to the mask. The mask is stored in the group bits of the path's mode. `check` therefore rejects a `file`
-/// or `directory` for this path if its group bits lack the entry's permissions.
+/// permissions to the mask. The mask is stored in the group bits of the path's mode. `check` therefore rejects a resource
+/// that gives this path a mode whose group bits lack the entry's permissions.
 ///
 /// As long as a directory has any default entries, new files in it ignore the umask. So when the last default entry for
 /// a named user or group is removed, the remaining default entries are removed too, unless they differ from the
@@ -376,6 +376,10 @@ impl Converge for Acl {
 impl Compilation for Acl {
     fn shared_path(&self) -> Option<&AbsPath> {
         Some(&self.path)
+    }
+
+    fn depends_on_mode(&self) -> bool {
+        true
     }
 
     fn conflict_with(&self, owner: &dyn Resource) -> Option<(String, String)> {

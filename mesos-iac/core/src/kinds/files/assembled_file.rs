@@ -280,6 +280,10 @@ impl Converge for AssembledFile {
 }
 
 impl Compilation for AssembledFile {
+    fn mode(&self) -> Option<Mode> {
+        self.file.attributes().mode
+    }
+
     /// A fragment must be removed first, or the file would still contain it.
     fn reads_after_removal(&self) -> bool {
         true

@@ -220,6 +220,17 @@ impl Converge for CopiedPath {
     fn pruning(&self) -> Option<&dyn Pruning> {
         Some(self)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for CopiedPath {
+    fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
+        self.options
+            .mode_of(tree::relative_name(path, &self.path)?, is_directory)
+    }
 }
 
 impl Pruning for CopiedPath {

@@ -181,12 +181,17 @@ impl Converge for RecursivePermissions {
 impl Compilation for RecursivePermissions {
     fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
         let name = super::tree::relative_name(path, &self.path)?;
-        let mut ends = name.match_indices('/').map(|(end, _)| end).chain([name.len()]);
-        match name {
-            "" => self.options.directory_mode.filter(|_| !self.content_only),
-            _ if self.top_only || ends.any(|end| self.options.excludes(&name[..end])) => None,
-            _ if is_directory => self.options.directory_mode,
-            _ => self.options.file_mode,
+        let is_skipped = if name.is_empty() {
+            self.content_only
+        } else {
+            self.top_only
+        };
+        if is_skipped || self.options.skips(name) {
+            return None;
         }
+        let is_directory = is_directory || name.is_empty();
+        // A symbolic mode leaves at most these bits.
+        let widest = || Some(self.mode_change.as_ref()?.apply(Mode::new(0o777).ok()?, is_directory));
+        self.options.mode_of(name, is_directory).or_else(widest)
     }
 }

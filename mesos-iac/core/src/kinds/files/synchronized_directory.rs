@@ -310,6 +310,12 @@ impl Pruning for SynchronizedDirectory {
 }
 
 impl Compilation for SynchronizedDirectory {
+    fn mode_in_tree(&self, path: &AbsPath, _: bool) -> Option<Mode> {
+        let name = tree::relative_name(path, &self.path)?;
+        let is_directory = name.is_empty() || matches!(self.entries.get(name)?, Entry::Directory);
+        self.options.mode_of(name, is_directory)
+    }
+
     fn overwrites(&self, path: &AbsPath) -> bool {
         let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
         matches!(entry, Some(Entry::File { .. }))

@@ -97,6 +97,22 @@ impl TreeOptions {
         matches_any(&self.excluding, name)
     }
 
+    /// Returns whether a relative path is excluded, or is in an excluded directory.
+    pub(super) fn skips(&self, name: &str) -> bool {
+        let mut ends = name.match_indices('/').map(|(end, _)| end).chain([name.len()]);
+        !name.is_empty() && ends.any(|end| self.excludes(&name[..end]))
+    }
+
+    /// Returns the declared mode of the entry at a relative path.
+    pub(in crate::kinds) fn mode_of(&self, name: &str, is_directory: bool) -> Option<Mode> {
+        let mode = if is_directory {
+            self.directory_mode
+        } else {
+            self.file_mode
+        };
+        mode.filter(|_| !self.skips(name))
+    }
+
     /// Returns effects that make a resource depend on the tree's owner and group.
     pub(in crate::kinds) fn effects(&self) -> Effects {
         Effects::none()
@@ -133,7 +149,7 @@ pub(in crate::kinds) fn is_within(name: &str, directory: &str) -> bool {
 }
 
 /// Returns `path` relative to `top`, or `None` if `path` is outside `top`.
-pub(super) fn relative_name<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
+pub(in crate::kinds) fn relative_name<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
     let rest = path.as_str().strip_prefix(top.as_str())?;
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
@@ -409,7 +425,8 @@ impl Tree<'_> {
 /// Adds or removes the execute bits of `current`, so that the result is executable if and only if `source` is
 /// executable. Returns `None` if no change is needed.
 fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
-    let bits = current.bits();
+    // The file may also get another owner.
+    let bits = current.without_set_ids(true, true).bits();
     match (bits & 0o111 != 0, source.bits() & 0o111 != 0) {
         (false, true) => Mode::new(bits | 0o100 | ((bits & 0o044) >> 2)).ok(),
         (true, false) => Mode::new(bits & !0o111).ok(),

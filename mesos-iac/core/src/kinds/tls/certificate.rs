@@ -361,4 +361,14 @@ impl Converge for Certificate {
         let inputs = self.input_paths().cloned().map(Effect::Path);
         inputs.fold(openssl::depend_on_openssl(self.file.effects()), Effects::read)
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for Certificate {
+    fn mode(&self) -> Option<Mode> {
+        self.file.attributes().mode
+    }
 }

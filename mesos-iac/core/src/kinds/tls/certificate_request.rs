@@ -128,4 +128,14 @@ impl Converge for CertificateRequest {
     fn effects(&self) -> Effects {
         openssl::depend_on_openssl(self.file.effects()).read(Effect::Path(self.key.clone()))
     }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for CertificateRequest {
+    fn mode(&self) -> Option<Mode> {
+        self.file.attributes().mode
+    }
 }
