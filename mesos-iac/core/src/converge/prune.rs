@@ -57,7 +57,9 @@ const NOT_PLANNED_MESSAGE: &str = "its removal is not part of the plan";
 /// Removes an orphan, or only stops managing it if the orphan is already gone or must stay on the host.
 fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
     if orphan.ownership == Ownership::Adopted {
-        return OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned());
+        let access = crate::kinds::describe_lasting_access(orphan.id.kind.as_str());
+        let access = access.map(|access| format!("; {access}")).unwrap_or_default();
+        return OrphanOutcome::Released(format!("it existed before mesos-iac managed it{access}"));
     }
     let Some(inverse) = &orphan.inverse else {
         return OrphanOutcome::Released(KindRegistration::reason_to_keep(orphan.id.kind.as_str()).to_owned());
@@ -70,6 +72,13 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         return OrphanOutcome::Released(format!("{successor} manages its lines now"));
     }
     let remove = || -> Result<OrphanOutcome> {
+        if let Some(reason) = inverse
+            .behavior()
+            .pruning()
+            .and_then(|rules| rules.reason_to_leave(system))
+        {
+            return Ok(OrphanOutcome::Released(reason));
+        }
         Ok(match inverse.behavior().check(system)? {
             Check::NoChange => OrphanOutcome::Released("it no longer exists".to_owned()),
             Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned()),

@@ -1,3 +1,4 @@
+use super::access::{find_unreadable, login_uid};
 use super::ssh_key::{self, fingerprint, is_entry};
 use super::sshd::Settings;
 use crate::kinds::prelude::*;
@@ -10,7 +11,7 @@ const WRITABLE_BY_OTHERS: u32 = 0o022;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.authorized-keys", key = name)]
-#[resource(keep = "removing all keys could lock the user out")]
+#[resource(keep = "no added key is on record, so all keys still log in; an empty list removes them")]
 pub struct AuthorizedKeys {
     pub(super) name: String,
     user: String,
@@ -50,7 +51,7 @@ pub struct AuthorizedKeysBuilder {
 /// from the key file, so an empty list removes all keys. A blank item is an error, because it may come from a truncated
 /// file. Comment lines are kept, and so are keys that [`authorized_key`](crate::kinds::authorized_key()) declares as
 /// literal text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
-/// `--prune` keeps the keys.
+/// `--prune` removes the keys that runs have added, unless the run logs in as this user.
 ///
 /// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
 /// `~/.ssh/authorized_keys` is missing, it is created for the user with mode 0600. An existing file keeps its owner,
@@ -147,6 +148,11 @@ impl AuthorizedKeys {
         Ok(self)
     }
 
+    /// Returns whether the resource stands for the whole list of keys, or is the inverse of such a resource.
+    fn is_list(&self) -> bool {
+        self.name == key_file_id(&self.user, self.path.as_ref())
+    }
+
     fn effect_for_key(&self, fingerprint: &str) -> Effect {
         let file = key_file_id(&self.user, self.path.as_ref());
         Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
@@ -180,6 +186,9 @@ impl AuthorizedKeys {
     /// Compares the declared keys with the key file. With `KeyRequirement::Exact`, undeclared keys count as differences
     /// too, and keys for which `has_own_resource` returns `true` are skipped, because other resources manage them.
     fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
+        if self.reason_to_leave(system).is_some() {
+            return Ok(Check::NoChange);
+        }
         let file = self.key_file_path(system)?;
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
@@ -299,6 +308,10 @@ impl Converge for AuthorizedKeys {
         self.path.as_ref()
     }
 
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(diff.changes.iter().any(|change| change.from == Shown::Absent))
+    }
+
     fn revert(&self) -> Option<&dyn Revert> {
         Some(self)
     }
@@ -325,8 +338,10 @@ impl Converge for AuthorizedKeys {
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
         let keys = self.lines.iter().map(|line| self.effect_for_key(&fingerprint(line)));
-        if self.scope == KeyRequirement::Exact {
-            effects.provides.extend(keys);
+        if self.is_list() {
+            effects
+                .provides
+                .extend(keys.filter(|_| self.scope == KeyRequirement::Exact));
             return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));
         }
         effects.writes.extend(keys);
@@ -339,6 +354,42 @@ impl Converge for AuthorizedKeys {
 }
 
 impl Pruning for AuthorizedKeys {
+    /// A list counts as created even if its keys existed, because a later run may add one.
+    fn ownership(&self, _: bool) -> Option<Ownership> {
+        (self.scope == KeyRequirement::Exact).then_some(Ownership::Created)
+    }
+
+    /// Returns the removal of the keys that this change and earlier changes add to a list.
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        if self.scope != KeyRequirement::Exact {
+            return None;
+        }
+        let file = self.key_file_path(system).ok()?;
+        let text = file
+            .map(|file| read_text(system, file))
+            .transpose()
+            .ok()?
+            .flatten()
+            .unwrap_or_default();
+        let current = group_by_fingerprint(text.lines());
+        let exists = |line: &&String| current.contains_key(&fingerprint(line));
+        let earlier = previous
+            .and_then(as_kind::<Self>)
+            .into_iter()
+            .flat_map(|previous| &previous.lines);
+        let added = self.lines.iter().filter(|line| !exists(line));
+        let lines: Vec<String> = earlier.filter(exists).chain(added).cloned().collect();
+        (!lines.is_empty())
+            .then(|| Box::new(Self::new(&self.user, self.path.clone(), lines, KeyRequirement::Absent)) as _)
+    }
+
+    fn reason_to_leave(&self, system: &dyn ReadSystem) -> Option<String> {
+        let is_login = self.scope == KeyRequirement::Absent
+            && self.is_list()
+            && system.user(&self.user).ok()??.uid == login_uid(system);
+        is_login.then(|| format!("its keys still log in, because this run logs in as {}", self.user))
+    }
+
     fn edited_file(&self, system: &dyn ReadSystem) -> Option<AbsPath> {
         self.unresolved_path(system).ok()?
     }
@@ -413,6 +464,24 @@ format!("the key {key} still logs in, because sshd also reads {file}; manage tha
         }
         if is_absent || declared.is_empty() {
             return Ok(problems);
+        }
+        if let Some(setting) = settings.find_refusal(&self.user, &account) {
+            problems.push(format!(
+                "the keys do not log in, because `{setting}` of sshd excludes {}",
+                self.user
+            ));
+        }
+        if account.shell.starts_with('/') && !exists(system, &account.shell)? {
+            problems.push(format!(
+                "the keys do not log in, because the shell {} does not exist",
+                account.shell
+            ));
+        }
+        if let Some(path) = find_unreadable(&own, &self.user, &account, system)? {
+            problems.push(format!(
+                "the keys do not log in, because {} cannot read {path}; correct its mode and owner",
+                self.user
+            ));
         }
         if !is_read {
             problems.push(format!(

@@ -82,6 +82,28 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     Ok(system.remove(&marker)?)
 }
 
+/// Returns the directory of a file if its name is `.ssh`.
+pub(super) fn ssh_directory_of(file: &AbsPath) -> Option<AbsPath> {
+    file.parent().filter(|directory| directory.file_name() == ".ssh")
+}
+
+/// Creates the missing directory `.ssh` of a file. By default, it belongs to the owner of the home directory.
+pub(super) fn create_ssh_directory(system: &dyn System, file: &AbsPath, owner: Option<&str>) -> Result<()> {
+    if let Some(directory) = ssh_directory_of(file)
+        && system.entry(&directory)?.is_none()
+        && let Some(home) = directory.parent()
+        && let Some(home) = system.entry(&system.resolve(&home)?)?
+    {
+        let attributes = PathAttributes {
+            mode: Some(Mode::new(0o700)?),
+            owner: owner.filter(|owner| *owner != "root").map(str::to_owned).or(home.owner),
+            group: home.group,
+        };
+        system.create_directory(&directory, &attributes)?;
+    }
+    Ok(())
+}
+
 /// Creates a directory. If the directory already exists, sets its owner and mode, because an interrupted run may have
 /// left them unset.
 fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {

@@ -258,11 +258,14 @@ impl Converge for KnownHost {
     /// Writes the edited file. This resource keeps the default scheduling (`Work::Alone`) and never runs in parallel,
     /// because other resources may edit the same file.
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        super::home::create_ssh_directory(system, &self.path, None)?;
         Ok(system.write_file(&self.path, &FileWrite::new(&self.compute_edit(system)?.0))?)
     }
 
     fn makes(&self, _: &Diff) -> Option<&AbsPath> {
-        Some(&self.path)
+        super::home::ssh_directory_of(&self.path)
+            .is_none()
+            .then_some(&self.path)
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {

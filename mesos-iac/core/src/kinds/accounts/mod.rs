@@ -1,5 +1,6 @@
 //! Users, groups, and the means by which users log in and gain rights.
 
+mod access;
 mod authorized_key;
 mod authorized_keys;
 mod group;
@@ -15,6 +16,7 @@ mod sudo_rule;
 pub(super) mod sudoers;
 mod user;
 
+pub(crate) use access::describe_lasting_access;
 pub use authorized_key::{AuthorizedKeyBuilder, authorized_key};
 pub use authorized_keys::{AuthorizedKeys, AuthorizedKeysBuilder, authorized_keys};
 pub use group::{Group, GroupBuilder, group};

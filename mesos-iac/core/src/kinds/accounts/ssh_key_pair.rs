@@ -1,3 +1,4 @@
+use super::home::{create_ssh_directory, ssh_directory_of};
 use crate::kinds::files::file::{path_digest, resolve_location};
 use crate::kinds::prelude::*;
 
@@ -6,7 +7,8 @@ const GENERATE_SCRIPT: &str = r#"d=$(mktemp -d /run/mesos-iac-key.XXXXXX) || exi
 
 /// Ensures that an SSH key without a passphrase exists, with its public key in `PATH.pub`.
 ///
-/// The host generates the key. An existing private key is never replaced.
+/// The host generates the key. An existing private key is never replaced. If the key is in a missing directory `.ssh`,
+/// that directory is created with mode 0700.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -158,6 +160,7 @@ impl Converge for SshKeyPair {
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         let (private, public) = (self.attributes(Mode::SECRET), self.attributes(Mode::FILE));
         if !exists(system, &self.path)? {
+            create_ssh_directory(system, &self.path, self.owner.as_deref())?;
             let (name, bits) = self.algorithm().unwrap_or(("ed25519", 256));
             let words = [
                 "sh",
@@ -197,7 +200,7 @@ impl Converge for SshKeyPair {
     }
 
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
-        diff.has("key").then_some(&self.path)
+        (diff.has("key") && ssh_directory_of(&self.path).is_none()).then_some(&self.path)
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
@@ -222,5 +225,18 @@ impl Converge for SshKeyPair {
         effects
             .read_if(self.owner.clone().map(Effect::User))
             .read_if(self.group.clone().map(Effect::Group))
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+}
+
+impl Compilation for SshKeyPair {
+    fn mode_in_tree(&self, path: &AbsPath, _: bool) -> Option<Mode> {
+        match *path == self.path {
+            true => Some(Mode::SECRET),
+            false => (*path == self.public_path().ok()?).then_some(Mode::FILE),
+        }
     }
 }

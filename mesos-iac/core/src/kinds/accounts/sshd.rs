@@ -1,6 +1,8 @@
 //! Asks `sshd -T` for the settings that are in force.
 
 use crate::kinds::prelude::*;
+use crate::model::Account;
+use crate::words::glob::matches_glob;
 use std::sync::Arc;
 
 /// The output of `sshd -T`.
@@ -22,6 +24,34 @@ impl Settings {
             .filter_map(move |line| line.strip_prefix(keyword)?.strip_prefix(' '));
         lines.flat_map(str::split_whitespace)
     }
+
+    /// Returns the setting that rejects all keys of a user, from every address.
+    pub(super) fn find_refusal(&self, user: &str, account: &Account) -> Option<&'static str> {
+        let is_off = |keyword| self.values(keyword).any(|value| value == "no");
+        let is_user = |pattern: &str| matches_glob(pattern, user);
+        let may_be_user = |pattern: &str| is_user(pattern.rsplit_once('@').map_or(pattern, |(name, _)| name));
+        let is_member = |pattern: &str| {
+            account
+                .groups
+                .iter()
+                .chain([&account.group])
+                .any(|group| matches_glob(pattern, group))
+        };
+        let omits = |keyword, matches: &dyn Fn(&str) -> bool| {
+            self.values(keyword).next().is_some() && !self.values(keyword).any(matches)
+        };
+        let refusals = [
+            ("PubkeyAuthentication", is_off("pubkeyauthentication")),
+            ("PermitRootLogin", account.uid == 0 && is_off("permitrootlogin")),
+            ("DenyUsers", self.values("denyusers").any(is_user)),
+            ("DenyGroups", self.values("denygroups").any(is_member)),
+            ("AllowUsers", omits("allowusers", &may_be_user)),
+            ("AllowGroups", omits("allowgroups", &is_member)),
+        ];
+        refusals
+            .into_iter()
+            .find_map(|(setting, applies)| applies.then_some(setting))
+    }
 }
 
 /// Returns a value in the form for comparison, or `None` if sshd may print it in another spelling.
@@ -39,10 +69,15 @@ pub(in crate::kinds) fn overridden_settings(
     declared: &str,
     system: &dyn ReadSystem,
 ) -> Result<Vec<String>> {
-    let (text, settings) = (
-        read_text(system, path)?.unwrap_or_default(),
-        Settings::read(system, None)?,
-    );
+    let settings = match Settings::read(system, None) {
+        Err(Error::System(SystemError::Tool { stderr, .. })) if stderr.contains(path.as_str()) => {
+            return Ok(vec![format!(
+                "sshd cannot start again, because `sshd -T` reports {stderr}"
+            )]);
+        }
+        settings => settings?,
+    };
+    let text = read_text(system, path)?.unwrap_or_default();
     let mut warnings = Vec::new();
     for line in text.lines().map(str::trim) {
         let words: Vec<&str> = line.split([' ', '\t', '=']).filter(|word| !word.is_empty()).collect();

@@ -1,0 +1,70 @@
+//! Finds out which access a user has.
+
+use crate::kinds::prelude::*;
+use crate::kinds::{
+    Acl, AuthorizedKeys, GroupMember, MysqlPrivileges, MysqlUser, PostgresPrivileges, PostgresUser, User,
+};
+use crate::model::Account;
+
+/// Returns the access that stays if pruning leaves a resource of this kind on the host.
+pub(crate) fn describe_lasting_access(kind: &str) -> Option<&'static str> {
+    Some(match kind {
+        User::KIND => "the user keeps the groups and the password that runs have set",
+        GroupMember::KIND => "the user stays in the group",
+        AuthorizedKeys::KIND => "its keys still log in",
+        MysqlUser::KIND | PostgresUser::KIND => "the user keeps the rights and the password that runs have set",
+        Acl::KIND | MysqlPrivileges::KIND | PostgresPrivileges::KIND => "the rights that runs have granted stay",
+        _ => return None,
+    })
+}
+
+/// Returns the ID of the user who logged in for this run: the nearest ancestor process that does not belong to root.
+pub(super) fn login_uid(system: &dyn ReadSystem) -> u32 {
+    let field = |status: &str, name: &str| -> Option<u32> {
+        let values = status.lines().find_map(|line| line.strip_prefix(name))?;
+        values.split_whitespace().next()?.parse().ok()
+    };
+    let read = |process: u32| read_text(system, format!("/proc/{process}/status")).ok()?;
+    let processes = std::iter::successors(read(std::process::id()), |status| read(field(status, "PPid:")?));
+    processes
+        .filter_map(|status| field(&status, "Uid:"))
+        .find(|uid| *uid != 0)
+        .unwrap_or(0)
+}
+
+/// Returns the path whose mode keeps a user from reading `file`. A path with an ACL counts as readable.
+pub(super) fn find_unreadable(
+    file: &AbsPath,
+    user: &str,
+    account: &Account,
+    system: &dyn ReadSystem,
+) -> Result<Option<AbsPath>> {
+    if account.uid == 0 {
+        return Ok(None);
+    }
+    for path in std::iter::once(file.clone()).chain(file.ancestors()) {
+        let Some(PathEntry {
+            mode: Some(mode),
+            owner: Some(owner),
+            group: Some(group),
+            ..
+        }) = system.entry(&path)?
+        else {
+            continue;
+        };
+        let shift = if owner == user {
+            6
+        } else if group == account.group || account.groups.contains(&group) {
+            3
+        } else {
+            0
+        };
+        let needed = if path == *file { 4 } else { 1 };
+        if (mode.bits() >> shift) & needed == 0
+            && !matches!(system.extended_attribute(&path, "system.posix_acl_access"), Ok(Some(_)))
+        {
+            return Ok(Some(path));
+        }
+    }
+    Ok(None)
+}
