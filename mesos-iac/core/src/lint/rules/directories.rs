@@ -1,4 +1,4 @@
-use crate::kinds::{Command, Directory, File, Package, Symlink};
+use crate::kinds::{Command, Directory, DpkgDivert, File, Mount, Package, SshKeyPair, Swap, Symlink, User};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::{DroppedEdge, Effect, Entry, Level, Lint, Reason};
@@ -140,6 +140,26 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
     link.target().map(|_| (link.path(), true))
 }
 
+/// Returns the directory that must exist for a resource whose key is the path that it writes. Custom kinds may create
+/// the directory themselves.
+fn required_directory(host: &LintHost<'_>, entry: &Entry) -> Option<AbsPath> {
+    if let Some((path, _)) = created_path(entry) {
+        return path.parent();
+    }
+    let key = Some(&entry.id.key).filter(|key| key.starts_with('/') && entry.id.kind.as_str().starts_with("core."))?;
+    let (path, effects) = (AbsPath::new(key).ok()?, entry.resource.behavior().effects());
+    let (resource, parent): (&dyn Any, _) = (&*entry.resource, path.parent()?);
+    let needs_none = resource.is::<DpkgDivert>()
+        || resource.is::<Mount>()
+        || resource.is::<Swap>()
+        || resource.is::<SshKeyPair>() && parent.file_name() == ".ssh";
+    let is_home = parent
+        .as_str()
+        .strip_prefix("/home/")
+        .is_some_and(|name| host.get::<User>(name).is_some());
+    (!needs_none && !is_home && !effects.removes && effects.writes.contains(&Effect::Path(path))).then_some(parent)
+}
+
 fn check_directories(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let missing = find_missing_parents(host);
@@ -186,7 +206,7 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
         .map(|(path, _)| path.as_str())
         .collect();
     let missing = entries().filter_map(|entry| {
-        let parent = created_path(entry)?.0.parent()?;
+        let parent = required_directory(host, entry)?;
         let exists = is_standard_directory(&parent) || created.contains(parent.as_str());
         (!exists).then_some((entry, parent))
     });
