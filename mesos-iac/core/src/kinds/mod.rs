@@ -13,6 +13,7 @@ mod firewalls;
 mod machine;
 mod packages;
 mod prelude;
+pub(crate) mod presentation;
 mod services;
 pub(crate) mod steps;
 mod storage;

@@ -1,5 +1,6 @@
 //! Lists the declared properties of any resource, from its serialized form.
 
+use crate::kinds::presentation::{option_name, reshape, shows_new_object};
 use crate::kinds::{Command, Directory, Edit};
 use crate::model::{Catalog, Content, Diff, Entry, Kind as _, Shown};
 use crate::words::{ResourceId, SECRET_FIELD, Secret};
@@ -27,7 +28,9 @@ impl Properties {
         for fields in resource.as_object().into_iter().flat_map(Map::values) {
             match fields {
                 Value::Object(fields) if id.kind.as_str() == Command::KIND => properties.insert_command(fields),
-                Value::Object(fields) => properties.insert_resource(fields),
+                Value::Object(fields) => {
+                    properties.insert_resource(reshape(id.kind.as_str(), fields).as_ref().unwrap_or(fields))
+                }
                 other => properties.insert("", other),
             }
         }
@@ -42,7 +45,12 @@ impl Properties {
         } else if id.kind.as_str() == Directory::KIND && resource[Directory::KIND]["exclusive"].is_object() {
             properties.0.insert("exclusive".to_owned(), true.into());
         }
-        properties
+        let named = properties.0.into_iter();
+        Self(
+            named
+                .filter_map(|(field, value)| Some((option_name(id.kind.as_str(), &field)?, value)))
+                .collect(),
+        )
     }
 
     /// Returns whether a property has this value.
@@ -177,14 +185,22 @@ impl Properties {
 
 /// Completes the diff of a resource that does not exist yet with all its declared properties.
 pub(crate) fn add_properties_of_new(catalog: &Catalog, entry: &Entry, diff: &mut Diff) {
-    let is_new = diff.changes.iter().all(|change| change.from == Shown::Absent);
-    // The diff of an edit has the new lines. A resource with several conditional declarations has no single list.
-    if is_new
-        && entry.id.kind.as_str() != Edit::KIND
+    // A resource with several conditional declarations has no single list.
+    if shows_new_object(entry.id.kind.as_str(), diff)
         && let [(_, resource)] = catalog.variants(entry)[..]
         && let Ok(resource) = serde_json::to_value(resource)
     {
-        Properties::of(&entry.id, &resource).add_changes(None, diff);
+        let mut properties = Properties::of(&entry.id, &resource);
+        if entry
+            .resource
+            .behavior()
+            .pruning()
+            .is_some_and(crate::model::hooks::Pruning::is_tree)
+        {
+            // The diff of a tree names its entries.
+            properties.0.retain(|name, _| !name.starts_with("entries."));
+        }
+        properties.add_changes(None, diff);
     }
 }
 
