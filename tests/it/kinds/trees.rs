@@ -117,6 +117,7 @@ fn invalid_declarations_are_rejected() {
         archive("a").only(["../b"]) => "expected a relative path",
         archive_files("a").from("/a.tgz") => "are required",
         file("/a").only_if_missing() => "requires `.content(…)`",
+        logrotate("a").path("/a").directive("maxage thirty") => "expected a number",
         file("/a").backups(0) => "at least 1 backup",
         file_attributes("/a") => "at least one attribute",
         file_attributes("/a").with("+i") => "invalid file attribute '+'",
@@ -508,4 +509,83 @@ fn nested_permissions_override_outer_ones() {
         ["/srv/a/x", "/srv/a/inner/y"].map(|at| mode(&system, at)),
         [0o640, 0o600]
     );
+}
+
+#[test]
+fn edits_of_one_run_share_a_backup() {
+    let system = host_with_files(&[("/etc/a", "old\n")]);
+    for run in ["1", "2"] {
+        let add = move |name: &str| line("/etc/a").content(format!("{name}{run}"));
+        assert_converges(
+            &catalog(recipe!(file("/etc/a").backups(2), add("a"), add("b"), add("c"))),
+            &system,
+        );
+    }
+    assert_eq!(system.text("/var/backups/mesos-iac/etc/a/1").unwrap(), "old\n");
+    assert_eq!(
+        system.text("/var/backups/mesos-iac/etc/a/2").unwrap(),
+        "old\na1\nb1\nc1\n"
+    );
+}
+
+#[test]
+fn mode_of_any_kind_conflicts_with_a_wider_acl() {
+    let entry = || acl("/srv/a/b", "user:nobody:rw");
+    let copied = |to: &str| copy(to).from("/opt/a").file_mode(0o640);
+    for error in [
+        compile_errors(recipe!(entry(), copied("/srv/a/b"))),
+        compile_errors(recipe!(entry(), copied("/srv/a"))),
+        compile_errors(recipe!(
+            entry(),
+            download("/srv/a/b")
+                .url("http://a.test/a")
+                .sha256(ARCHIVE_DIGEST)
+                .mode(0o640)
+        )),
+        compile_errors(recipe!(entry(), assembled_file("/srv/a/b").from("/opt/a").mode(0o640))),
+        compile_errors(recipe!(entry(), ssh_key_pair("/srv/a/b"))),
+        compile_errors(recipe!(entry(), recursive_permissions("/srv/a").change_mode("go-w"))),
+    ] {
+        assert!(error.contains("needs permissions that the mode"), "{error}");
+    }
+    catalog(recipe!(entry(), copied("/srv/a").excluding(["b"])));
+    catalog(recipe!(entry(), copied("/srv/a").file_mode(0o660)));
+    catalog(recipe!(entry(), recursive_permissions("/srv/a").change_mode("o-w")));
+}
+
+#[test]
+fn sandbox_keeps_attributes_below_a_link() {
+    let place = tempfile::tempdir().unwrap();
+    for mode in [0o750, 0o700] {
+        let catalog = catalog(recipe!(
+            directory("/srv/real"),
+            mesos_iac::kinds::symlink("/srv/link", "/srv/real"),
+            file("/srv/link/a").content("a").mode(mode).owner("app"),
+            directory("/srv/link/b").mode(mode),
+            copy("/srv/link/c").from("/srv/link/a").file_mode(mode),
+        ));
+        let sandbox = Sandbox::open(place.path(), &catalog, true).unwrap();
+        assert_converges(&catalog, &sandbox);
+        sandbox.save().unwrap();
+    }
+}
+
+#[test]
+fn key_with_other_nesting_is_refused() {
+    let flat = "network.host: a\n";
+    for (text, setting, pointer) in [
+        (flat, yaml_setting("/etc/a", "network.host").value("b"), "/network.host"),
+        (flat, yaml_setting("/etc/a", "network.host").absent(), "/network.host"),
+        ("a:\n  b: 1\n", yaml_setting("/etc/a", "/a.b").value(2), "/a/b"),
+        (
+            r#"{"a": {"b.c": 1}}"#,
+            json_setting("/etc/a", "a.b.c").value(2),
+            "/a/b.c",
+        ),
+    ] {
+        let system = host_with_files(&[("/etc/a", text)]);
+        let errors = apply_and_collect_errors(&catalog(recipe!(setting.clone())), &system).concat();
+        assert!(errors.contains(&format!("write the key as {pointer:?}")), "{errors}");
+        assert_eq!(system.text("/etc/a").unwrap(), text);
+    }
 }

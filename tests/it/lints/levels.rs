@@ -78,6 +78,18 @@ pub(super) fn cases() -> Vec<Case> {
             good: || on_debian(file("/etc/ssh/ssh_host_ed25519_key").mode(0o400)),
         },
         Case {
+            lint: &lint::SUDO_PATTERN,
+            bad: || on_debian(sudo_rule("a").user("a").command("/bin/echo [ab]")),
+            good: || {
+                on_debian(
+                    sudo_rule("a")
+                        .user("a")
+                        .command(r"/bin/echo \? *")
+                        .command_pattern("/bin/echo [ab]"),
+                )
+            },
+        },
+        Case {
             lint: &lint::JOB_MISREAD,
             bad: || on_debian(daily("true").env("T", "value ")),
             good: || on(Os::rocky("9"), daily("true").env("T", "value ")),
@@ -373,4 +385,46 @@ fn framework_that_misses_the_masters_is_a_warning() {
         with_framework(cluster(master(&[]), agent(&[])), stateless),
         "[zk-wrong-port]",
     );
+}
+
+#[test]
+fn sudo_pattern_warns_and_keeps_its_bytes() {
+    for command in ["/bin/echo a?", "/bin/echo ^a$", "/bin/ech[o]"] {
+        let cluster = || on_debian(sudo_rule("a").user("a").command(command));
+        assert_warns(cluster(), &lint::SUDO_PATTERN, command);
+        let compiled = cluster().build().unwrap().compile().unwrap();
+        let file = compiled.hosts[0].catalog.get::<File>("/etc/sudoers.d/a").unwrap();
+        assert_eq!(file.text().unwrap(), format!("a ALL=(root) {command}\n"));
+    }
+}
+
+#[test]
+fn root_login_lint_reads_all_settings() {
+    let keys_only = "PasswordAuthentication no\nKbdInteractiveAuthentication no\n";
+    for (first, rest, count) in [
+        (keys_only, "", 0),
+        (keys_only, "Match User bob\nPasswordAuthentication yes\n", 0),
+        (keys_only, "Match Address 10.*\nPasswordAuthentication yes\n", 1),
+        ("PasswordAuthentication yes\n", keys_only, 1),
+        ("PasswordAuthentication no\n", "", 1),
+        ("AuthenticationMethods publickey\n", "", 0),
+        ("AuthenticationMethods publickey password\n", "", 1),
+        ("PermitRootLogin no\n", "", 0),
+    ] {
+        let main = format!("Include /etc/ssh/sshd_config.d/*.conf\nPermitRootLogin yes\n{rest}");
+        let cluster = cluster_with_files([
+            ("/etc/ssh/sshd_config", &*main.leak()),
+            ("/etc/ssh/sshd_config.d/a.conf", first),
+        ]);
+        assert_eq!(warnings(cluster, &lint::SSH_ROOT_LOGIN).len(), count, "{first}{rest}");
+    }
+}
+
+#[test]
+fn generated_files_need_their_directory() {
+    let lint = &lint::MISSING_DIRECTORY;
+    assert_warns(on_debian(ssh_key_pair("/srv/keys/a")), lint, "/srv/keys");
+    assert_warns(on_debian(private_key("/srv/keys/a")), lint, "/srv/keys");
+    assert_warns(on_debian(copy("/srv/keys/a").from("/opt/a")), lint, "/srv/keys");
+    assert_eq!(warnings(on_debian(ssh_key_pair("/root/.ssh/a")), lint), [""; 0]);
 }

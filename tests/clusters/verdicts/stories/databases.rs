@@ -200,6 +200,34 @@ pub(super) const DEBIAN: &[Story] = &[
         )],
     ),
     ("postgres_runs_statements", POSTGRES_STATEMENTS),
+    (
+        "postgres_locale_posix_settles",
+        &[
+            define![
+                postgres_database("posix").locale("POSIX"),
+                postgres_database("half").lc_ctype("POSIX")
+            ],
+            Apply,
+        ],
+    ),
+    (
+        "file_that_is_no_sql_is_named",
+        &[
+            define![
+                postgres_statements("dump", "postgres")
+                    .from_file("/srv/dump")
+                    .unless("SELECT 0")
+            ],
+            Sh("runuser -u postgres -- pg_dump -Fc >/srv/dump"),
+            Run("apply", 4, "needs `pg_restore`"),
+            Sh("runuser -u postgres -- pg_dump -Ft >/srv/dump"),
+            Run("plan", 4, "needs `pg_restore`"),
+            Sh("echo 'SELECT 1' | gzip >/srv/dump"),
+            Run("apply", 4, "compressed with gzip"),
+            define![mysql_statements("dump", "mysql").from_file("/srv/dump").once()],
+            Run("apply", 4, "compressed with gzip"),
+        ],
+    ),
     ("mariadb_runs_statements", MYSQL_STATEMENTS),
     ("mariadb_grant_hides_no_pattern", PATTERN_GRANT),
     ("mariadb_revokes_both_spellings", BOTH_SPELLINGS),

@@ -14,6 +14,7 @@ mod containers;
 mod databases;
 mod existing_data;
 mod files;
+mod neighbors;
 mod network;
 mod options;
 pub(crate) mod prunable;
@@ -57,6 +58,7 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("software", software::STORIES),
     ("access", access::STORIES),
     ("files", files::STORIES),
+    ("neighbors", neighbors::STORIES),
     ("network", network::STORIES),
     ("services", services::STORIES),
     ("commands", commands::STORIES),
