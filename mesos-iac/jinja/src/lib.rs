@@ -23,6 +23,7 @@ mod syntax;
 mod values;
 mod variables;
 pub mod yaml;
+mod yaml_events;
 mod yaml_scalars;
 
 pub use error::{Stop, SyntaxError};

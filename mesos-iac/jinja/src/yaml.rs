@@ -1,5 +1,6 @@
 //! Reads and writes YAML 1.1 as Ansible does, with the same library.
 
+pub use crate::yaml_events::{EventError, Events};
 pub use crate::yaml_scalars::{Scalar, has_only_digits_or_underscores, parse_magnitude, resolve_scalar, strip_sign};
 
 use crate::error::{Result, check_text_size, invalid};
@@ -8,7 +9,7 @@ use crate::spelling;
 use crate::values::{
     MAX_DEPTH, check_key, dict, entries, integer, is_list, is_map, is_omitted, items, list, none, walk,
 };
-use libyaml_safer::{Emitter, Encoding, Event, EventData, MappingStyle, Parser, ScalarStyle, SequenceStyle};
+use libyaml_safer::{Emitter, Encoding, Event, EventData, MappingStyle, ScalarStyle, SequenceStyle};
 use minijinja::Value;
 use minijinja::value::ValueKind;
 use std::collections::HashMap;
@@ -31,21 +32,12 @@ pub(crate) fn load(text: &str) -> Result<Value> {
 }
 
 pub(crate) fn load_all(text: &str) -> Result<Vec<Value>> {
-    // The parser panics if the input ends inside a block scalar without a line break.
-    let padded = if text.ends_with('\n') {
-        text.to_owned()
-    } else {
-        format!("{text}\n")
-    };
-    let mut parser = Parser::new();
-    parser.set_input(padded.as_bytes());
     let mut loader = Loader {
-        parser,
-        text,
+        events: Events::new(text, MAX_DEPTH),
         anchors: HashMap::new(),
     };
     let mut documents = Vec::new();
-    while let Some(document) = loader.next_value(0)? {
+    while let Some(document) = loader.next_value()? {
         // Aliases can multiply a document.
         walk(&document, &mut |_| Ok(()))?;
         documents.push(document);
@@ -54,46 +46,29 @@ pub(crate) fn load_all(text: &str) -> Result<Vec<Value>> {
 }
 
 struct Loader<'t> {
-    parser: Parser<&'t [u8]>,
-    text: &'t str,
+    events: Events<'t>,
     anchors: HashMap<String, Value>,
 }
 
 impl Loader<'_> {
     /// Returns the next value, or `None` at the end of a list, a map or the text.
-    fn next_value(&mut self, depth: usize) -> Result<Option<Value>> {
-        if depth > MAX_DEPTH {
-            return Err(invalid(format!("invalid YAML: more than {MAX_DEPTH} levels")));
-        }
+    fn next_value(&mut self) -> Result<Option<Value>> {
         loop {
-            // The parser panics if a comma directly follows a tag, as in `[!a, b]`.
-            let event = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.parser.parse()));
-            let event = event
-                .map_err(|_| invalid("invalid YAML: expected a value after each tag"))?
-                .map_err(|error| {
-                    let line = error.problem_mark().map_or(1, |mark| mark.line + 1);
-                    invalid(format!("invalid YAML in line {line}: {}", error.problem()))
-                })?;
-            let (anchor, value) = match event.data {
+            let (anchor, value) = match self.events.read().map_err(invalid)?.data {
                 EventData::Scalar {
                     anchor,
                     tag,
-                    mut value,
+                    value,
                     style,
                     ..
                 } => {
-                    let is_padded = event.end_mark.index > self.text.len() as u64
-                        && !self.text.trim_end_matches(' ').ends_with('\n');
-                    if is_padded && value.ends_with('\n') {
-                        value.pop();
-                    }
                     let is_typed = tag.map_or(style == ScalarStyle::Plain, |tag| {
                         !tag.ends_with("str") && tag != "!unsafe"
                     });
                     (anchor, if is_typed { typed_scalar(value) } else { value.into() })
                 }
-                EventData::SequenceStart { anchor, .. } => (anchor, list(self.rest_of_collection(depth)?)),
-                EventData::MappingStart { anchor, .. } => (anchor, build_map(&self.rest_of_collection(depth)?)?),
+                EventData::SequenceStart { anchor, .. } => (anchor, list(self.rest_of_collection()?)),
+                EventData::MappingStart { anchor, .. } => (anchor, build_map(&self.rest_of_collection()?)?),
                 EventData::Alias { anchor } => (
                     None,
                     self.anchors
@@ -109,8 +84,8 @@ impl Loader<'_> {
         }
     }
 
-    fn rest_of_collection(&mut self, depth: usize) -> Result<Vec<Value>> {
-        std::iter::from_fn(|| self.next_value(depth + 1).transpose()).collect()
+    fn rest_of_collection(&mut self) -> Result<Vec<Value>> {
+        std::iter::from_fn(|| self.next_value().transpose()).collect()
     }
 }
 

@@ -133,7 +133,15 @@ pub(super) fn check_limit(count: usize, limit: usize, plural_noun: &str, at: &Lo
 }
 
 pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
-    check_limit(depth, MAX_DEPTH, "levels of nesting", at)
+    if depth > MAX_DEPTH {
+        Err(depth_error(at))
+    } else {
+        Ok(())
+    }
+}
+
+pub(super) fn depth_error(at: &Location) -> Problem {
+    error_at(at, format!("too many levels of nesting: expected at most {MAX_DEPTH}"))
 }
 
 /// Adds `problem` to `problems`. Once `MAX_PROBLEMS` is reached, adds only a single notice that further problems are

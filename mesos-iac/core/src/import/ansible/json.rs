@@ -3,7 +3,7 @@
 use super::yaml::deduplicate_with_warnings;
 use super::{scalars, vault};
 use crate::import::json::{Lines, describe_json_error, parse_json, scan_json};
-use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, error_at};
+use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, depth_error, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use jsonc_parser::ast::{Object, Value};
@@ -34,10 +34,10 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     }
     let tree = parse_json(&source.text, false).map_err(|error| {
         let at = source.at(error.line_display());
-        let too_deep = check_depth(usize::MAX, &at)
-            .err()
-            .filter(|_| matches!(error.kind(), ParseErrorKind::NestingDepthExceeded));
-        too_deep.unwrap_or_else(|| error_at(&at, format!("invalid JSON: {}", describe_json_error(&error))))
+        match error.kind() {
+            ParseErrorKind::NestingDepthExceeded => depth_error(&at),
+            _ => error_at(&at, format!("invalid JSON: {}", describe_json_error(&error))),
+        }
     })?;
     let root = tree
         .value

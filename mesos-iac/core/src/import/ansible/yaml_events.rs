@@ -1,11 +1,11 @@
 //! Parses a YAML document into a list of events, and enforces the size limits.
 
-use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, error_at};
+use crate::import::source::{MAX_BYTES, MAX_DEPTH, MAX_VALUES, Source, check_limit, depth_error, error_at};
 use crate::model::{Problem, catch_panic};
 use crate::words::Location;
-use libyaml_safer::{EventData, Mark, Parser, ScalarStyle};
+use libyaml_safer::{EventData, Mark, ScalarStyle};
+use mesos_iac_jinja::yaml::{EventError, Events};
 use std::collections::HashMap;
-use std::io::{BufRead, Read as _};
 
 pub(super) struct Event {
     pub(super) kind: EventKind,
@@ -39,11 +39,7 @@ struct NodeExtent {
 /// Parses a YAML document into events. Rejects the document if it would be too large with its aliases expanded. This
 /// size is calculated without expanding the aliases, so a small file cannot exhaust memory.
 pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
-    // The YAML parser panics if the input ends inside a block scalar (`|` or `>`) without a final line break. So append
-    // a line break if it is missing. `next_event` later removes that line break from the scalar's value.
-    let padding = if source.text.ends_with('\n') { "" } else { "\n" };
-    let mut parser = Parser::new();
-    parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));
+    let mut parser = Events::new(&source.text, MAX_DEPTH);
     let mut events = Vec::new();
     let mut anchors = HashMap::<String, NodeExtent>::new();
     let mut open = Vec::new();
@@ -96,7 +92,6 @@ pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
             let (values, bytes) = (values - start.values, bytes - start.bytes);
             anchors.insert(anchor, NodeExtent { values, bytes, ..start });
         }
-        check_depth(open.len(), &at)?;
         check_limit(values, MAX_VALUES, "values after expanding aliases", &at)?;
         check_limit(bytes, MAX_BYTES, "bytes after expanding aliases", &at)?;
         let tag = tag
@@ -108,19 +103,20 @@ pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
 
 /// Returns the next YAML event and its line number. `previous` is the location of the preceding event, for error
 /// messages.
-fn next_event(
-    parser: &mut Parser<impl BufRead>,
-    source: &Source,
-    previous: &Location,
-) -> Result<(EventData, usize), Problem> {
+fn next_event(parser: &mut Events<'_>, source: &Source, previous: &Location) -> Result<(EventData, usize), Problem> {
     let line = |mark: Mark| usize::try_from(mark.line + 1).unwrap_or(usize::MAX);
     let problem = |at: &Location, reason: &str| {
         error_at(at, format!("invalid YAML: {reason}"))
             .hint("indent with spaces, and put values with special characters in quotes")
     };
-    // Catch panics, because the YAML parser panics if a comma directly follows a tag, as in `[!a, b]`.
-    let result = catch_panic(|| parser.parse()).map_err(|_| problem(previous, "expected a value after each tag"))?;
-    let mut event = result.map_err(|error| {
+    // `Events` catches the panics of the parser, but only `catch_panic` keeps them from being printed.
+    let result = catch_panic(|| parser.read()).unwrap_or(Err(EventError::TagWithoutValue));
+    let event = result.map_err(|error| {
+        let error = match error {
+            EventError::Syntax(error) => error,
+            EventError::TagWithoutValue => return problem(previous, "expected a value after each tag"),
+            EventError::TooDeep { at, .. } => return depth_error(&source.at(line(at))),
+        };
         // If the parser's error has no position, the cause is an invalid control character. In that case, report the
         // first line that contains a control character.
         let has_control = |text: &str| text.contains(|c: char| c.is_control() && c != '\t');
@@ -134,12 +130,5 @@ fn next_event(
             None => problem,
         }
     })?;
-    if let EventData::Scalar { value, .. } = &mut event.data
-        && event.end_mark.index > source.text.len() as u64
-        && !source.text.trim_end_matches(' ').ends_with('\n')
-        && value.ends_with('\n')
-    {
-        value.pop();
-    }
     Ok((event.data, line(event.start_mark)))
 }

@@ -3,12 +3,16 @@
 //! The YAML parser locates the keys of both formats. The changed text is parsed again and compared with the intended
 //! data, so a construct that this module misjudges causes an error instead of a wrong file.
 
-use libyaml_safer::{EventData, MappingStyle, Parser, SequenceStyle};
+use libyaml_safer::{EventData, MappingStyle, SequenceStyle};
+use mesos_iac_jinja::yaml::Events;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::ops::Range;
 
 type Result<T> = std::result::Result<T, String>;
+
+/// The deepest nesting that the JSON parser accepts.
+pub(super) const MAX_DEPTH: usize = 128;
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -27,10 +31,10 @@ struct Node {
 }
 
 /// Returns the next value, or `None` at the end of a collection or of the text.
-fn read_node(parser: &mut Parser<&[u8]>, text: &str) -> Result<Option<Node>> {
+fn read_node(parser: &mut Events<'_>, text: &str) -> Result<Option<Node>> {
     let position = |index: u64| usize::try_from(index).unwrap_or(usize::MAX).min(text.len());
     loop {
-        let event = parser.parse().map_err(|error| error.to_string())?;
+        let event = parser.read().map_err(|error| error.to_string())?;
         let (start, end) = (position(event.start_mark.index), position(event.end_mark.index));
         let (is_map, is_flow) = match event.data {
             EventData::MappingStart { style, .. } => (true, style == MappingStyle::Flow),
@@ -202,14 +206,11 @@ impl Format {
         if intended == old {
             return Ok(None);
         }
-        // Without a final line break, the parser panics in a block scalar.
         let readable = match self {
-            Self::Json => mask_json(text) + "\n",
-            Self::Yaml => format!("{text}\n"),
+            Self::Json => mask_json(text),
+            Self::Yaml => text.to_owned(),
         };
-        let mut parser = Parser::new();
-        parser.set_input(readable.as_bytes());
-        let (range, new) = match read_node(&mut parser, text)? {
+        let (range, new) = match read_node(&mut Events::new(&readable, MAX_DEPTH), text)? {
             Some(Node { entries: None, .. }) | None if self == Self::Json => (0..text.len(), format!("{intended:#}\n")),
             Some(root) if root.entries.is_some() => self.find_edit(text, &root, keys, value),
             _ => {

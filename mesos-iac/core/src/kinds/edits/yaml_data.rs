@@ -3,8 +3,9 @@
 //! A key is its text, so `on` is no boolean. A value with a tag of the application, such as `!secret name`, differs from
 //! every declared value.
 
-use libyaml_safer::{EventData, Parser, ScalarStyle};
-use mesos_iac_jinja::yaml::{Scalar, resolve_scalar};
+use super::document::MAX_DEPTH;
+use libyaml_safer::{EventData, ScalarStyle};
+use mesos_iac_jinja::yaml::{Events, Scalar, resolve_scalar};
 use serde_json::{Map, Number, Value as Json, json};
 use std::collections::HashMap;
 
@@ -14,39 +15,30 @@ const OPAQUE: &str = "\0opaque";
 pub(super) fn parse(text: &str) -> Result<Json, String> {
     // This rejects invalid text, and bounds the depth and the size of expanded aliases.
     mesos_iac_jinja::yaml::parse(text)?;
-    // Without a final line break, the parser panics in a block scalar.
-    let padded = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
     let mut reader = Reader {
-        parser: Parser::new(),
-        length: text.len() as u64,
+        events: Events::new(text, MAX_DEPTH),
         anchors: HashMap::new(),
     };
-    reader.parser.set_input(padded.as_bytes());
     Ok(reader.next_value(false).unwrap_or_default())
 }
 
 struct Reader<'t> {
-    parser: Parser<&'t [u8]>,
-    /// The length of the text without its padding.
-    length: u64,
+    events: Events<'t>,
     anchors: HashMap<String, Json>,
 }
 
 impl Reader<'_> {
     /// Returns the next value, or `None` at the end of a collection or of the text.
     fn next_value(&mut self, is_key: bool) -> Option<Json> {
-        let event = self.parser.parse().ok()?;
+        let event = self.events.read().ok()?;
         let (anchor, tag, mut data) = match event.data {
             EventData::Scalar {
                 anchor,
                 tag,
-                mut value,
+                value,
                 style,
                 ..
             } => {
-                if event.end_mark.index > self.length && value.ends_with('\n') {
-                    value.pop();
-                }
                 let is_typed = tag.as_deref().map_or(style == ScalarStyle::Plain, |tag| {
                     matches!(standard_name(tag), Some("null" | "bool" | "int"))
                 });
