@@ -1,12 +1,12 @@
 //! Sends HTTP requests with the host's `curl`. Headers, passwords and bodies never appear on its command line.
 
 use crate::kinds::prelude::*;
-use crate::model::{HttpQuestion, PROXY_FILE, parse_proxies};
+use crate::model::{CurlConfig, HttpQuestion, PROXY_FILE, loopback_host, parse_proxies};
 use crate::words::url::Url;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Maximum number of response bytes to keep for a read-only request. Only these bytes are searched for the expected
@@ -229,8 +229,6 @@ impl Request {
         options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
         options.extend(self.follows_redirects.then_some("--location"));
         options.extend((!self.verifies_server).then_some("--insecure"));
-        // Never send a request for a loopback address through a proxy. The proxy would see any secrets in the request,
-        // and would connect to itself instead of this host.
         options.extend(
             loopback_host(&self.url)
                 .into_iter()
@@ -262,25 +260,19 @@ impl Request {
             options.push(("cacert", path.as_str().into()));
         }
         if let Some((certificate, key)) = &self.client_certificate {
-            // Escape colons in the path, because curl reads the text after a colon as the passphrase.
-            let certificate = certificate.as_str().replace('\\', "\\\\").replace(':', "\\:");
+            let certificate = CurlConfig::escape_certificate_path(certificate.as_str());
             options.extend([("cert", certificate.into_bytes()), ("key", key.as_str().into())]);
         }
-        let mut text = Vec::new();
+        let mut config = CurlConfig::default();
         for (option, value) in options {
             if has_line_break_or_nul(&value) {
                 return Err(Error::message(format!(
                     "invalid request {self}: a header or login contains a line break or NUL byte; expected one line"
                 )));
             }
-            text.extend(format!("{option} = \"").bytes());
-            for byte in value {
-                text.extend(matches!(byte, b'"' | b'\\').then_some(b'\\'));
-                text.push(byte);
-            }
-            text.extend(b"\"\n");
+            config.set(option, value);
         }
-        Ok(text)
+        Ok(config.as_bytes().to_vec())
     }
 
     /// Compares the output of `curl` with the expected response. `output` contains only the last `limit` bytes.
@@ -351,17 +343,6 @@ fn host_and_port(url: &str) -> &str {
 
 fn parse_without_query(url: &str) -> Option<Url<'_>> {
     Url::parse_http(url.split(['?', '#']).next()?)
-}
-
-/// Returns the host of a URL if it is `localhost` or a loopback address.
-fn loopback_host(url: &str) -> Option<&str> {
-    let server = host_and_port(url);
-    let host = match server.strip_prefix('[') {
-        Some(rest) => rest.split(']').next()?,
-        None => server.split(':').next()?,
-    };
-    let is_loopback = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    (is_loopback || host.eq_ignore_ascii_case("localhost")).then_some(host)
 }
 
 /// Makes a URL safe to show in an error message. Removes everything before the last `@`, because that part may contain

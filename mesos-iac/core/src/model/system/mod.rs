@@ -16,7 +16,7 @@ mod tree;
 mod unit;
 mod unit_text;
 
-pub(crate) use curl::curl_words;
+pub(crate) use curl::{CurlConfig, curl_words, loopback_host};
 pub use error::{Ended, SystemError};
 pub use facts::{Arch, DeclaredFacts, FactMismatch, Facts, Os};
 pub use family::{ByFamily, Family, by_family};

@@ -3,7 +3,6 @@
 use super::{Address, Login};
 use crate::words::url::Url;
 use std::fmt;
-use std::net::IpAddr;
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -19,16 +18,6 @@ impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Login(…)")
     }
-}
-
-/// Returns whether a URL names this machine, which a proxy could not reach.
-pub(super) fn is_loopback(url: &str) -> bool {
-    let (host, _) = split_port(Url::parse(url).map_or("", |url| url.server));
-    host == "localhost"
-        || host
-            .trim_matches(['[', ']'])
-            .parse::<IpAddr>()
-            .is_ok_and(|address| address.is_loopback())
 }
 
 fn split_port(server: &str) -> (&str, Option<&str>) {

@@ -1,13 +1,12 @@
 //! A host's requests to a web server or to S3. All options exist in `curl` 7.29.
 
-use super::address::is_loopback;
 use super::signature::signed_headers;
 use super::{ERROR_PAGE_BYTES, Login, Store, StoreError, copy_limited, is_temporary, status_error, temporary_name};
-use crate::model::{Ended, SystemError};
+use crate::model::{CurlConfig, Ended, SystemError, loopback_host};
 use crate::pull::format::{Digest, ObjectKind};
 use crate::system::local::stream_curl;
 use crate::words::{url::Url, visible};
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 use std::fs;
 use std::io::{self, PipeReader, Read as _, Write};
 use std::path::PathBuf;
@@ -39,17 +38,17 @@ impl Store for Curl {
         let upload = self
             .write_scratch_file(content)
             .map_err(|error| self.scratch_error(&error))?;
-        config.set("upload-file", upload.0.display());
+        config.set("upload-file", upload.0.as_os_str().as_encoded_bytes());
         config.set("header", "Expect:");
         self.send("write", name, config, ANSWER, &mut io::sink())
     }
 }
 
 impl Curl {
-    fn configure(&self, method: &str, name: &str, body: &[u8]) -> Result<Config, StoreError> {
+    fn configure(&self, method: &str, name: &str, body: &[u8]) -> Result<CurlConfig, StoreError> {
         let url = format!("{}/{name}", self.url);
         let url = Url::parse_http(&url).ok_or_else(|| StoreError::Other("invalid URL of the store".into()))?;
-        let mut config = Config::default();
+        let mut config = CurlConfig::default();
         // The answer of a cache would not show that the store is reachable.
         config.set("header", "Cache-Control: no-cache");
         match (&self.login, &self.region) {
@@ -61,7 +60,7 @@ impl Curl {
             (Some(Login { user, password }), None) => config.set("user", format!("{user}:{password}")),
             (None, _) => {}
         }
-        if is_loopback(&self.url) {
+        if loopback_host(&self.url).is_some() {
             config.set("noproxy", "*");
         }
         if let Some(pem) = self.ca.as_deref().map(str::as_bytes) {
@@ -71,7 +70,7 @@ impl Curl {
                 let written = self.write_scratch_file(pem).and_then(|file| fs::rename(&file.0, &path));
                 written.map_err(|error| self.scratch_error(&error))?;
             }
-            config.set("cacert", path.display());
+            config.set("cacert", path.as_os_str().as_encoded_bytes());
         }
         Ok(config)
     }
@@ -80,7 +79,7 @@ impl Curl {
         &self,
         action: &str,
         name: &str,
-        mut config: Config,
+        mut config: CurlConfig,
         kind: ObjectKind,
         target: &mut dyn Write,
     ) -> Result<(), StoreError> {
@@ -90,10 +89,10 @@ impl Curl {
         } else {
             LARGE_OBJECT_TIME
         };
-        config.set("connect-timeout", stall.as_secs());
-        config.set("speed-time", stall.as_secs());
-        config.set("speed-limit", MIN_SPEED);
-        config.set("max-time", total.as_secs());
+        config.set("connect-timeout", stall.as_secs().to_string());
+        config.set("speed-time", stall.as_secs().to_string());
+        config.set("speed-limit", MIN_SPEED.to_string());
+        config.set("max-time", total.as_secs().to_string());
         config.set("write-out", "%{http_code}");
 
         let describe = |reason: &dyn Display| visible(&format!("cannot {action} {name} in the store: {reason}"));
@@ -102,7 +101,7 @@ impl Curl {
             body.by_ref().take(ERROR_PAGE_BYTES).read_to_end(&mut page)?;
             copy_limited(page.as_slice().chain(body), kind, target)
         };
-        let ended = stream_curl(&format!("{}/{name}", self.url), &config.0, total + stall, read);
+        let ended = stream_curl(&format!("{}/{name}", self.url), &config, total + stall, read);
         let (output, copied) = ended.map_err(|error| match error {
             SystemError::TimedOut { .. } => StoreError::Unavailable(describe(&"timed out")),
             error => StoreError::Other(describe(&error)),
@@ -134,22 +133,6 @@ impl Curl {
 
     fn scratch_error(&self, error: &io::Error) -> StoreError {
         StoreError::Other(format!("cannot write to {}: {error}", self.scratch.display()))
-    }
-}
-
-/// Options in the syntax of `curl --config`.
-#[derive(Default)]
-struct Config(String);
-
-impl Config {
-    fn set(&mut self, option: &str, value: impl Display) {
-        let value = value
-            .to_string()
-            .replace('\\', r"\\")
-            .replace('"', "\\\"")
-            .replace('\n', r"\n")
-            .replace('\r', r"\r");
-        let _infallible = writeln!(self.0, "{option} = \"{value}\"");
     }
 }
 

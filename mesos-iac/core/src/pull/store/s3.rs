@@ -1,11 +1,11 @@
 //! The requests of operators to S3. A signed URL grants access, so no message contains one.
 
-use super::address::is_loopback;
 use super::parallel::THREADS;
 use super::{
     Address, Backend, Body, ERROR_PAGE_BYTES, Entry, StoreError, StoreOptions, Tag, Visitor, WriteMode, copy_limited,
     status_error,
 };
+use crate::model::loopback_host;
 use crate::pull::format::ObjectKind;
 use crate::system::local::resolver::resolve_host;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
@@ -77,7 +77,7 @@ impl S3 {
             .unversioned_rustls_crypto_provider(rustls::crypto::ring::default_provider().into());
         let config = Agent::config_builder()
             .tls_config(tls.build())
-            .proxy(options.proxy.clone().filter(|_| !is_loopback(endpoint)))
+            .proxy(options.proxy.clone().filter(|_| loopback_host(endpoint).is_none()))
             .max_redirects(0)
             .http_status_as_error(false)
             .max_idle_connections(THREADS)

@@ -4,7 +4,7 @@ use super::convert::command;
 use super::process::Call;
 use super::proxies::read_proxy_variables;
 use super::root::Root;
-use crate::model::{Output, SystemError, curl_words};
+use crate::model::{CurlConfig, Output, SystemError, curl_words};
 use std::io::PipeReader;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Requests `url` with the options in `config`, which other users cannot see. The transfer ends when `read` returns.
 pub(crate) fn stream_curl<T>(
     url: &str,
-    config: &str,
+    config: &CurlConfig,
     time_out: Duration,
     read: impl FnOnce(PipeReader) -> T,
 ) -> Result<(Output, T), SystemError> {
