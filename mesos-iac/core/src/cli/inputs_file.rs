@@ -88,13 +88,19 @@ impl KeyLocations {
         invalid_inputs_error(&self.location(path), reason)
     }
 
-    /// Converts an error of the TOML parser to a `CliError` that includes an excerpt of the file.
+    /// Converts an error of the TOML parser without quoting the file, in which a value may be a password.
     fn syntax_error(&self, text: &str, error: &toml::de::Error) -> CliError {
-        let location = match error.span() {
-            Some(span) => format!("{}:{}", self.file, line_number_at(text, span.start)),
-            None => self.file.clone(),
+        // Only the messages of serde contain a value.
+        let reason = match error.message().starts_with("invalid type") {
+            true => "invalid number: expected at most 64 bits",
+            false => error.message(),
         };
-        invalid_inputs_error(&location, error.message()).with_details(&error.to_string())
+        let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
+            return invalid_inputs_error(&self.file, reason);
+        };
+        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+        let location = format!("{}:{}", self.file, line_number_at(text, before.len()));
+        invalid_inputs_error(&location, &format!("{reason} (column {column})"))
     }
 }
 
