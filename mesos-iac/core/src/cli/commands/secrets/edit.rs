@@ -4,12 +4,25 @@ use crate::cli::error::CliError;
 use crate::cli::in_lab::non_empty_variable;
 use crate::cli::secret_access::VARIABLES;
 use crate::cli::session::OutputSettings;
-use crate::secret_stores::{EncryptedFile, Store, input};
+use crate::secret_stores::{EncryptedFile, Scratch, Store, input};
 use crate::words::visible;
 use std::io;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use tokio::signal::unix::{SignalKind, signal};
+
+const VI_NAMES: [&str; 8] = [
+    "vi",
+    "vim",
+    "nvim",
+    "gvim",
+    "vim.basic",
+    "vim.gtk3",
+    "vim.nox",
+    "vim.tiny",
+];
+/// The command that keeps Vim from copying text to its history, swap, undo and backup files.
+const NO_COPIES: &str = "set viminfo= noswapfile noundofile nobackup nowritebackup";
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct EditArguments {
@@ -47,7 +60,7 @@ fn edit_until_saved(file: &EncryptedFile<'_>) -> Result<&'static str, String> {
     let draft = file.scratch.write("edit", &file.plain_name(), &file.text)?;
     ignore_interrupts().map_err(|error| format!("cannot handle signals: {error}"))?;
     loop {
-        let edited = run_editor(&draft, file.scratch.path());
+        let edited = run_editor(&draft, &file.scratch);
         let text = match input::read_whole_file(&draft) {
             Err(reason) if wants_retry(&reason) => continue,
             text => text?,
@@ -83,26 +96,46 @@ fn ignore_interrupts() -> io::Result<()> {
     signal(SignalKind::interrupt()).map(drop)
 }
 
-fn run_editor(draft: &Path, scratch: &Path) -> Result<(), String> {
+fn run_editor(draft: &Path, scratch: &Scratch) -> Result<(), String> {
     let editor = non_empty_variable("VISUAL").or_else(|| non_empty_variable("EDITOR"));
     let editor = editor.or_else(|| Environment::can_prompt_user().then(|| "vi".into()));
     let editor = editor.ok_or("missing editor; set EDITOR")?;
-    let program = editor
-        .split_whitespace()
-        .next()
-        .and_then(|program| program.rsplit('/').next());
-    // Vim copies text to its history, swap and undo files in the home directory. Every vi accepts `-c`.
-    let options = match program {
-        Some("vi" | "vim" | "nvim" | "gvim") => " -c 'set viminfo= noswapfile noundofile nobackup nowritebackup'",
-        _ => "",
-    };
     let mut shell = Command::new("/bin/sh");
+    let options = if editor.split_whitespace().next().is_some_and(is_vi) {
+        format!(" -c '{NO_COPIES}'")
+    } else {
+        // Any other program may start Vim, as `sensible-editor` does. Plugins can change the options after the script.
+        let script = format!(
+            "{}{NO_COPIES}\nautocmd BufEnter,BufWritePre,VimLeavePre * {NO_COPIES}\n",
+            include_str!("private.vim")
+        );
+        shell.env(
+            "MESOS_IAC_VIMRC",
+            scratch.write("vim", Path::new("vimrc"), script.as_bytes())?,
+        );
+        shell.env("MESOS_IAC_VIMINIT", non_empty_variable("VIMINIT").unwrap_or_default());
+        shell.env("VIMINIT", "source $MESOS_IAC_VIMRC");
+        String::new()
+    };
     shell.args(["-c", &format!("trap : INT; {editor}{options} \"$1\""), "sh"]);
-    match shell.arg(draft).env("TMPDIR", scratch).status() {
+    match shell.arg(draft).env("TMPDIR", scratch.path()).status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(format!("the editor failed with {status}")),
         Err(error) => Err(format!("cannot start the editor: {error}")),
     }
+}
+
+/// Returns whether a program is a vi or a link to one. Every vi accepts `-c`.
+fn is_vi(program: &str) -> bool {
+    let directories = non_empty_variable("PATH").unwrap_or_default();
+    let real = directories
+        .split(':')
+        .find_map(|directory| Path::new(directory).join(program).canonicalize().ok());
+    let has_name = |path: &Path| {
+        path.file_name()
+            .is_some_and(|name| VI_NAMES.iter().any(|known| name == *known))
+    };
+    has_name(Path::new(program)) || real.is_some_and(|path| has_name(&path))
 }
 
 fn wants_retry(reason: &str) -> bool {
