@@ -223,7 +223,7 @@ impl File {
     /// Returns the content, with each secret replaced by its actual value.
     pub(crate) fn reveal_content(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         match &self.content {
-            Some(content) => content.reveal(system),
+            Some(content) => content.reveal_as_file(system),
             None => Ok(Vec::new()),
         }
     }
@@ -278,7 +278,7 @@ impl File {
             .content
             .as_ref()
             .filter(|_| !self.only_if_missing || current.is_none())
-            .map(|content| content.reveal(system))
+            .map(|content| content.reveal_as_file(system))
             .transpose()?;
         match (current, desired) {
             (Some(_), Some(desired)) => {

@@ -168,13 +168,14 @@ impl CommandInputs {
     /// Returns the inputs, with each secret replaced by its actual value.
     pub(super) fn reveal(&self, system: &dyn ReadSystem) -> Result<PrivateData> {
         let reveal = |content: &Content| content.reveal(system);
+        let as_file = |content: &Content| content.reveal_as_file(system);
         let variables = self.variables.iter();
         Ok(PrivateData {
-            input: self.input.as_ref().map(reveal).transpose()?,
+            input: self.input.as_ref().map(as_file).transpose()?,
             variables: variables
                 .map(|(name, value)| Ok((name.clone(), reveal(value)?)))
                 .collect::<Result<_>>()?,
-            file: self.file.as_ref().map(reveal).transpose()?,
+            file: self.file.as_ref().map(as_file).transpose()?,
             arguments: self.arguments.iter().map(reveal).collect::<Result<_>>()?,
         })
     }

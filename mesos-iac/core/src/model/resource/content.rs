@@ -125,6 +125,29 @@ impl Content {
         lengths.sum::<usize>() as u64
     }
 
+    /// Returns the final content of a file. A secret has lost its trailing newline, which this function restores where
+    /// a key is invalid without it: between two PEM blocks, and after an OpenSSH key.
+    pub(crate) fn reveal_as_file(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+        let bytes = self.reveal(system)?;
+        if !self.is_secret() {
+            return Ok(bytes);
+        }
+        let mut file = Vec::with_capacity(bytes.len() + 1);
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let next_block = line
+                .starts_with(b"-----END ")
+                .then(|| memchr::memmem::find(line, b"-----BEGIN "));
+            match next_block.flatten().map(|start| line.split_at(start)) {
+                Some((end, begin)) if end.ends_with(b"-----") => file.extend([end, begin].join(&b'\n')),
+                _ => file.extend(line),
+            }
+        }
+        if file.ends_with(b"\n-----END OPENSSH PRIVATE KEY-----") {
+            file.push(b'\n');
+        }
+        Ok(file)
+    }
+
     /// Returns the final content, with the values of all secrets filled in.
     ///
     /// # Errors
