@@ -6,7 +6,7 @@ use mesos_iac::SecretSource;
 
 const EDIT: &str = "shop secrets edit ansible-vault:s.yml";
 
-fn project_with(text: &str) -> Project {
+pub(super) fn project_with(text: &str) -> Project {
     let project = Project::new();
     project.write("text", text);
     project.sh(&format!("EDITOR='mv text' {EDIT}; cp s.yml before"));
@@ -46,6 +46,7 @@ fn rejected_edit_is_kept_encrypted() {
     for (line, then, message) in [
         ("b: [canary", "", "invalid YAML"),
         ("a: canary", "", "duplicate key"),
+        ("b: !canary", "", "unsupported YAML tag"),
         ("b: canary", "exit 3", "the editor failed"),
         ("b: canary", "echo >>s.yml; cp s.yml before", "another program"),
     ] {
@@ -153,5 +154,102 @@ fn password_hash_is_stable_and_matches_crypt() {
     }
     for invalid in ["", "a\nb", "a\0b", &"x".repeat(512), &hash("a").unwrap()] {
         assert_eq!(hash(invalid), None);
+    }
+}
+
+#[test]
+fn generate_keeps_keys_that_look_like_other_types() {
+    let keys = ["0123", "1.10", "yes", "on", "0x1F", "1_000", "12:30", "~"];
+    let project = project_with(&keys.map(|key| format!("{key}: canary{key}\n")).concat());
+    let sources = keys.map(|key| format!("'ansible-vault:s.yml#{key}'")).join(" ");
+    project.sh(&format!("shop secrets generate {sources}"));
+    project.fails(
+        "shop secrets generate --replace ansible-vault:s.yml#1.1",
+        "spell the key",
+    );
+    project.sh("cmp s.yml before");
+    assert_eq!(
+        project.values("ansible-vault:s.yml#", &keys),
+        keys.map(|key| format!("canary{key}"))
+    );
+    assert_eq!(project.values("ansible-vault:s.yml#", &["83"]), ["canary0123"]);
+}
+
+#[test]
+fn generate_writes_into_lists_and_around_blocks() {
+    for (old, key, new) in [
+        (
+            "users:\n- pw: old\n  id: 1\n",
+            "users.0.pw",
+            "users:\n- pw: NEW\n  id: 1",
+        ),
+        (
+            "users:\n- id: 1\n- id: 2\n",
+            "users.0.pw",
+            "users:\n- id: 1\n  pw: NEW\n- id: 2",
+        ),
+        ("- [a, old]\n", "0.1", "- [a, NEW]"),
+        (r#"{"a": [{"pw": "old"}]}"#, "a.0.pw", "{a: [{pw: NEW}]}"),
+        ("a: |\n  text", "b", "b: NEW\na: |\n  text"),
+        ("a: |+\n  text\n\n", "b", "b: NEW\na: |+\n  text\n"),
+        ("\u{feff}a: !!binary AAo=\n", "b", "a: !!binary AAo=\nb: NEW"),
+    ] {
+        let project = project_with(old);
+        project.sh(&format!("shop secrets generate --replace ansible-vault:s.yml#{key}"));
+        let values = project.values("ansible-vault:s.yml", &[&format!("#{key}"), ""]);
+        assert_eq!(
+            (values[0].len(), &*values[1].replace(&values[0], "NEW").replace('"', "")),
+            (32, new)
+        );
+    }
+}
+
+#[test]
+fn edit_keeps_a_map_readable_under_any_name() {
+    let project = project_with("a: canary\n");
+    project.sh("cp s.yml vault; cp s.yml s.yml.enc; mkdir -p group_vars/all");
+    for file in ["vault", "s.yml.enc", "s.yml", "group_vars/all/new"] {
+        for text in ["a: [canary", "a:canary"] {
+            project.write("text", text);
+            project.fails(
+                &format!("EDITOR='mv text' shop secrets edit ansible-vault:{file}"),
+                "invalid YAML",
+            );
+        }
+    }
+    project.sh("cmp vault before");
+}
+
+#[test]
+#[ignore = "needs root and setfacl"]
+fn readers_of_a_changed_file_keep_their_access() {
+    let project = project_with("a: canary\n");
+    let access = project.sh("chown 1234:2345 s.yml; chmod 640 s.yml; setfacl -m u:3456:r s.yml; getfacl s.yml");
+    for command in [
+        &format!("EDITOR='sed -i s/a:/b:/' {EDIT}"),
+        "shop secrets generate ansible-vault:s.yml#c",
+    ] {
+        project.sh(command);
+        assert_eq!(project.sh("getfacl s.yml"), access);
+    }
+}
+
+#[test]
+#[ignore = "needs Vim"]
+fn vim_keeps_no_copy_under_any_name() {
+    for editor in ["vim", "linked", "wrapped", "env vim", "\"vim\""] {
+        let project = project_with("a: canary\n");
+        project.script("wrapped", r#"exec vim "$@""#);
+        // The mapping shows that the configuration of the user is loaded.
+        project.write(
+            ".vimrc",
+            "set undofile undodir=~ backup backupdir=~ backupskip=\nnnoremap K yyprb\n",
+        );
+        project.write("typed", "K:wq\n");
+        project.sh(&format!(
+            "ln -s $(command -v vim) bin/linked; EDITOR='{editor} --not-a-term -s typed' {EDIT} >/dev/null"
+        ));
+        assert_eq!(project.run("grep -rl canary .").stdout, "", "{editor}");
+        assert_eq!(project.values("ansible-vault:s.yml", &["#b"]), ["canary"]);
     }
 }

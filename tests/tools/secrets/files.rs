@@ -161,7 +161,10 @@ fn inventory_values_become_secrets() {
     assert_eq!(applied("plain"), ["canary-1", "canary-2", "canary-1"]);
 
     project.write("group_vars/web/vars.yml", "first: '{{ vault_first }}'");
-    project.write("group_vars/web/vault.yml", "vault_first: canary-3\nothers: [0123]\n");
+    project.write(
+        "group_vars/web/vault.yml",
+        "vault_first: !!binary Y2FuYXJ5LTM=\nothers: [0123]\n",
+    );
     project.sh("ansible-vault encrypt group_vars/web/vault.yml hosts");
     project.fails("INVENTORY=plain shop check", "read_encrypted");
     project.fails(
@@ -195,4 +198,116 @@ fn errors_of_tools_quote_no_secret() {
     project.rejects("SOPS_AGE_KEY_FILE=AGE-SECRET-KEY-1canary", "age:plain.env", hidden);
     project.sh("shop secrets generate sops:s.yaml#a; echo 'b: canary' >>s.yaml");
     project.rejects("", "sops:s.yaml#a", "only sops has changed it");
+}
+
+#[test]
+#[ignore = "installs tools"]
+fn age_finds_the_keys_that_sops_finds() {
+    let project = Project::with_tools();
+    project.sh(r#"ssh-keygen -q -t ed25519 -N '' -C '' -f id; echo 'a: canary' >s.yaml
+        age -R .age-recipients -R id.pub -o s.age s.yaml; sops encrypt -i --age "$(age-keygen -y key),$(cat id.pub)" s.yaml
+        mkdir -p .ssh .config/sops/age; echo '# none' >.config/sops/age/keys.txt"#);
+    for setting in [
+        "SOPS_AGE_KEY=\"$(cat key)\" SOPS_AGE_KEY_FILE=missing",
+        "SOPS_AGE_KEY=invalid SOPS_AGE_KEY_FILE=key",
+        "SOPS_AGE_KEY_CMD='cat \"key\"'",
+        "SOPS_AGE_KEY_CMD=false SOPS_AGE_SSH_PRIVATE_KEY_FILE=id",
+        "SOPS_AGE_SSH_PRIVATE_KEY_CMD='cat id'",
+        "SOPS_AGE_KEY_FILE=stranger; cp id .ssh/id_ed25519",
+    ] {
+        project.sh(&format!(
+            "unset SOPS_AGE_KEY_FILE; export {setting}; sops decrypt s.yaml; rm -rf box
+            shop apply --sandbox box --set stored.first=age:s.age#a --set 'stored.others=[]'"
+        ));
+        assert_eq!(project.read("box/web-1/etc/first"), "canary");
+    }
+}
+
+#[test]
+#[ignore = "installs tools"]
+fn passwords_are_found_as_ansible_finds_them() {
+    let mut project = Project::with_tools();
+    project.sh("echo canary >s; ansible-vault encrypt s; printf 'open sesame' >locked
+        ANSIBLE_VAULT_PASSWORD_FILE=stranger ansible-vault encrypt locked");
+    for list in [
+        "dev@password,prod@missing",
+        "a@/bin/false,b@$HOME/password",
+        "${HOME}/password",
+        "a@stranger,b@locked",
+    ] {
+        project.variables = vec![
+            ("ANSIBLE_VAULT_IDENTITY_LIST", list.into()),
+            ("ANSIBLE_VAULT_PASSWORD_FILE", String::new()),
+        ];
+        assert_eq!(
+            project.sh("unset ANSIBLE_VAULT_PASSWORD_FILE; ansible-vault decrypt --output - s"),
+            "canary\n"
+        );
+        assert_eq!(project.values("ansible-vault:s", &[""]), ["canary"]);
+    }
+    let list = "ANSIBLE_VAULT_IDENTITY_LIST=dev@stranger,prod@missing";
+    project.rejects(list, "ansible-vault:s", "password file missing");
+    project.fails(
+        &format!("{list} shop secrets generate ansible-vault:new"),
+        "several passwords",
+    );
+}
+
+#[test]
+#[ignore = "installs tools"]
+fn sops_files_are_read_under_any_name() {
+    let project = Project::with_tools();
+    for (file, format, text, key) in [
+        (
+            "s.yaml.enc",
+            "yaml",
+            "base: &base {pw: canary}\nb:\n  <<: *base\nc: !!binary /wo=\n",
+            "#b.pw",
+        ),
+        (".env.production", "dotenv", "\u{feff}A=canary\r\nB=b\r\n", "#A"),
+        ("s.conf", "ini", "[db]\r\npw=canary\r\n", "#db.pw"),
+        ("s.json.enc", "json", r#"{"a": "canary"}"#, "#a"),
+        ("whole.enc", "binary", "a: canary\n", "#a"),
+    ] {
+        let options = format!("--input-type {format} --output-type {format} {file}");
+        project.write(file, text);
+        project.sh(&format!(
+            "sops encrypt -i {options}; EDITOR='sed -i s/canary/canary2/' shop secrets edit sops:{file}"
+        ));
+        assert_eq!(project.values(&format!("sops:{file}"), &[key]), ["canary2"]);
+        assert!(project.sh(&format!("sops decrypt {options}")).contains("canary2"));
+    }
+    project.sh("shop secrets generate sops:s.yaml.enc#b.new");
+    assert_eq!(project.bytes("sops:s.yaml.enc", &["#c"]), [b"\xff\n"]);
+}
+
+#[test]
+#[ignore = "installs tools"]
+fn edit_rejects_values_that_sops_changes() {
+    let project = Project::with_tools();
+    for (file, text) in [
+        ("s.ini", "[db]\npw = canary;def\n"),
+        ("s.ini", "[db]\npw = canary#def\n"),
+        ("s.ini", "[db]\npw = canary\\\nb = c\n"),
+        ("s.yaml", "a: canary\npin: 0123\n"),
+        ("s.yaml", "a: canary\npin: [12e3]\n"),
+        ("s.json", "{\n\"pin\": 123456789012345678901234}"),
+        ("s.env", "B=b\nA=canary\nA=other\n"),
+    ] {
+        project.write("text", text);
+        project.fails(
+            &format!("EDITOR='mv text' shop secrets edit sops:{file}"),
+            "line 2 of the plain text: sops would change",
+        );
+        assert!(!project.path(file).exists());
+    }
+    project.write(
+        "text",
+        "top=1\n; note\n[db]\npw = `canary;def`\nb: \"canary b\"\nempty =\n",
+    );
+    project.sh("EDITOR='mv text' shop secrets edit sops:s.ini; EDITOR='sed -i s/top/up/' shop secrets edit sops:s.ini");
+    assert_eq!(
+        project.values("sops:s.ini#db.", &["pw", "b"]),
+        ["canary;def", "canary b"]
+    );
 }

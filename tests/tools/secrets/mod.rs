@@ -2,6 +2,7 @@
 
 mod commands;
 mod files;
+mod values;
 mod vault;
 
 use crate::support::{ProgramOutput, example_program_path, repository, write_program};
@@ -115,6 +116,14 @@ impl Project {
     /// Applies the secrets to a sandbox, and returns the values that arrive there.
     #[track_caller]
     fn values(&self, address: &str, keys: &[&str]) -> Vec<String> {
+        self.bytes(address, keys)
+            .into_iter()
+            .map(|value| String::from_utf8(value).unwrap())
+            .collect()
+    }
+
+    #[track_caller]
+    fn bytes(&self, address: &str, keys: &[&str]) -> Vec<Vec<u8>> {
         let sources: Vec<String> = keys.iter().map(|key| format!("{address}{key}")).collect();
         let inputs = format!("--set 'stored.first={}' --set 'stored.others={sources:?}'", sources[0]);
         let output = self
@@ -122,7 +131,7 @@ impl Project {
             .expect(0);
         assert!(!output.to_string().contains("canary"), "{output}");
         (0..keys.len())
-            .map(|index| self.read(&format!("box/web-2/etc/other-{index}")))
+            .map(|index| fs::read(self.path(&format!("box/web-2/etc/other-{index}"))).unwrap())
             .collect()
     }
 

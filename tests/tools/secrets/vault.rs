@@ -1,7 +1,9 @@
 //! Uses a real Vault server with TLS on the loopback interface.
 
 use super::Project;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
+use std::os::unix::net::UnixListener;
 use std::process::Child;
 
 struct Server(Child);
@@ -57,10 +59,25 @@ fn vault_entries_are_read_and_written() {
         ("VAULT_ADDR=", "secret/shop#password", "set VAULT_ADDR"),
         ("VAULT_CACERT=", "secret/shop#password", "certificate"),
         ("vault kv delete secret/new;", "secret/new#a", "deleted entry"),
-        ("", "secret/shop#other", "missing key `other`"),
+        (
+            "",
+            "secret/shop#other",
+            "`other`; correct it, or add it with `vault kv patch`",
+        ),
         ("", "secret/shop", "missing key"),
         ("", "secret/../shop#a", "invalid path"),
-        ("", "cubbyhole/shop#a", "no KV store"),
+        ("", "identity/shop#a", "no KV store"),
+        ("VAULT_TOKEN= HOME=tls", "secret/shop#password", "missing token"),
+        (
+            "VAULT_TLS_SERVER_NAME=other.invalid",
+            "secret/shop#password",
+            "certificate",
+        ),
+        (
+            "VAULT_TOKEN=wrong VAULT_MFA=canary",
+            "secret/shop#password",
+            "not supported: VAULT_MFA",
+        ),
     ] {
         project.rejects(variables, &format!("vault:{address}"), message);
     }
@@ -68,6 +85,8 @@ fn vault_entries_are_read_and_written() {
     project.fails("shop secrets generate vault:secret/new#a", "vault kv undelete");
     project.sh("vault kv put secret/empty a=; shop secrets generate vault:secret/empty#a");
     assert_eq!(project.sh("vault kv get -field=a secret/empty").len(), 32);
+
+    verify_settings(&project);
 
     // The token in the file can only read this entry.
     project.variables.push(("VAULT_TOKEN", String::new()));
@@ -83,4 +102,56 @@ fn vault_entries_are_read_and_written() {
     project.rejects("", "vault:secret/shop#token", "sealed");
     drop(server);
     project.rejects("VAULT_CACERT=vault-ca.pem", "vault:secret/shop#token", "connect");
+}
+
+/// Reads an entry with each setting, and with the program `vault` too.
+fn verify_settings(project: &Project) {
+    project.script("helper", r#"[ "$1" = get ] && printf canary-token"#);
+    project.sh(
+        r#"vault kv put cubbyhole/app pw=canary; mkdir -p authorities/own; cp tls/vault-ca.pem authorities/own
+        echo "token_helper = \"$HOME/bin/helper\"" >config"#,
+    );
+    for setting in [
+        "VAULT_CACERT= VAULT_CAPATH=authorities",
+        "VAULT_CACERT= VAULT_CACERT_BYTES=\"$(cat tls/vault-ca.pem)\"",
+        "VAULT_CACERT= VAULT_SKIP_VERIFY=true",
+        "VAULT_AGENT_ADDR=$VAULT_ADDR VAULT_ADDR=$VAULT_ADDR/wrong",
+        "VAULT_TLS_SERVER_NAME=localhost",
+        "VAULT_TOKEN= VAULT_CONFIG_PATH=config",
+    ] {
+        project.sh(&format!(
+            "export {setting}; vault kv get cubbyhole/app; rm -r box
+            shop apply --sandbox box --set stored.first=vault:cubbyhole/app#pw --set 'stored.others=[]'"
+        ));
+        assert_eq!(project.read("box/web-1/etc/first"), "canary");
+    }
+}
+
+/// Namespaces and the status 412 exist only in the commercial edition of Vault.
+#[test]
+fn fake_standby_with_namespaces_is_read() {
+    let mut project = Project::new();
+    let listener = UnixListener::bind(project.path("socket")).unwrap();
+    project.variables = vec![
+        (
+            "VAULT_AGENT_ADDR",
+            format!("unix://{}", project.path("socket").display()),
+        ),
+        ("VAULT_NAMESPACE", "org".into()),
+    ];
+    let fake_vault = std::thread::spawn(move || {
+        let mount = r#"{"data": {"type": "kv", "path": "org/team/secret/", "options": {"version": "2"}}}"#;
+        let entry = r#"{"data": {"data": {"pw": "canary"}}}"#;
+        [(412, ""), (200, mount), (502, ""), (200, entry)].map(|(status, body)| {
+            let (mut stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            write!(stream, "HTTP/1.0 {status} Status\r\n\r\n{body}").unwrap();
+            head
+        })
+    });
+    assert_eq!(project.values("vault:team/secret/x", &["#pw"]), ["canary"]);
+    let [.., last] = fake_vault.join().unwrap();
+    assert_eq!(last[0], "GET /v1/team/secret/data/x HTTP/1.1");
+    assert!(last.contains(&"X-Vault-Namespace: org".to_owned()));
 }

@@ -1,5 +1,5 @@
 use crate::secret_stores::input::{MAX_SIZE, read_command_output, read_file};
-use crate::secret_stores::{Stores, Variables, hash_password};
+use crate::secret_stores::{Stored, Stores, Variables, hash_password};
 use crate::words::{SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -14,7 +14,8 @@ pub struct SecretError {
     pub why: String,
 }
 
-/// Reads each secret once from its source, and strips one trailing newline. Each encrypted file is decrypted once.
+/// Reads each secret once from its source, and strips one trailing newline from text. Each encrypted file is decrypted
+/// once.
 ///
 /// The callback `variable` looks up an environment variable by name.
 ///
@@ -77,8 +78,8 @@ impl<'r> Reader<'r> {
         })
     }
 
-    fn read(&mut self, source: &SecretSource) -> Result<SecretText, String> {
-        let mut value = strip_trailing_newline(match source {
+    fn fetch(&mut self, source: &SecretSource) -> Result<Stored, String> {
+        Ok(Stored::Unmarked(match source {
             SecretSource::Environment(name) => (self.variables.0)(name).ok_or("the environment variable is not set")?,
             SecretSource::File(path) => read_file(path.as_ref()).map_err(|error| error.to_string())?,
             SecretSource::Command(command) => {
@@ -91,9 +92,20 @@ impl<'r> Reader<'r> {
                 password,
             )?,
             SecretSource::Age(_) | SecretSource::Sops(_) | SecretSource::AnsibleVault(_) | SecretSource::Vault(_) => {
-                self.stores.read(source, self.variables)?
+                return self.stores.read(source, self.variables);
             }
-        });
+            SecretSource::Exact(inner) => {
+                let (Stored::Unmarked(value) | Stored::Exact(value)) = self.fetch(inner)?;
+                return Ok(Stored::Exact(value));
+            }
+        }))
+    }
+
+    fn read(&mut self, source: &SecretSource) -> Result<SecretText, String> {
+        let mut value = match self.fetch(source)? {
+            Stored::Unmarked(value) if is_text(&value) => strip_trailing_newline(value),
+            Stored::Unmarked(value) | Stored::Exact(value) => value,
+        };
         if value.is_empty() {
             return Err("the value is empty".into());
         }
@@ -103,6 +115,14 @@ impl<'r> Reader<'r> {
         value.shrink_to_fit();
         Ok(SecretText::new(value))
     }
+}
+
+/// Returns whether a value is text in UTF-8 or in an encoding such as Latin-1, unlike a random key.
+fn is_text(value: &[u8]) -> bool {
+    // Text can contain the control characters from bell to carriage return, and escape.
+    let has_control = value.iter().any(|byte| matches!(byte, 0..=6 | 14..=26 | 28..=31));
+    let is_mostly_ascii = || value.iter().filter(|byte| !byte.is_ascii()).count() * 3 <= value.len();
+    !has_control && (str::from_utf8(value).is_ok() || is_mostly_ascii())
 }
 
 /// Removes one trailing newline, because editors and `echo` add one.

@@ -18,7 +18,7 @@ pub(super) struct ConvertedValue {
 
 /// Converts a variable to the type of an attribute. Uses the first reading that fits the type: the text as written, the
 /// value that Ansible reads, or that value with its strings parsed as numbers or booleans. As a last resort, reads the
-/// numbers `1` and `0` as booleans too.
+/// numbers `1` and `0` as booleans, or `8080.0` as an integer.
 pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
     let Variable {
         name, value: data, at, ..
@@ -74,6 +74,12 @@ pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpe
             spec.from_json(data.to_json_with(&coerce_to_boolean))
                 .map_err(|_| reason)
         })
+        .or_else(|reason| match is_mode {
+            true => Err(reason),
+            false => spec
+                .from_json(data.to_json_with(&coerce_to_integer))
+                .map_err(|_| reason),
+        })
         .map_err(|reason| {
             let message = format!(
                 "invalid value of variable `{name}` for attribute `{}` of type {}: {reason}",
@@ -103,6 +109,24 @@ fn parse_text_as_json(leaf: &Data) -> Json {
     integer
         .or_else(|_| serde_json::from_str(text))
         .unwrap_or_else(|_| coerce_to_boolean(leaf))
+}
+
+fn coerce_to_integer(leaf: &Data) -> Json {
+    let digits = leaf.text().filter(|text| text.contains('.')).map(without_zero_fraction);
+    digits
+        .and_then(|digits| digits.parse::<i64>().ok())
+        .map_or_else(|| parse_text_as_json(leaf), Json::from)
+}
+
+/// Removes the decimal places that some tools add to integers, as in `8080.0`. Keeps those of `8.000`, which may mean
+/// 8000.
+#[doc(hidden)]
+#[must_use]
+pub fn without_zero_fraction(text: &str) -> &str {
+    match text.split_once('.') {
+        Some((whole, zeros)) if !matches!(zeros.len(), 0 | 3) && zeros.bytes().all(|digit| digit == b'0') => whole,
+        _ => text,
+    }
 }
 
 fn coerce_to_boolean(leaf: &Data) -> Json {

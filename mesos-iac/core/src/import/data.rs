@@ -17,6 +17,9 @@ pub struct Variable {
     pub at: Location,
     /// `FILE#KEY` of the variable, if it contains encrypted values that a run can read from a file.
     pub(super) secret_address: Option<Box<str>>,
+    /// The name that Ansible reads, if a file of secrets spells the key differently: `83` for `0123`.
+    pub(super) ansible_name: Option<Box<str>>,
+    pub(super) is_from_command: bool,
 }
 
 impl Variable {
@@ -26,6 +29,8 @@ impl Variable {
             value,
             at: at.clone(),
             secret_address: None,
+            ansible_name: None,
+            is_from_command: false,
         }
     }
 

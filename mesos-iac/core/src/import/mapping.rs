@@ -3,6 +3,7 @@
 use super::Variable;
 use super::ansible::vault::aliased_secret;
 use super::convert::{ConvertedValue, convert_to_attribute_type};
+use super::secret_sources::check_sources;
 use super::source::{add_problem_within_limit, error_at, imported_host_name};
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
@@ -55,6 +56,7 @@ pub struct Mapping<'a> {
     named: BTreeMap<String, Vec<AttributeSpec>>,
     address: Option<(String, Location)>,
     ignored: Vec<glob::Pattern>,
+    allowed_sources: Vec<glob::Pattern>,
     ignored_hosts: BTreeSet<String>,
     ignores_other_hosts: bool,
     /// The separator of the table that the variables come from.
@@ -77,6 +79,7 @@ impl<'a> Mapping<'a> {
             named: BTreeMap::new(),
             address: None,
             ignored: Vec::new(),
+            allowed_sources: Vec::new(),
             ignored_hosts: BTreeSet::new(),
             ignores_other_hosts: false,
             separator: None,
@@ -106,16 +109,16 @@ impl<'a> Mapping<'a> {
     /// never skips a variable that was passed to [`Mapping::named`].
     #[track_caller]
     pub fn ignore<S: AsRef<str>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
-        for name in variables {
-            let name = name.as_ref();
-            match glob::Pattern::new(name) {
-                Ok(pattern) => self.ignored.push(pattern),
-                Err(error) => self.problems.push(error_at(
-                    &Location::caller(),
-                    format!("invalid pattern {name:?}: {}", error.msg),
-                )),
-            }
-        }
+        self.ignored.extend(parse_patterns(variables, &mut self.problems));
+        self
+    }
+
+    /// Lets the output of an inventory command or script choose these sources of secrets, such as
+    /// `age:secrets.yaml.age#*` or `file:keys/*.pem`. By default, it can choose only `env:` and `vault:`. The wildcard
+    /// `*` matches neither `/` nor a dot that follows it.
+    #[track_caller]
+    pub fn allow_secret_sources<S: AsRef<str>>(mut self, sources: impl IntoIterator<Item = S>) -> Self {
+        self.allowed_sources.extend(parse_patterns(sources, &mut self.problems));
         self
     }
 
@@ -149,7 +152,9 @@ impl<'a> Mapping<'a> {
     /// cluster, a value of the wrong type, a Jinja template, and a file that was not decrypted.
     pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
         let hosts = cluster.hosts().iter().zip(0..);
+        let appliances: Vec<String> = cluster.appliances().map(str::to_owned).collect();
         let mut import = ImportState {
+            appliances: &appliances,
             hosts: hosts.map(|(host, index)| (host.name().to_string(), index)).collect(),
             cluster,
             mapping: &self,
@@ -203,6 +208,22 @@ impl<'a> Mapping<'a> {
     }
 }
 
+#[track_caller]
+fn parse_patterns<S: AsRef<str>>(texts: impl IntoIterator<Item = S>, problems: &mut Problems) -> Vec<glob::Pattern> {
+    let mut patterns = Vec::new();
+    for text in texts {
+        let text = text.as_ref();
+        match glob::Pattern::new(text) {
+            Ok(pattern) => patterns.push(pattern),
+            Err(error) => problems.push(error_at(
+                &Location::caller(),
+                format!("invalid pattern {text:?}: {}", error.msg),
+            )),
+        }
+    }
+    patterns
+}
+
 /// Name of Ansible's built-in variable that contains the name of the host.
 const HOST_NAME_VARIABLE: &str = "inventory_hostname";
 
@@ -210,6 +231,7 @@ const HOST_NAME_VARIABLE: &str = "inventory_hostname";
 struct ImportState<'a> {
     mapping: &'a Mapping<'a>,
     cluster: Cluster,
+    appliances: &'a [String],
     hosts: HashMap<String, usize>,
     /// Cached conversion results, keyed by variable and attribute name. The cache avoids converting a group's variable
     /// again for each host in the group.
@@ -295,7 +317,12 @@ impl<'a> ImportState<'a> {
             // If no host has this exact name, try the name in lower case, because Stacki stores host names in lower
             // case.
             Target::ApplianceOrHost(name) if !self.hosts.contains_key(name) => {
-                (name.to_lowercase(), "appliance or host")
+                let host = name.to_lowercase();
+                let similar = self.appliances.iter().find(|known| known.eq_ignore_ascii_case(name));
+                if let Some(appliance) = similar.filter(|_| !self.hosts.contains_key(&host)) {
+                    return Ok(Some(ImportTarget::Appliance(appliance)));
+                }
+                (host, "appliance or host")
             }
             Target::ApplianceOrHost(name) | Target::Host(name) => (imported_host_name(name), "host"),
         };
@@ -339,11 +366,15 @@ impl<'a> ImportState<'a> {
                         problem.hint("map only one of them, and ignore the other"),
                     );
                 }
-                assignments.extend(self.convert_to_assignment(
-                    aliased(variable).unwrap_or(variable),
-                    key,
-                    is_effective,
-                ));
+                let effective = aliased(variable).unwrap_or(variable);
+                let Some(assignment) = self.convert_to_assignment(effective, key, is_effective) else {
+                    continue;
+                };
+                match check_sources(variable, &assignment.value, &self.mapping.allowed_sources) {
+                    Ok(()) => assignments.push(assignment),
+                    Err(problem) if is_effective => add_problem_within_limit(&mut self.problems, problem),
+                    Err(_) => {}
+                }
             }
         }
         assignments.reverse();

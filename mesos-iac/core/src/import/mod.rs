@@ -10,9 +10,12 @@ mod data;
 mod encoding;
 pub(crate) mod json;
 mod mapping;
+mod secret_sources;
 mod source;
 pub mod stacki;
 
+#[doc(hidden)]
+pub use convert::without_zero_fraction;
 pub use data::{Data, Item, Variable};
 #[doc(hidden)]
 pub use encoding::decode_text;

@@ -21,9 +21,13 @@ const MAX_PROBLEMS: usize = 100;
 pub(super) enum Origin {
     /// Text from the program. A run cannot find its values again.
     Text,
+    /// The output of an inventory command. It is read like `Text`, but cannot choose every source of a secret.
+    Command,
     /// A file. Its values become references.
     File,
-    /// A file from which a run reads secrets. Its values keep their encrypted text.
+    /// A file that is encrypted as a whole. Its `!!binary` values become references too.
+    EncryptedFile,
+    /// A file from which a run reads secrets. Its values keep their encrypted text, and its keys their spelling.
     SecretStore,
 }
 

@@ -8,7 +8,7 @@ use ctr::cipher::{KeyIvInit as _, StreamCipher as _};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const DEFAULT_LABEL: &str = "default";
@@ -23,6 +23,8 @@ pub(crate) fn is_encrypted(text: &[u8]) -> bool {
 #[non_exhaustive]
 pub struct VaultPasswords {
     labeled: Vec<(String, SecretText)>,
+    /// The errors of unreadable password files. As in Ansible, they matter only if no other password fits.
+    failures: Vec<String>,
 }
 
 /// A password, with the header of the files that it encrypts.
@@ -45,18 +47,25 @@ impl VaultPasswords {
         let single = variables
             .path("ANSIBLE_VAULT_PASSWORD_FILE")
             .map(|path| (DEFAULT_LABEL, path));
-        let mut labeled = Vec::new();
+        let mut passwords = Self {
+            labeled: Vec::new(),
+            failures: Vec::new(),
+        };
         for (label, path) in listed.chain(single) {
-            let password = read_password(label, &path)
-                .map_err(|reason| format!("cannot read the password file {}: {reason}", path.display()))?;
-            labeled.push((label.to_owned(), password));
+            match read_password(label, &expand_variables(&path, variables), &passwords) {
+                Ok(password) => passwords.labeled.push((label.to_owned(), password)),
+                Err(reason) => passwords
+                    .failures
+                    .push(format!("cannot read the password file {}: {reason}", path.display())),
+            }
         }
-        match labeled.is_empty() {
-            true => Err(
+        match (&passwords.labeled[..], &passwords.failures[..]) {
+            ([], []) => Err(
                 "missing password of Ansible Vault; set ANSIBLE_VAULT_PASSWORD_FILE or ANSIBLE_VAULT_IDENTITY_LIST"
                     .into(),
             ),
-            false => Ok(Self { labeled }),
+            ([], failures) => Err(failures.join("; ")),
+            _ => Ok(passwords),
         }
     }
 
@@ -78,11 +87,15 @@ impl VaultPasswords {
                 ));
             }
         }
-        Err("wrong password of Ansible Vault, or damaged data; check ANSIBLE_VAULT_PASSWORD_FILE".into())
+        let advice = match self.failures.is_empty() {
+            true => "check ANSIBLE_VAULT_PASSWORD_FILE".to_owned(),
+            false => self.failures.join("; "),
+        };
+        Err(format!("wrong password of Ansible Vault, or damaged data; {advice}"))
     }
 
     pub(super) fn identity_for_new_file(&self) -> Result<Identity> {
-        let [(label, password)] = &self.labeled[..] else {
+        let ([(label, password)], []) = (&self.labeled[..], &self.failures[..]) else {
             return Err("several passwords of Ansible Vault are set: expected one for a new file".into());
         };
         let header = match label.as_str() {
@@ -96,8 +109,27 @@ impl VaultPasswords {
     }
 }
 
-/// Reads a password as Ansible does: an executable file is a script that prints the password.
-fn read_password(label: &str, path: &Path) -> Result<SecretText> {
+/// Replaces `$NAME` and `${NAME}` in a path. As in Ansible, the name of an unset variable stays.
+fn expand_variables(path: &Path, variables: Variables<'_>) -> PathBuf {
+    let Some((start, rest)) = path.to_str().and_then(|text| text.split_once('$')) else {
+        return path.to_owned();
+    };
+    let expand = |part: &str| {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let braced = part.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+        let (name, rest) = braced.unwrap_or_else(|| part.split_at(end.unwrap_or(part.len())));
+        variables
+            .text(name)
+            .map_or_else(|| format!("${part}"), |value| value + rest)
+    };
+    rest.split('$')
+        .fold(start.to_owned(), |path, part| path + &expand(part))
+        .into()
+}
+
+/// Reads a password as Ansible does: an executable file is a script that prints the password, and an `earlier` password
+/// opens an encrypted file.
+fn read_password(label: &str, path: &Path, earlier: &VaultPasswords) -> Result<SecretText> {
     let metadata = path.metadata().map_err(|error| error.to_string())?;
     let (text, blanks): (_, &[u8]) = if metadata.is_file() && metadata.permissions().mode() & 0o111 != 0 {
         let mut script = Command::new(as_operand(path));
@@ -113,7 +145,10 @@ fn read_password(label: &str, path: &Path) -> Result<SecretText> {
             b"\r\n",
         )
     } else {
-        (read_file(path).map_err(|error| error.to_string())?, b"\r\n \t\x0b\x0c")
+        match read_file(path).map_err(|error| error.to_string())? {
+            text if is_encrypted(&text) => (earlier.decrypt(&text)?, b"\r\n"),
+            text => (text, b"\r\n \t\x0b\x0c"),
+        }
     };
     let is_kept = |byte: &u8| !blanks.contains(byte);
     let ends = text.iter().position(is_kept).zip(text.iter().rposition(is_kept));

@@ -2,16 +2,18 @@
 
 use super::ansible_vault::{self, Identity, VaultPasswords};
 use super::input::{check_size, read_whole_file};
+use super::sops::Format;
 use super::{Address, Result, Scratch, Store, Variables, age, as_operand, file_error, random_name, sops};
 use crate::file_lock::FileLock;
 use crate::import::ansible::document::Document;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 enum Encryption {
     Age { recipients: PathBuf },
-    Sops,
+    Sops(Format),
     AnsibleVault(Identity),
 }
 
@@ -43,8 +45,11 @@ impl<'f> EncryptedFile<'f> {
                 let text = stored.as_ref().map(|_| age::decrypt(path, variables));
                 (text.transpose()?.unwrap_or_default(), Encryption::Age { recipients })
             }
-            (Store::Sops, Some(_)) => (sops::decrypt(path, false)?, Encryption::Sops),
-            (Store::Sops, None) => (Vec::new(), Encryption::Sops),
+            (Store::Sops, Some(stored)) => {
+                let format = Format::of(path, stored);
+                (sops::decrypt(path, format)?, Encryption::Sops(format))
+            }
+            (Store::Sops, None) => (Vec::new(), Encryption::Sops(Format::of_name(path))),
             (_, Some(stored)) if !ansible_vault::is_encrypted(stored) => {
                 return Err(
                     "the file is not encrypted as a whole; write `!vault` values with `ansible-vault encrypt_string`"
@@ -83,14 +88,22 @@ impl<'f> EncryptedFile<'f> {
         }
     }
 
-    pub(super) fn has_extension(&self, extensions: &[&str]) -> bool {
-        self.plain_name()
-            .extension()
-            .is_some_and(|found| extensions.iter().any(|extension| found == *extension))
+    pub(super) fn format(&self) -> Format {
+        match self.encryption {
+            Encryption::Sops(format) => format,
+            _ => Format::of_name(&self.plain_name()),
+        }
     }
 
+    /// Returns whether the file is meant to be YAML or JSON. Ansible's files of variables need no extension.
     pub(super) fn is_document(&self) -> bool {
-        self.has_extension(&["yaml", "yml", "json"])
+        let has_variables = matches!(self.encryption, Encryption::AnsibleVault(_))
+            && self.path.extension().is_none()
+            && self
+                .real_path
+                .iter()
+                .any(|name| name == "group_vars" || name == "host_vars");
+        has_variables || matches!(self.format(), Format::Yaml | Format::Json)
     }
 
     /// Checks that new content could be saved, before the user spends time on it.
@@ -98,35 +111,66 @@ impl<'f> EncryptedFile<'f> {
         rustix::fs::access(self.directory(), rustix::fs::Access::WRITE_OK)
             .map_err(|error| file_error("write to", self.directory(), &error.into()))?;
         match self.encryption {
-            Encryption::Sops if self.exists() => Ok(()),
-            _ if sops::is_dotenv_or_ini(self.path) => self.encrypt(b"a=b\n").map(drop),
+            Encryption::Sops(_) if self.exists() => Ok(()),
+            _ if self.format().has_lines() => self.encrypt(b"a=b\n").map(drop),
             _ => self.encrypt(br#"{"a": "b"}"#).map(drop),
         }
     }
 
+    /// Checks that the keys of the file stay readable with the new content.
     pub(crate) fn check_syntax(&self, text: &[u8]) -> Result<()> {
         // A file that was no single document before, such as a stream of manifests, is used as a whole.
-        match self.is_document() && Document::parse(&self.text).is_ok() {
-            true => Document::parse(text)?.reject_duplicate_keys(),
-            false => Ok(()),
+        let has_keys = |old: &Document| self.is_document() || old.is_map() && !self.format().has_lines();
+        let Some(old) = Document::parse(&self.text).ok().filter(has_keys) else {
+            return Ok(());
+        };
+        let new = Document::parse(text)?;
+        if old.require_keys().is_ok() && new.require_keys().is_err() {
+            return Err("invalid YAML: expected `KEY: VALUE`, with a space after the colon".into());
         }
+        let old_values = old.values();
+        for (keys, (line, value)) in new.values() {
+            if let Err(reason) = value
+                && old_values.get(&keys).is_none_or(|(_, old)| old.is_ok())
+            {
+                return Err(format!("line {line} of the plain text: {reason}"));
+            }
+        }
+        new.reject_duplicate_keys()
     }
 
-    /// Encrypts new content, and checks that the user can decrypt the result.
+    /// Encrypts new content, and checks that the user can decrypt the result and gets the same values.
     pub(crate) fn encrypt(&self, text: &[u8]) -> Result<Vec<u8>> {
+        let (stored, changed_line) = self.encrypt_and_compare(text)?;
+        let advice = match self.format() {
+            Format::Ini => {
+                "put the value between backticks, comments on their own lines, and each key on one line only"
+            }
+            Format::Dotenv => "set each key once",
+            _ => "put the key and the value in quotes",
+        };
+        changed_line.map_or(Ok(stored), |line| {
+            Err(format!(
+                "line {line} of the plain text: sops would change the value; {advice}"
+            ))
+        })
+    }
+
+    /// Returns the encrypted content, and the first line whose value the encryption has changed.
+    fn encrypt_and_compare(&self, text: &[u8]) -> Result<(Vec<u8>, Option<u32>)> {
         let stored = check_size(match &self.encryption {
             Encryption::Age { recipients } => age::encrypt(text, recipients)?,
-            Encryption::Sops => sops::encrypt(self.path, self.stored.as_deref(), text, &self.scratch)?,
+            Encryption::Sops(format) => sops::encrypt(self.path, *format, self.stored.as_deref(), text, &self.scratch)?,
             Encryption::AnsibleVault(identity) => identity.encrypt(text)?,
         })?;
         let copy = self.scratch.write("copy", self.path, &stored)?;
-        let decrypted = match &self.encryption {
-            Encryption::Age { .. } => age::decrypt(&copy, self.variables),
-            Encryption::Sops => sops::decrypt(&copy, false),
-            Encryption::AnsibleVault(identity) => identity.decrypt(&stored),
+        let changed_line = match &self.encryption {
+            Encryption::Age { .. } => age::decrypt(&copy, self.variables).map(|_| None),
+            Encryption::Sops(format) => sops::find_changed_line(&copy, *format, text),
+            Encryption::AnsibleVault(identity) => identity.decrypt(&stored).map(|_| None),
         };
-        decrypted.map_err(|reason| format!("you could not decrypt the new file: {reason}"))?;
-        Ok(stored)
+        let changed_line = changed_line.map_err(|reason| format!("you could not decrypt the new file: {reason}"))?;
+        Ok((stored, changed_line))
     }
 
     /// Replaces the file with the result of [`Self::encrypt`], unless the file changed since it was opened.
@@ -143,7 +187,7 @@ impl<'f> EncryptedFile<'f> {
     pub(crate) fn write_rejected(&self, text: &[u8]) -> Result<PathBuf> {
         let name = self.path.file_name().unwrap_or_default().display();
         let path = self.directory().join(format!(".rejected-{}-{name}", random_name()?));
-        self.write(&path, &self.encrypt(text)?)?;
+        self.write(&path, &self.encrypt_and_compare(text)?.0)?;
         Ok(path)
     }
 
@@ -156,7 +200,7 @@ impl<'f> EncryptedFile<'f> {
         let write = || -> io::Result<()> {
             let mut file = File::create_new(&temporary)?;
             if let Ok(old) = self.real_path.metadata() {
-                file.set_permissions(old.permissions())?;
+                copy_access(&self.real_path, &old, &file)?;
             }
             file.write_all(stored)?;
             file.sync_all()?;
@@ -168,6 +212,23 @@ impl<'f> EncryptedFile<'f> {
             file_error("write", path, &error)
         })
     }
+}
+
+/// Gives a new file the owner, group, mode and access control list of the file at `path`.
+fn copy_access(path: &Path, old: &fs::Metadata, new: &File) -> io::Result<()> {
+    const ACL: &str = "system.posix_acl_access";
+    // Only root can give a file away. Other users can choose one of their own groups.
+    let owned = fchown(new, Some(old.uid()), Some(old.gid())).or_else(|_| fchown(new, None, Some(old.gid())));
+    if owned.is_err() && old.mode() & 0o044 == 0o040 && new.metadata()?.gid() != old.gid() {
+        return Err(io::Error::other(
+            "the group of the file would lose access; run the command as a member of that group",
+        ));
+    }
+    let mut acl = vec![0_u8; 1 << 16];
+    if let Ok(length) = rustix::fs::getxattr(path, ACL, &mut acl[..]) {
+        rustix::fs::fsetxattr(new, ACL, &acl[..length], rustix::fs::XattrFlags::empty())?;
+    }
+    new.set_permissions(old.permissions())
 }
 
 fn resolve(path: &Path) -> Result<PathBuf> {

@@ -1,6 +1,6 @@
 //! Stores random values as secrets.
 
-use super::{Address, EncryptedFile, Result, Store, Variables, random_bytes, sops, vault};
+use super::{Address, EncryptedFile, Result, Store, Variables, parse_for_keys, random_bytes, sops, vault};
 use crate::import::Data;
 use crate::import::ansible::document::Document;
 use crate::kinds::DocumentFormat;
@@ -14,7 +14,7 @@ pub(crate) fn generate(address: Address<'_>, length: usize, replaces: bool, vari
     let file = EncryptedFile::open(address, variables)?;
     let old = file.text.trim_ascii();
     let text = match address.key {
-        _ if sops::is_dotenv_or_ini(&file.plain_name()) => {
+        _ if file.format().has_lines() => {
             return Err("unsupported format: expected YAML or JSON; use `secrets edit`".into());
         }
         Some(key) => match set_key(&file, key, &value, replaces)? {
@@ -37,25 +37,40 @@ pub(crate) fn generate(address: Address<'_>, length: usize, replaces: bool, vari
 
 /// Returns the text of the file with the value, or `None` if the key keeps its value.
 fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> Result<Option<String>> {
-    let document = Document::parse(&file.text)?;
+    let document = parse_for_keys(&file.text)?;
+    document.require_keys()?;
+    let mut values = document.values();
     let keys = match document.find(key)? {
         Some((_, Data::Map(_) | Data::List(_))) => return Err("the key has a map or a list: expected one value".into()),
-        Some((_, old)) if !replaces && *old != Data::Null && old.text() != Some("") => return Ok(None),
+        Some((keys, _)) if !replaces && values.get(&keys).is_some_and(|(_, old)| *old != Ok(Vec::new())) => {
+            return Ok(None);
+        }
         Some((keys, _)) => keys,
+        None if document.find_as_ansible(key)?.is_some() => {
+            return Err(
+                "YAML reads an existing key as this one; spell the key as the file does, or use `secrets edit`".into(),
+            );
+        }
         None => split_new_key(&document, key)?,
     };
     if keys.len() > 32 || keys.iter().any(String::is_empty) {
         return Err("invalid key: expected at most 32 names with dots between them".into());
     }
     let old = String::from_utf8_lossy(&file.text);
-    let is_json = file.has_extension(&["json"]) || serde_json::from_str::<serde_json::Value>(&old).is_ok();
+    let old = old.trim_start_matches('\u{feff}');
+    let is_json = file.format() == sops::Format::Json || serde_json::from_str::<serde_json::Value>(old).is_ok();
     let format = if is_json {
         DocumentFormat::Json
     } else {
         DocumentFormat::Yaml
     };
     // The original error may quote the text.
-    format.change(&old, &keys, Some(&value.into())).map_err(|_| {
+    let new = format.set_through_lists(old, &keys, &value.into()).ok();
+    // The writer has its own parser, so check the result with the one that reads secrets.
+    values.insert(keys, (0, Ok(value.into())));
+    let has_all_values =
+        |new: &String| Document::parse(new.as_bytes()).is_ok_and(|new| new.find_lost_line(&values).is_none());
+    new.filter(has_all_values).map(Some).ok_or_else(|| {
         "cannot set the key: expected maps as its parents, and no aliases or tags; use `secrets edit`".into()
     })
 }

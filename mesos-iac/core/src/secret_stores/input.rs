@@ -21,7 +21,9 @@ const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Phrases after which age and sops quote their input, which may be plain text or a private key.
-const QUOTING_PHRASES: [&str; 10] = [
+const QUOTING_PHRASES: [&str; 12] = [
+    "unknown identity type",
+    "delimiter not found",
     "AGE-SECRET-KEY-",
     "unexpected intro",
     "invalid first line",
@@ -101,7 +103,8 @@ pub(super) fn run_tool(command: &mut Command, input: &[u8], advice: &str) -> Res
     if let Some(start) = quotes.min() {
         message.replace_range(start.., " (the rest is hidden, because it may quote a secret)");
     }
-    Err(format!("`{name}` failed with {status}: {message}; {advice}"))
+    let separator = if advice.is_empty() { "" } else { "; " };
+    Err(format!("`{name}` failed with {status}: {message}{separator}{advice}"))
 }
 
 /// Shortens the message of a tool or server to one line.

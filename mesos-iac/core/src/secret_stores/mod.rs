@@ -11,6 +11,7 @@ mod password_hash;
 mod scratch;
 mod sops;
 mod vault;
+mod vault_settings;
 
 pub(crate) use encrypted_file::EncryptedFile;
 pub(crate) use generate::generate;
@@ -70,7 +71,7 @@ pub(crate) struct Address<'s> {
 
 impl<'s> Address<'s> {
     pub(crate) fn of(source: &'s SecretSource) -> Result<Self> {
-        let (store, text) = match source {
+        let (store, text) = match source.innermost() {
             SecretSource::Age(text) => (Store::Age, text),
             SecretSource::Sops(text) => (Store::Sops, text),
             SecretSource::AnsibleVault(text) => (Store::AnsibleVault, text),
@@ -92,11 +93,19 @@ impl<'s> Address<'s> {
     }
 }
 
+/// The bytes of a secret at its source.
+pub(crate) enum Stored {
+    /// Bytes to which an editor or `echo` may have added a newline.
+    Unmarked(Vec<u8>),
+    Exact(Vec<u8>),
+}
+
 /// The files and Vault entries that were read. Failures are kept too, so that a wrong key causes only one prompt.
 #[derive(Default)]
 pub(crate) struct Stores {
     /// Decrypted files by store, real path, and whether sops converted them to JSON.
     files: BTreeMap<(Store, PathBuf, bool), Result<OpenFile>>,
+    formats: BTreeMap<PathBuf, Result<sops::Format>>,
     passwords: Option<Result<VaultPasswords>>,
     vault: Option<Result<vault::Client>>,
 }
@@ -109,16 +118,23 @@ struct OpenFile {
 }
 
 impl Stores {
-    pub(crate) fn read(&mut self, source: &SecretSource, variables: Variables<'_>) -> Result<Vec<u8>> {
+    pub(crate) fn read(&mut self, source: &SecretSource, variables: Variables<'_>) -> Result<Stored> {
         let address = Address::of(source)?;
         if address.store == Store::Vault {
             let key = address.require_key()?;
             let client = self.vault.get_or_insert_with(|| vault::Client::new(variables));
-            return cached(client)?.read(address.path, key);
+            return cached(client)?.read(address.path, key).map(Stored::Unmarked);
         }
         let path = Path::new(address.path);
         let real_path = path.canonicalize().map_err(|error| file_error("read", path, &error))?;
-        let as_json = address.store == Store::Sops && address.key.is_some() && sops::is_dotenv_or_ini(path);
+        let format = match address.store {
+            Store::Sops => {
+                let detect = || Ok(sops::Format::of(path, &input::read_whole_file(path)?));
+                *cached(self.formats.entry(path.to_owned()).or_insert_with(detect))?
+            }
+            _ => sops::Format::Binary,
+        };
+        let as_json = address.key.is_some() && format.has_lines();
         let mut decrypt =
             |text: &[u8]| cached(self.passwords.get_or_insert_with(|| VaultPasswords::load(variables)))?.decrypt(text);
         let file = self
@@ -128,7 +144,8 @@ impl Stores {
                 let stored = input::read_whole_file(path)?;
                 let (text, was_encrypted) = match address.store {
                     Store::Age => (age::decrypt(path, variables)?, true),
-                    Store::Sops => (sops::decrypt(path, as_json)?, true),
+                    Store::Sops if as_json => (sops::decrypt_as_json(path, format)?, true),
+                    Store::Sops => (sops::decrypt(path, format)?, true),
                     _ if ansible_vault::is_encrypted(&stored) => (decrypt(&stored)?, true),
                     _ => (stored, false),
                 };
@@ -139,18 +156,37 @@ impl Stores {
                 })
             });
         let file = cached(file)?;
+        let writer = match file.was_encrypted {
+            true if as_json => "`secrets edit`",
+            true => "`secrets edit` or `secrets generate`",
+            false => "`ansible-vault encrypt_string`",
+        };
         let value = match address.key {
-            None => &file.text,
-            Some(key) => match cached(file.document.get_or_insert_with(|| Document::parse(&file.text)))?.leaf(key)? {
-                Leaf::Encrypted(text) => return decrypt(text.as_bytes()),
-                Leaf::Text(text) => text.as_bytes(),
-            },
+            None => Stored::Unmarked(file.text.clone()),
+            Some(key) => {
+                match cached(file.document.get_or_insert_with(|| parse_for_keys(&file.text)))?.leaf(key, writer)? {
+                    Leaf::Encrypted(text) => return decrypt(text.as_bytes()).map(Stored::Unmarked),
+                    Leaf::Template(_) if address.store == Store::AnsibleVault => {
+                        return Err(
+                            "the value is a Jinja template, which is not evaluated; use the key that it names, or \
+                                mark literal text with `!unsafe`"
+                                .into(),
+                        );
+                    }
+                    Leaf::Text(text) | Leaf::Template(text) => Stored::Unmarked(text.into()),
+                    Leaf::Binary(bytes) => Stored::Exact(bytes),
+                }
+            }
         };
         match file.was_encrypted {
-            true => Ok(value.to_vec()),
+            true => Ok(value),
             false => Err("the value is not encrypted: expected a file of `ansible-vault encrypt`, or the key of a `!vault` value".into()),
         }
     }
+}
+
+fn parse_for_keys(text: &[u8]) -> Result<Document> {
+    Document::parse(text).map_err(|reason| format!("{reason}; `#KEY` needs YAML or JSON"))
 }
 
 fn cached<T>(result: &mut Result<T>) -> Result<&mut T> {

@@ -1,18 +1,25 @@
 //! A client for the KV store of Vault. It sends its requests with `curl`, which gets the token on standard input.
 
-use super::input::{one_line, read_file, run_tool};
+use super::input::{one_line, run_tool};
+use super::vault_settings::Settings;
 use super::{Result, Variables, cached};
 use crate::import::ansible::document::{Document, Leaf};
 use crate::model::curl_words;
-use crate::words::url::Url;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::process::Command;
+use std::time::Duration;
+
+/// Number of repetitions after a temporary error, as in the client libraries of Vault.
+const RETRIES: u8 = 2;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The commands that add a key to an entry.
+const WRITER: &str = "`vault kv patch`, or `vault kv put` in version 1 of the KV store";
 
 pub(super) struct Client {
-    address: String,
-    /// Options of all requests, in the syntax of curl's configuration file.
-    options: String,
+    settings: Settings,
+    /// Repetitions that remain until the next success, so that a sealed server does not delay each secret.
+    retries: u8,
     /// The known mounts with their final slash, and whether they have version 2.
     mounts: Vec<(String, bool)>,
     entries: BTreeMap<String, Result<Document>>,
@@ -22,37 +29,9 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(variables: Variables<'_>) -> Result<Self> {
-        let address = variables
-            .text("VAULT_ADDR")
-            .ok_or("missing address of Vault; set VAULT_ADDR")?;
-        let url = Url::parse_http(&address).filter(|url| url.login.is_none() && !url.server.is_empty());
-        let url = url.ok_or("invalid VAULT_ADDR: expected `https://HOST:PORT`")?;
-        let saved_token = || String::from_utf8(read_file(&variables.path("HOME")?.join(".vault-token")).ok()?).ok();
-        let token = variables.text("VAULT_TOKEN").or_else(saved_token);
-        let token = token.ok_or("missing token of Vault; set VAULT_TOKEN, or run `vault login`")?;
-        let mut options = option("header", &format!("X-Vault-Token: {}", token.trim()))?;
-        options += &option("header", "X-Vault-Request: true")?;
-        for (variable, name, prefix) in [
-            ("VAULT_NAMESPACE", "header", "X-Vault-Namespace: "),
-            ("VAULT_CACERT", "cacert", ""),
-            ("VAULT_CLIENT_CERT", "cert", ""),
-            ("VAULT_CLIENT_KEY", "key", ""),
-        ] {
-            if let Some(value) = variables.text(variable) {
-                options += &option(name, &format!("{prefix}{value}"))?;
-            }
-        }
-        // Unlike the program `vault`, curl would send the token for a local server to a proxy.
-        if ["127.", "localhost", "[::1]"]
-            .iter()
-            .any(|start| url.server.starts_with(start))
-        {
-            options += &option("noproxy", "*")?;
-        }
-        let address = address.trim_end_matches('/').to_owned();
         Ok(Self {
-            address,
-            options,
+            settings: Settings::read(variables)?,
+            retries: RETRIES,
             mounts: Vec::new(),
             entries: BTreeMap::new(),
             failure: None,
@@ -61,14 +40,13 @@ impl Client {
 
     pub(super) fn read(&mut self, path: &str, key: &str) -> Result<Vec<u8>> {
         let entry = self.entries.remove(path).unwrap_or_else(|| self.fetch(path));
-        let (Leaf::Text(text) | Leaf::Encrypted(text)) =
-            cached(self.entries.entry(path.to_owned()).or_insert(entry))?.leaf(key)?;
-        Ok(text.into())
+        let entry = cached(self.entries.entry(path.to_owned()).or_insert(entry))?;
+        Ok(entry.leaf(key, WRITER)?.into_bytes())
     }
 
     fn fetch(&mut self, path: &str) -> Result<Document> {
         let (location, is_versioned) = self.locate(path)?;
-        let answer = self.request(&location, "")?;
+        let answer = self.request(&location, None)?;
         let answer = answer.ok_or("missing or deleted entry: expected a path as for `vault kv get`")?;
         Document::parse(&answer)?.part(if is_versioned { "data.data" } else { "data" })
     }
@@ -78,12 +56,12 @@ impl Client {
         let (location, true) = self.locate(path)? else {
             return Err("unsupported KV version 1, in which a write can lose other changes; use `vault kv put`".into());
         };
-        let (method, version) = match self.request(&location, "")? {
+        let (method, version) = match self.request(&location, None)? {
             None => ("POST", json!(0)),
             Some(answer) => {
                 let fields = Document::parse(&answer)?.part("data.data")?;
                 if let Some((keys, _)) = fields.find(key)? {
-                    let is_empty = matches!(fields.leaf(key)?, Leaf::Text(""));
+                    let is_empty = matches!(fields.leaf(key, WRITER)?, Leaf::Text(""));
                     if !replaces && !is_empty {
                         return Ok(false);
                     } else if keys.len() > 1 {
@@ -94,31 +72,31 @@ impl Client {
             }
         };
         let body = json!({ "options": { "cas": version }, "data": { key: value } });
-        let options = [
-            option("request", method)?,
-            option("header", "Content-Type: application/merge-patch+json")?,
-            option("data-binary", &body.to_string())?,
-        ];
-        self.request(&location, &options.concat())?
+        self.request(&location, Some((method, &body)))?
             .ok_or("another program has deleted the entry")?;
         Ok(true)
     }
 
     /// Returns the path of an entry in the API, and whether its store has version 2.
     fn locate(&mut self, path: &str) -> Result<(String, bool)> {
+        let path = path.trim_matches('/');
         if !path.contains('/') || path.split('/').any(|name| matches!(name, "" | "." | "..")) {
             return Err("invalid path: expected `vault:MOUNT/PATH#KEY`".into());
         }
         if !self.mounts.iter().any(|(mount, _)| path.starts_with(mount)) {
             let answer = parse(
                 &self
-                    .request(&format!("sys/internal/ui/mounts/{path}"), "")?
+                    .request(&format!("sys/internal/ui/mounts/{path}"), None)?
                     .unwrap_or_default(),
             );
             let mount = &answer["data"];
             // Other engines create new credentials for each request.
-            if let (Some("kv" | "generic"), Some(name)) = (mount["type"].as_str(), mount["path"].as_str()) {
-                self.mounts.push((name.to_owned(), mount["options"]["version"] == "2"));
+            if let Some("kv" | "generic" | "cubbyhole" | "ns_cubbyhole") = mount["type"].as_str() {
+                // The name of the mount can start with namespaces that the path omits.
+                let mut names = std::iter::successors(mount["path"].as_str(), |name| Some(name.split_once('/')?.1));
+                let name = names.find(|name| !name.is_empty() && path.starts_with(name));
+                self.mounts
+                    .extend(name.map(|name| (name.to_owned(), mount["options"]["version"] == "2")));
             }
         }
         match self.mounts.iter().find(|(mount, _)| path.starts_with(mount)) {
@@ -126,13 +104,52 @@ impl Client {
             Some((_, false)) => Ok((path.to_owned(), false)),
             None => Err(format!(
                 "{} has no KV store at this path; check VAULT_ADDR and `vault secrets list`",
-                self.address
+                self.settings.address
             )),
         }
     }
 
-    /// Returns the body of the answer, or `None` for the status 404.
-    fn request(&mut self, path: &str, options: &str) -> Result<Option<Vec<u8>>> {
+    /// Returns the body of the answer, or `None` for the status 404. `change` has the method and the body of a write.
+    fn request(&mut self, path: &str, change: Option<(&str, &Json)>) -> Result<Option<Vec<u8>>> {
+        let mut body = self.send(path, change)?;
+        let status = body.split_off(body.len().saturating_sub(3));
+        let is_temporary = match &status[..] {
+            b"412" | b"429" => true,
+            // A write may have taken effect.
+            b"500" | b"502" | b"503" | b"504" => change.is_none(),
+            _ => false,
+        };
+        if is_temporary && self.retries > 0 {
+            self.retries -= 1;
+            std::thread::sleep(RETRY_DELAY);
+            return self.request(path, change);
+        }
+        let message = one_line(parse(&body)["errors"][0].as_str().unwrap_or("no message"));
+        let advice = match &status[..] {
+            b"200" => {
+                self.retries = RETRIES;
+                return Ok(Some(body));
+            }
+            b"404" => return Ok(None),
+            b"400" if message.contains("check-and-set") => {
+                "the entry was just changed, or is deleted; try again, or use `vault kv undelete` or `vault kv put`"
+            }
+            b"400" | b"403" if !self.settings.has_token => {
+                "missing token of Vault; set VAULT_TOKEN, or run `vault login`"
+            }
+            b"403" => "check the path, and that the token is valid and has access to it",
+            [b'3', ..] => "redirects are not followed, so set VAULT_ADDR to the active server",
+            _ => "check `vault status` and `vault kv get`",
+        };
+        let Settings { address, remark, .. } = &self.settings;
+        let status = String::from_utf8_lossy(&status);
+        Err(format!(
+            "{address} answered with status {status}: {message}; {advice}{remark}"
+        ))
+    }
+
+    /// Returns the body of the answer, followed by the three digits of its status.
+    fn send(&mut self, path: &str, change: Option<(&str, &Json)>) -> Result<Vec<u8>> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
@@ -140,54 +157,26 @@ impl Client {
             true => char::from(byte).to_string(),
             false => format!("%{byte:02X}"),
         };
-        let url = format!("{}/v1/{}", self.address, path.bytes().map(encode).collect::<String>());
-        let words = curl_words(
-            &url,
-            &[
-                "--disable",
-                "--config",
-                "-",
-                "--max-time",
-                "30",
-                "--write-out",
-                "%{http_code}",
-            ],
+        let url = format!(
+            "{}/v1/{}",
+            self.settings.url,
+            path.bytes().map(encode).collect::<String>()
         );
-        let input = format!("{}{options}", self.options);
-        let mut body = run_tool(
-            Command::new(words[0]).args(&words[1..]),
-            input.as_bytes(),
-            "check VAULT_ADDR and VAULT_CACERT",
-        )
-        .inspect_err(|reason| self.failure = Some(reason.clone()))?;
-        let status = body.split_off(body.len().saturating_sub(3));
-        let message = one_line(parse(&body)["errors"][0].as_str().unwrap_or("no message"));
-        let advice = match &status[..] {
-            b"200" => return Ok(Some(body)),
-            b"404" => return Ok(None),
-            b"400" if message.contains("check-and-set") => {
-                "the entry was just changed, or is deleted; try again, or use `vault kv undelete` or `vault kv put`"
-            }
-            b"403" => "check the path, and that the token is valid and has access to it",
-            [b'3', ..] => "redirects are not followed, so set VAULT_ADDR to the active server",
-            _ => "check `vault status` and `vault kv get`",
-        };
-        Err(format!(
-            "{} answered with status {}: {message}; {advice}",
-            self.address,
-            String::from_utf8_lossy(&status)
-        ))
+        let words = curl_words(&url, &["--disable", "--config", "-"]);
+        let mut config = self.settings.config.clone();
+        config.set("max-time", "30");
+        config.set("write-out", "%{http_code}");
+        if let Some((method, body)) = change {
+            config.set("request", method);
+            config.set("header", "Content-Type: application/merge-patch+json");
+            config.set("data-binary", body.to_string());
+        }
+        let advice = format!("check VAULT_ADDR and VAULT_CACERT{}", self.settings.remark);
+        run_tool(Command::new(words[0]).args(&words[1..]), config.as_bytes(), &advice)
+            .inspect_err(|reason| self.failure = Some(reason.clone()))
     }
 }
 
 fn parse(body: &[u8]) -> Json {
     serde_json::from_slice(body).unwrap_or_default()
-}
-
-/// Returns a line of curl's configuration.
-fn option(name: &str, value: &str) -> Result<String> {
-    match value.contains(char::is_control) {
-        true => Err("invalid token or setting of Vault: expected one line without control characters".into()),
-        false => Ok(format!("{name} = {}\n", json!(value))),
-    }
 }

@@ -39,9 +39,20 @@ pub enum SecretSource {
     /// The hash of a password for `/etc/shadow`. The fields are the name of the user and the source of the password.
     #[doc(hidden)]
     PasswordHash(String, Box<Self>),
+    /// All bytes of another source, including a trailing newline.
+    Exact(Box<Self>),
 }
 
 impl SecretSource {
+    /// Returns the source that holds the value, without the options for reading it.
+    #[cfg(feature = "controller")]
+    pub(crate) fn innermost(&self) -> &Self {
+        match self {
+            Self::PasswordHash(_, inner) | Self::Exact(inner) => inner.innermost(),
+            _ => self,
+        }
+    }
+
     pub(crate) const fn as_observed_value(&self) -> Option<&ValueRef> {
         match self {
             Self::Observed(value) => Some(value),
@@ -101,6 +112,7 @@ impl fmt::Display for SecretSource {
             Self::AnsibleVault(address) => write!(f, "ansible-vault:{address}"),
             Self::Vault(address) => write!(f, "vault:{address}"),
             Self::PasswordHash(user, password) => write!(f, "{password} (hashed for {user})"),
+            Self::Exact(source) => write!(f, "exact:{source}"),
         }
     }
 }
@@ -126,6 +138,7 @@ impl FromStr for SecretSource {
             Some(("sops", address)) => checked("sops", address).map(Self::Sops),
             Some(("ansible-vault", address)) => checked("ansible-vault", address).map(Self::AnsibleVault),
             Some(("vault", address)) => checked("vault", address).map(Self::Vault),
+            Some(("exact", source)) if !source.starts_with("exact:") => Ok(Self::Exact(Box::new(source.parse()?))),
             _ => Err(SecretSourceError::NoSource),
         }
     }
@@ -207,6 +220,15 @@ impl<T> Secret<T> {
         Self {
             source,
             value: PhantomData,
+        }
+    }
+
+    /// Keeps all bytes of the value. By default, one newline at the end of a text is removed.
+    #[must_use]
+    pub fn exact(self) -> Self {
+        match self.source {
+            SecretSource::Exact(_) | SecretSource::Observed(_) => self,
+            source => Self::from_source(SecretSource::Exact(Box::new(source))),
         }
     }
 

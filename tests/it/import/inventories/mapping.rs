@@ -41,6 +41,7 @@ fn values_convert_to_the_type_of_the_attribute() {
         import_as::<Vec<bool>>("[yes, 'false', 1, 'Off']"),
         [true, false, true, false]
     );
+    assert_eq!(import_as::<Vec<i16>>("[80.0, '443.00', -1.0, '2']"), [80, 443, -1, 2]);
     assert_eq!(import_as::<Mode>("0644"), Mode::FILE);
     assert_eq!(import_as::<Option<String>>("~"), None);
     assert_eq!(import_as::<Secret>("env:TOKEN"), Secret::from_env("TOKEN"));

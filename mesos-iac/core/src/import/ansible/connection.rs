@@ -1,7 +1,7 @@
 //! Applies Ansible's connection variables, such as `ansible_host` and `ansible_user`, to imported hosts.
 
 use super::InventoryHost;
-use crate::import::convert::parse_boolean_word;
+use crate::import::convert::{parse_boolean_word, without_zero_fraction};
 use crate::import::mapping::UnmappedPolicy;
 use crate::import::source::{declare_host, error_at};
 use crate::import::{Data, Variable};
@@ -57,7 +57,11 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
         (Some("host"), _) => Ok(host.with_connect_address_at(text.to_owned(), at)),
         (Some("user"), _) => Ok(host.with_user_at(text.to_owned(), at)),
         (Some("port"), _) => {
-            let number = variable.value.to_json().as_u64().or_else(|| text.parse().ok());
+            let number = variable
+                .value
+                .to_json()
+                .as_u64()
+                .or_else(|| without_zero_fraction(text).parse().ok());
             let port = number.and_then(|number| u16::try_from(number).ok());
             Ok(host.with_port_at(port.ok_or_else(|| expected("1-65535"))?, at))
         }

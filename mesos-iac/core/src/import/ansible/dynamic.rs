@@ -2,7 +2,7 @@
 
 use super::builder::InventoryBuilder;
 use super::{Inventory, files, json, structured};
-use crate::import::source::{MAX_BYTES, Source};
+use crate::import::source::{MAX_BYTES, Origin, Source};
 use crate::model::{Code, Problem, Problems};
 use crate::words::CommandLine;
 use std::io::Read as _;
@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 
 /// Runs a command without a shell, and parses its output like [`json`](super::json()). The command inherits the
-/// environment, the current directory and standard error.
+/// environment, the current directory and standard error. Its output can choose a command or a local file as the
+/// source of a secret only with [`allow_secret_sources`](crate::import::Mapping::allow_secret_sources).
 ///
 /// ```no_run
 /// let inventory = mesos_iac::import::ansible::command(["ansible-inventory", "-i", "aws_ec2.yml", "--list"])?;
@@ -97,7 +98,9 @@ fn read_output(command: &mut Command, name: &str, deadline: Instant) -> Result<S
         let _already_ended = child.kill().and_then(|()| child.wait());
         problem(reason).hint("run the command by hand; it must print JSON and exit with 0")
     })?;
-    Source::new(&format!("output of `{name}`"), &text)
+    let mut source = Source::new(&format!("output of `{name}`"), &text)?;
+    source.origin = Origin::Command;
+    Ok(source)
 }
 
 fn wait_for_output(child: &mut Child, deadline: Instant) -> Result<String, String> {

@@ -3,7 +3,7 @@
 use super::yaml::deduplicate_with_warnings;
 use super::{scalars, vault};
 use crate::import::json::{Lines, describe_json_error, parse_json, scan_json};
-use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, depth_error, error_at};
+use crate::import::source::{MAX_VALUES, Origin, Source, check_depth, check_limit, depth_error, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use jsonc_parser::ast::{Object, Value};
@@ -80,11 +80,11 @@ impl Converter<'_> {
         let mut entries = Vec::new();
         for field in &object.properties {
             let at = self.source.at(self.lines.number_at(field.start()));
-            entries.push(Variable::new(
-                field.name.as_str(),
-                self.convert(&field.value, depth + 1)?.value,
-                &at,
-            ));
+            let value = self.convert(&field.value, depth + 1)?.value;
+            entries.push(Variable {
+                is_from_command: self.source.origin == Origin::Command,
+                ..Variable::new(field.name.as_str(), value, &at)
+            });
         }
         if let [entry] = &entries[..] {
             match (entry.name.as_str(), &entry.value) {

@@ -17,7 +17,7 @@ pub(super) fn decrypt(source: &Source, passwords: &VaultPasswords) -> Result<Sou
         &at.file,
         str::from_utf8(&text).map_err(|_| problem("expected UTF-8 text"))?,
     )?;
-    decrypted.origin = Origin::File;
+    decrypted.origin = Origin::EncryptedFile;
     Ok(decrypted)
 }
 
@@ -60,7 +60,7 @@ pub(super) fn with_addresses(mut root: Item, source: &Source) -> Item {
             }
         }
     }
-    if source.origin == Origin::File && !root.at.file.contains('#') {
+    if matches!(source.origin, Origin::File | Origin::EncryptedFile) && !root.at.file.contains('#') {
         record(&mut root.value, &format!("{}#", root.at.file));
     }
     root

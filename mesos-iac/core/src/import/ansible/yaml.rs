@@ -1,8 +1,9 @@
 //! Parses YAML as Ansible does: with YAML 1.1 scalars, anchors, merge keys, and the tags `!unsafe` and `!vault`.
 
+use super::document::{BINARY, UNKNOWN_TAG};
 use super::yaml_events::{self, Event, EventKind};
 use super::{json, scalars, vault};
-use crate::import::source::{Source, add_problem_within_limit, check_depth, error_at};
+use crate::import::source::{Origin, Source, add_problem_within_limit, check_depth, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
@@ -76,22 +77,30 @@ impl Reader<'_> {
         check_depth(depth, &at)?;
         self.position += 1;
         let is_literal = is_literal || tag == "!unsafe";
+        let is_store = self.source.origin == Origin::SecretStore;
         let value = match (kind, tag.as_str()) {
+            (EventKind::Scalar { text, .. }, "!!binary") if is_store => scalars::special_value(text, BINARY),
+            (EventKind::Scalar { .. }, "!!binary") if self.source.origin == Origin::EncryptedFile => Data::Encrypted,
             (EventKind::Scalar { text, is_plain }, tag) => {
-                match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag_error(tag, &at))? {
+                // In a file of secrets, one unreadable value must not make the others unreadable.
+                let unknown = || is_store.then(|| scalars::special_value(text, UNKNOWN_TAG));
+                let value = resolve_scalar(text, *is_plain, tag).or_else(unknown);
+                match value.ok_or_else(|| invalid_tag_error(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
                     Data::Encrypted => vault::encrypted_value(self.source, text),
                     value => value,
                 }
             }
-            (EventKind::List, "" | "!unsafe" | "!!seq") => {
+            (EventKind::List, tag) if is_store || matches!(tag, "" | "!unsafe" | "!!seq") => {
                 let mut items = Vec::new();
                 while !self.consume_end_event() {
                     items.push(self.read_item(depth + 1, is_literal)?);
                 }
                 Data::List(items)
             }
-            (EventKind::Map, "" | "!unsafe" | "!!map") => self.read_map(depth + 1, is_literal)?,
+            (EventKind::Map, tag) if is_store || matches!(tag, "" | "!unsafe" | "!!map") => {
+                self.read_map(depth + 1, is_literal)?
+            }
             (EventKind::Alias(anchor), _) => {
                 let next = std::mem::replace(&mut self.position, *anchor);
                 let item = self.read_item(depth, is_literal)?;
@@ -112,6 +121,10 @@ impl Reader<'_> {
     fn read_map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
         let (mut merged, mut own) = (Vec::new(), Vec::new());
         while !self.consume_end_event() {
+            let spelling = match &self.events[self.position].kind {
+                EventKind::Scalar { text, .. } if self.source.origin == Origin::SecretStore => Some(text),
+                _ => None,
+            };
             let is_merge =
                 matches!(&self.events[self.position].kind, EventKind::Scalar { text, is_plain: true } if text == "<<");
             let key = self.read_item(depth, is_literal)?;
@@ -124,18 +137,20 @@ impl Reader<'_> {
                 error_at(&key.at, "invalid key: expected text, found a list or a map")
                     .hint("put text that starts with `{{` or `[` in quotes")
             })?;
+            if let Some(spelling) = spelling {
+                own.push(Variable {
+                    ansible_name: (name != *spelling).then(|| name.into()),
+                    ..Variable::new(spelling, item.value, &key.at)
+                });
+                continue;
+            }
             if let Some(difference) = key.value.difference() {
                 add_problem_within_limit(
                     self.warnings,
                     error_at(&key.at, format!("key is not text: {difference}")).hint("put the key in quotes"),
                 );
             }
-            own.push(Variable {
-                name,
-                value: item.value,
-                at: key.at,
-                secret_address: None,
-            });
+            own.push(Variable::new(name, item.value, &key.at));
         }
         merged.extend(deduplicate_with_warnings(own, self.warnings));
         Ok(Data::Map(deduplicate(merged, |_, _| {})))
@@ -171,7 +186,7 @@ fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
         ("", true) | ("!unsafe" | "!", _) => {
             Some(scalars::parse_yaml(text).unwrap_or_else(|| scalars::text_or_template(text)))
         }
-        ("" | "!!str" | "!!python/unicode", _) => Some(scalars::text_or_template(text)),
+        ("" | "!!str" | "!!merge" | "!!python/unicode", _) => Some(scalars::text_or_template(text)),
         ("!vault" | "!vault-encrypted", _) => Some(Data::Encrypted),
         ("!!null", _) => Some(Data::Null),
         ("!!bool", _) => scalars::parse_yaml(text).filter(|value| value.to_json().is_boolean()),

@@ -27,7 +27,17 @@ struct Node {
     text: String,
     /// The keys and values of a map.
     entries: Option<Vec<(Self, Self)>>,
+    /// The items of a list.
+    items: Vec<Self>,
     is_flow: bool,
+}
+
+/// The place of a new key in a map of YAML's block style.
+#[derive(Clone, Copy)]
+enum Place {
+    Last,
+    /// A key after a block scalar can change the line breaks at the end of that scalar.
+    BeforeLast,
 }
 
 /// Returns the next value, or `None` at the end of a collection or of the text.
@@ -53,6 +63,7 @@ fn read_node(parser: &mut Events<'_>, text: &str) -> Result<Option<Node>> {
                     range,
                     text,
                     entries: None,
+                    items: Vec::new(),
                     is_flow: false,
                 }));
             }
@@ -70,6 +81,7 @@ fn read_node(parser: &mut Events<'_>, text: &str) -> Result<Option<Node>> {
             range: start..end,
             text: String::new(),
             entries,
+            items: children.collect(),
             is_flow,
         }));
     }
@@ -98,6 +110,12 @@ fn line_end(text: &str, position: usize) -> usize {
 fn indentation(text: &str, position: usize) -> &str {
     let line = &text[line_start(text, position)..position];
     &line[..line.len() - line.trim_start().len()]
+}
+
+/// Returns the indentation of a key in YAML's block style, where the dash of a list counts as a space.
+fn block_indentation(text: &str, position: usize) -> String {
+    let line = &text[line_start(text, position)..position];
+    " ".repeat(line.len() - line.trim_start_matches([' ', '-']).len())
 }
 
 fn nest(keys: &[String], value: &Json) -> Json {
@@ -206,15 +224,43 @@ impl Format {
         if intended == old {
             return Ok(None);
         }
+        self.rewrite(text, &intended, keys, value).map(Some)
+    }
+
+    /// Returns the text with `value` at `keys`, which may contain the positions of existing items in lists.
+    #[cfg(feature = "controller")]
+    pub(crate) fn set_through_lists(self, text: &str, keys: &[String], value: &Json) -> Result<String> {
+        let mut intended = self.parse(text)?;
+        let (mut pointer, mut rest) = (String::new(), keys);
+        while let [key, tail @ ..] = rest {
+            let longer = format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"));
+            if intended.pointer(&longer).is_none() {
+                break;
+            }
+            (pointer, rest) = (longer, tail);
+        }
+        change_data(
+            intended.pointer_mut(&pointer).ok_or("missing parent")?,
+            rest,
+            Some(value),
+        )?;
+        self.rewrite(text, &intended, keys, Some(value))
+    }
+
+    /// Changes the text at `keys`, and checks that the result has the `intended` data.
+    fn rewrite(self, text: &str, intended: &Json, keys: &[String], value: Option<&Json>) -> Result<String> {
         let readable = match self {
             Self::Json => mask_json(text),
             Self::Yaml => text.to_owned(),
         };
-        let (range, new) = match read_node(&mut Events::new(&readable, MAX_DEPTH), text)? {
-            Some(Node { entries: None, .. }) | None if self == Self::Json => (0..text.len(), format!("{intended:#}\n")),
-            Some(root) if root.entries.is_some() => self.find_edit(text, &root, keys, value),
+        let root = read_node(&mut Events::new(&readable, MAX_DEPTH), text)?;
+        let edit = |place| match &root {
+            Some(root) if root.entries.is_some() || !root.items.is_empty() => {
+                self.find_edit(text, root, keys, value, place)
+            }
+            _ if self == Self::Json => (0..text.len(), format!("{intended:#}\n")),
             _ => {
-                let lines = yaml_after_key(&intended, "").replace("\n  ", "\n");
+                let lines = yaml_after_key(intended, "").replace("\n  ", "\n");
                 (
                     text.len()..text.len(),
                     format!(
@@ -224,15 +270,33 @@ impl Format {
                 )
             }
         };
-        let changed = [&text[..range.start], &new, &text[range.end..]].concat();
-        match self.parse(&changed).is_ok_and(|data| data == intended) {
-            true => Ok(Some(changed)),
-            false => Err("the change would affect other data, for example through an alias or a duplicate key; use `file` or `replacement`".to_owned()),
-        }
+        [Place::Last, Place::BeforeLast]
+            .into_iter()
+            .map(edit)
+            .map(|(range, new)| [&text[..range.start], &new, &text[range.end..]].concat())
+            .find(|changed| self.parse(changed).is_ok_and(|data| data == *intended))
+            .ok_or_else(|| {
+                "the change would affect other data, for example through an alias or a duplicate key; use `file` or \
+                 `replacement`"
+                    .to_owned()
+            })
     }
 
     /// Returns a range of the text and its replacement.
-    fn find_edit(self, text: &str, map: &Node, keys: &[String], value: Option<&Json>) -> (Range<usize>, String) {
+    fn find_edit(
+        self,
+        text: &str,
+        map: &Node,
+        keys: &[String],
+        value: Option<&Json>,
+        place: Place,
+    ) -> (Range<usize>, String) {
+        if let Some(item) = keys[0].parse().ok().and_then(|index: usize| map.items.get(index)) {
+            return match keys.len() {
+                1 => (item.range.clone(), self.inline(value.unwrap_or(&Json::Null), None)),
+                _ => self.find_edit(text, item, &keys[1..], value, place),
+            };
+        }
         let entries = map.entries.as_deref().unwrap_or_default();
         let is_key = |key: &Node| match self {
             Self::Json => serde_json::from_str::<String>(&text[key.range.clone()]).is_ok_and(|name| name == keys[0]),
@@ -240,7 +304,7 @@ impl Format {
         };
         let Some(index) = entries.iter().rposition(|(key, _)| is_key(key)) else {
             return value.map_or((0..0, String::new()), |value| {
-                self.insertion(text, map, &keys[0], &nest(&keys[1..], value))
+                self.insertion(text, map, &keys[0], &nest(&keys[1..], value), place)
             });
         };
         let (key, old) = &entries[index];
@@ -250,7 +314,9 @@ impl Format {
             && old.entries.as_ref().is_some_and(|entries| entries.len() == 1);
         let new = match value {
             _ if is_emptied => json!({}),
-            _ if keys.len() > 1 && old.entries.is_some() => return self.find_edit(text, old, &keys[1..], value),
+            _ if keys.len() > 1 && (old.entries.is_some() || !old.items.is_empty()) => {
+                return self.find_edit(text, old, &keys[1..], value, place);
+            }
             Some(value) => nest(&keys[1..], value),
             None => return (removal(text, map, index), String::new()),
         };
@@ -260,11 +326,14 @@ impl Format {
                 old.range.clone(),
                 self.inline(&new, text[map.range.clone()].contains('\n').then_some(indent)),
             ),
-            false => (key.range.end..old.range.end, yaml_after_key(&new, indent)),
+            false => (
+                key.range.end..old.range.end,
+                yaml_after_key(&new, &block_indentation(text, key.range.start)),
+            ),
         }
     }
 
-    fn insertion(self, text: &str, map: &Node, key: &str, value: &Json) -> (Range<usize>, String) {
+    fn insertion(self, text: &str, map: &Node, key: &str, value: &Json, place: Place) -> (Range<usize>, String) {
         let Some((last_key, last)) = map.entries.as_ref().and_then(|entries| entries.last()) else {
             // A tag or an anchor before the bracket stays.
             let start = map.range.start + text[map.range.clone()].find('{').unwrap_or(0);
@@ -281,10 +350,14 @@ impl Format {
                 format!(",\n{indent}{key}: {}", self.inline(value, Some(indent))),
             ),
             true => (last.range.end, format!(", {key}: {}", self.inline(value, None))),
-            false => (
-                line_end(text, last.range.end),
-                format!("\n{indent}{key}{}", yaml_after_key(value, indent)),
-            ),
+            false => {
+                let indent = block_indentation(text, last_key.range.start);
+                let entry = format!("{key}{}", yaml_after_key(value, &indent));
+                match place {
+                    Place::Last => (line_end(text, last.range.end), format!("\n{indent}{entry}")),
+                    Place::BeforeLast => (last_key.range.start, format!("{entry}\n{indent}")),
+                }
+            }
         };
         (position..position, new)
     }

@@ -65,7 +65,7 @@ impl Reader<'_> {
         if let Some(tag) = tag.filter(|tag| {
             !matches!(
                 standard_name(tag),
-                Some("null" | "bool" | "int" | "str" | "seq" | "map")
+                Some("null" | "bool" | "int" | "str" | "seq" | "map" | "merge")
             )
         }) {
             if data.is_object() {

@@ -29,6 +29,12 @@ impl CurlConfig {
         self.0.extend(b"\"\n");
     }
 
+    /// Adds an option that takes no value.
+    #[cfg(feature = "controller")]
+    pub(crate) fn enable(&mut self, option: &str) {
+        self.0.extend(format!("{option}\n").bytes());
+    }
+
     /// Escapes a path for the option `cert`, in which a colon starts the passphrase.
     pub(crate) fn escape_certificate_path(path: &str) -> String {
         path.replace('\\', r"\\").replace(':', r"\:")

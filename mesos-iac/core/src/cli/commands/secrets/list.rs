@@ -7,7 +7,7 @@ use crate::cli::session::Session;
 use crate::compile::Compiled;
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::model::{Catalog, Effect, RefreshAction};
-use crate::words::{HostName, ResourceId, SecretSource, fold_names, visible};
+use crate::words::{HostName, ResourceId, fold_names, visible};
 use serde_json::json;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +36,7 @@ pub(super) fn list(session: &Session<'_>, arguments: &ListSecretsArguments) -> R
     let selected = selected_names(&session.cluster, arguments.selection.limit.as_deref())?;
     let mut reaches = find_reaches(&session.compiled, &selected)?;
     if let Some(source) = &arguments.source {
-        let source = parse_source(source)?.to_string();
+        let source = parse_source(source)?.innermost().to_string();
         reaches.retain(|name, _| {
             name.strip_prefix(&source)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('#'))
@@ -99,10 +99,7 @@ fn add_catalog(reaches: &mut Reaches, catalog: &Catalog) -> Result<(), CliError>
     }
     for entry in &catalog.entries {
         for source in entry.secrets()? {
-            let name = match source {
-                SecretSource::PasswordHash(_, password) => password.to_string(),
-                source => source.to_string(),
-            };
+            let name = source.innermost().to_string();
             let reach = reaches
                 .entry(name)
                 .or_default()
