@@ -7,7 +7,7 @@ use super::code::{Built, built, call, make_unique_name};
 use super::passwords::{PASSWORD_PLACEHOLDER, is_secret};
 use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
 use super::site::{AttributeType, SiteFields, append_set_calls, list_expression};
-use super::{Conversion, Data, Outcome, Variable};
+use super::{Conversion, Data, Outcome, Variable, without_zero_fraction};
 use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
@@ -395,7 +395,7 @@ fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option
         // address that is not assigned to any interface of the host.
         ("host", address) if address != "local" => Some(call!(host, connect(text))),
         ("user", _) => Some(call!(host, user(text))),
-        ("port", _) => Some(call!(host, port(text.parse::<u16>().ok()?))),
+        ("port", _) => Some(call!(host, port(without_zero_fraction(text).parse::<u16>().ok()?))),
         ("connection", "local") => Some(call!(host, connect("local"))),
         ("connection", "ssh" | "smart" | "paramiko" | "paramiko_ssh") => Some(host),
         _ => None,

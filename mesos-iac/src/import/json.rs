@@ -95,8 +95,10 @@ impl Node {
     /// Parses the value as a `T`. On success, marks the value as converted.
     pub(super) fn read<T: FromStr>(&self) -> Option<T> {
         let text = self.text()?;
-        // Some tools write integers with a decimal point, such as `2.0`.
-        let value = text.parse().ok().or_else(|| text.strip_suffix(".0")?.parse().ok())?;
+        let value = text
+            .parse()
+            .ok()
+            .or_else(|| super::without_zero_fraction(&text).parse().ok())?;
         self.mark_converted();
         Some(value)
     }

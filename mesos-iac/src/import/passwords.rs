@@ -33,14 +33,28 @@ const SECRET_SUBSTRINGS: [&str; 21] = [
     "snmpcommunity",
 ];
 
-/// Words that indicate a secret if a name ends with them.
-const SECRET_SUFFIXES: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
+/// Abbreviations that indicate a secret if a word ends with them, as in `adminpw`.
+const ABBREVIATIONS: [&str; 4] = ["pass", "pw", "pwd", "psk"];
+
+/// Texts before an abbreviation that give it another meaning, as in `proxy_pass`.
+const HARMLESS_PREFIXES: &str = "ask fastcgi grpc proxy scgi uwsgi";
+
+/// Words that end like an abbreviation.
+const ORDINARY_WORDS: &str = "bypass compass multipass";
+
+/// Words before `key` that make it a name or an index, as in `SORT_KEY`.
+const PLAIN_KEYS: &str = "cache dedup foreign group idempotency index label lookup order partition pub range routing row \
+    shard sort tag topology";
+
+/// Last words that only distinguish several values of one sort, as in `signing_key_old`.
+const VARIANT_WORDS: &str = "b base current dev hex new next old previous prod production staging test v";
 
 /// Name endings that indicate a harmless setting, even if the name mentions a secret, as in `password_file`.
-const HARMLESS_ENDINGS: [&str; 12] = [
+const HARMLESS_ENDINGS: [&str; 13] = [
     "file",
     "path",
     "dir",
+    "uri",
     "url",
     "ttl",
     "timeout",
@@ -116,28 +130,60 @@ static COMPILED_PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 
 /// Returns whether a variable, field or file with this name usually contains a secret.
 pub(super) fn is_secret_name(name: &str) -> bool {
-    let is_camel_case =
-        name.starts_with(char::is_lowercase) && ["Key", "Pass", "Pwd"].iter().any(|end| name.ends_with(end));
-    let name = name.to_lowercase();
-    let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
+    let is_in = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
+    let name = separate_camel_case(name).to_lowercase();
+    let mut words: Vec<&str> = name
+        .split(|c: char| !c.is_ascii_alphabetic())
+        .filter(|word| !word.is_empty())
+        .collect();
     let joined = words.concat();
-    let has_last_word = words
-        .last()
-        .is_some_and(|last| SECRET_SUFFIXES.contains(last) || words.len() > 1 && matches!(*last, "key" | "auth"));
-    let has_inner_word = words
-        .windows(2)
-        .any(|pair| pair[0] != "proxy" && ["pass", "pw", "psk"].contains(&pair[1]));
-    let is_setting = words.len() > 1
-        && words
-            .last()
-            .is_some_and(|last| SETTING_WORDS.split(' ').any(|word| word == *last))
-        || joined.ends_with("dialog");
-    !is_setting
-        && (is_camel_case
-            || has_last_word
-            || has_inner_word
-            || SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part)))
-        && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
+    let is_setting = matches!(words[..], [_, .., last] if is_in(SETTING_WORDS, last))
+        || joined.ends_with("dialog")
+        || HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending));
+    while matches!(words[..], [_, .., last] if is_in(VARIANT_WORDS, last)) {
+        words.pop();
+    }
+    let has_last_word = match words[..] {
+        [.., before, "key"] => !is_in(PLAIN_KEYS, before),
+        [_, .., "auth"] | [.., "salt" | "shadow"] => true,
+        _ => false,
+    };
+    let has_abbreviation = words.iter().enumerate().any(|(index, word)| {
+        match ABBREVIATIONS.iter().find_map(|end| word.strip_suffix(end)) {
+            // As the first of several words, `pass` is a verb.
+            Some("") if index == 0 => *word != "pass" || words.len() == 1,
+            Some("") => !is_in(HARMLESS_PREFIXES, words[index - 1]),
+            Some(start) => !is_in(HARMLESS_PREFIXES, start) && !is_in(ORDINARY_WORDS, word),
+            None => false,
+        }
+    });
+    !is_setting && (has_last_word || has_abbreviation || SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part)))
+}
+
+/// Returns whether a name suggests that its value is a secret. For names such as `ROUTING_KEY` and `TOKEN_URI`, that
+/// depends on whether a part of the value looks random.
+fn suggests_secret(name: &str, value: &[u8]) -> bool {
+    let lower = separate_camel_case(name).to_lowercase();
+    let is_ambiguous = match lower.rsplit_once(['_', '-', '.']) {
+        Some((start, "key")) => !start.ends_with("pub") && !start.ends_with("public"),
+        Some((start, "uri")) => is_secret_name(start),
+        _ => false,
+    };
+    let is_random = |part: &[u8]| part.len() >= 16 && part.iter().any(u8::is_ascii_digit);
+    is_secret_name(name) || is_ambiguous && value.split(|byte| !byte.is_ascii_alphanumeric()).any(is_random)
+}
+
+/// Converts `apiKey` to `api_Key`. A keyword that starts with a capital, such as `HostKey`, stays one word.
+fn separate_camel_case(name: &str) -> String {
+    let mut separated = String::new();
+    for (index, c) in name.char_indices() {
+        let starts_word = separated.ends_with(char::is_lowercase) || name[index..].starts_with("Key");
+        if c.is_uppercase() && starts_word && name.starts_with(char::is_lowercase) {
+            separated.push('_');
+        }
+        separated.push(c);
+    }
+    separated
 }
 
 /// Returns whether `value` is a secret: either `name` suggests one, or `value` contains a password.
@@ -146,7 +192,7 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
         || is_standard_path(value)
         || is_plain_url(value)
         || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
-    is_secret_name(name) && !is_setting || !find_passwords(value).is_empty()
+    suggests_secret(name, value.as_bytes()) && !is_setting || !find_passwords(value).is_empty()
 }
 
 /// Returns whether a value is a path below a standard directory such as `/etc`. Such a value may name a key file, but
@@ -192,10 +238,11 @@ pub(super) fn find_passwords(text: &str) -> Vec<Range<usize>> {
         let mut start = 0;
         while let Some(captures) = expression.captures_at(text.as_bytes(), start) {
             let Some(value) = captures.name("value") else { break };
-            if let Some(name) = captures
-                .name("name")
-                .filter(|name| !is_secret_name(&text[name.range()]))
-            {
+            // The program `sshpass` has its own pattern.
+            let is_program = |name: &str| name == "sshpass" && value.as_bytes().starts_with(b"-");
+            if let Some(name) = captures.name("name").filter(|name| {
+                !suggests_secret(&text[name.range()], value.as_bytes()) || is_program(&text[name.range()])
+            }) {
                 // The name does not indicate a secret. Resume the search right after the name, because the value may
                 // contain a secret setting, as in `OPTIONS=-Dpassword=…`.
                 start = name.end();
@@ -261,8 +308,9 @@ pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
 }
 
 /// The last words of settings about secrets, such as `password_max_days`.
-const SETTING_WORDS: &str = "age algorithm command count days encryption endpoint expiry format history \
-    interval len lifetime max method min name policy program retries size type";
+const SETTING_WORDS: &str = "age algorithm audience command count days encryption endpoint expiration expiry format \
+    history hours interval issuer len lifetime max method min minutes name policy port program region retries scope seconds \
+    size type";
 
 /// Returns whether a value is a URL without a login, a query, or a part that is long enough to be a token.
 fn is_plain_url(value: &str) -> bool {

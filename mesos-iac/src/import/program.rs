@@ -1,12 +1,12 @@
 //! Builds the Rust program that an importer generates, and records whether each imported item was converted.
 
-use super::code::{Built, built, format_as_comment, format_call, indent, make_unique_name, to_identifier};
+use super::code::{Built, built, format_as_comment, format_call, indent, to_identifier};
 use super::passwords::hide_passwords;
 use super::{Conversion, Outcome, SourceItem};
 use crate::lint;
 use crate::model::{ClusterBuilder, Code, Error, Problem, Problems};
 use crate::words::{Location, Secret};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::Ipv4Addr;
 
@@ -59,6 +59,8 @@ pub(super) struct Program {
     known_todos: BTreeSet<String>,
     items: Vec<SourceItem>,
     secret_variables: BTreeSet<String>,
+    /// The last number that each name of a secret got. Thousands of hosts can have a secret of the same name.
+    secret_numbers: BTreeMap<String, usize>,
     placeholder_addresses: u32,
 }
 
@@ -125,10 +127,13 @@ impl Program {
     /// Returns a secret that the generated program reads from a new environment variable, and adds a TODO to set that
     /// variable. `origin` describes where the user can find the value.
     pub(super) fn add_secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
-        let variable = make_unique_name(&to_identifier(name, "_").to_uppercase(), |name| {
-            self.secret_variables.contains(name)
-        });
-        self.secret_variables.insert(variable.clone());
+        let name = to_identifier(name, "_").to_uppercase();
+        let number = self.secret_numbers.entry(name.clone()).or_insert(1);
+        let mut variable = name.clone();
+        while !self.secret_variables.insert(variable.clone()) {
+            *number += 1;
+            variable = format!("{name}{number}");
+        }
         self.add_todo(format!("set the environment variable {variable} to {origin}"));
         built!(Secret::from_env(variable))
     }

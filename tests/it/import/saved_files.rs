@@ -244,3 +244,91 @@ fn wrong_inputs_and_ssh_files_name_the_cause() {
         assert!(ran.stderr.contains(text), "{ran}");
     }
 }
+
+#[test]
+fn inputs_with_wrong_syntax_are_not_quoted() {
+    let lab = Lab::new("stacki_mesos");
+    for value in [
+        "hunter7777",
+        "\"hunter7777",
+        r#""a\q7777""#,
+        "77777777777777777777777",
+        "'7777' b",
+    ] {
+        std::fs::write(lab.path("in.toml"), format!("[set]\npassword = {value}\n")).unwrap();
+        let ran = lab.run(&["check", "--inputs", "in.toml"]).expect(1);
+        assert!(
+            ran.stderr.contains("in.toml:2") && !ran.stderr.contains("7777"),
+            "{ran}"
+        );
+    }
+}
+
+#[test]
+fn names_of_secrets_are_read_word_by_word() {
+    let secrets = "db_pwd_2 ssh_pass1 adminpw pwd_root dbPass2 signing_key_old tls_key_v2 sshpass pass_prod userSSHKey";
+    let mut variables: Vec<_> = secrets.split(' ').map(|name| (name, "made-up")).collect();
+    variables.extend([
+        ("PAGER_ROUTING_KEY", "made-up-0123456789abcdef"),
+        ("SECRET_URI", "https://example.com/made-up/0123456789abcdef0123"),
+    ]);
+    let count = variables.len();
+    let plain = "SORT_KEY partitionKey CACHE_KEY TOKEN_URI TOKEN_ISSUER cache_bypass fastcgi_pass pass_through key1";
+    variables.extend(plain.split(' ').map(|name| (name, "kept")));
+    let variables: serde_json::Value = variables.into_iter().collect();
+    let app = json!({ "id": "a", "cmd": "a", "env": variables }).to_string();
+    for ran in [
+        import_variables(&format!("    {variables}")),
+        import("marathon", &[("a.json", app.as_bytes())]),
+    ] {
+        assert!(!ran.stdout.contains("made-up"), "{ran}");
+        assert_eq!(ran.stdout.matches("from_env").count(), count, "{ran}");
+    }
+}
+
+#[test]
+fn each_password_of_a_host_gets_its_own_variable() {
+    let hosts = b"a db_pw=x db_pw2=x ansible_port=22.0\nb db_pw=y\nc db_pw=z\n";
+    let ran = import("ansible", &[("hosts.ini", hosts)]).expect(0);
+    for name in ["DB_PW", "DB_PW2", "DB_PW3", "DB_PW4"] {
+        assert_eq!(ran.stdout.matches(&format!("from_env({name:?})")).count(), 1, "{ran}");
+    }
+    assert!(ran.stdout.contains(".port(22)"), "{ran}");
+}
+
+#[test]
+fn target_names_an_appliance_in_any_letter_case() {
+    for (target, hosts) in [
+        ("Backend", ""),
+        ("STORAGE", "web-1,storage"),
+        ("backend", "web-1,Backend"),
+    ] {
+        let (values, table) = (
+            format!("target,note\n{target},first\n"),
+            format!("NAME,APPLIANCE\n{hosts}\n"),
+        );
+        let mut files = vec![("values.csv", values.as_bytes())];
+        files.extend((!hosts.is_empty()).then_some(("hosts.csv", table.as_bytes())));
+        let ran = import("stacki", &files);
+        assert_eq!(ran.stdout.matches("cluster.appliance(").count(), 1, "{ran}");
+        assert!(
+            ran.stdout.contains("\"first\"") && !ran.stdout.contains("host(\"backend\")"),
+            "{ran}"
+        );
+    }
+}
+
+#[test]
+fn whole_number_in_a_table_can_have_decimal_places() {
+    let read = |cell: &str| {
+        let cluster = Cluster::new("lab")
+            .attribute(Key::<u16>::new("listen"))
+            .appliance(appliance("backend"));
+        let cluster = cluster.hosts(host("web-1").appliance("backend")).build().unwrap();
+        let table = stacki::attributes("table", &format!("target;listen\nBackend;{cell}\n")).unwrap();
+        let cluster = table.attributes().apply_to(cluster).ok()?;
+        cluster.assignments(0, "listen").last()?.1.value.get::<u16>().copied()
+    };
+    assert_eq!(["8080.0", "8080.00", "8080,0"].map(read), [Some(8080); 3]);
+    assert_eq!(["8080.5", "8.000", "8,000", "80800.0"].map(read), [None; 4]);
+}

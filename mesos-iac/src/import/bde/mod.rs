@@ -266,7 +266,7 @@ impl NodeGroup<'_> {
 
     fn read_number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
         let parts = self.split_at_commas(field?, program);
-        let part = |index: usize| parts.get(index)?.trim_end_matches(".0").parse::<u32>().ok();
+        let part = |index: usize| super::without_zero_fraction(parts.get(index)?).parse::<u32>().ok();
         let (min, max) = (
             part(1).unwrap_or(0).max(*range.start()),
             part(2).unwrap_or(u32::MAX).min(*range.end()),

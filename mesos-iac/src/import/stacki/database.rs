@@ -133,13 +133,14 @@ impl Database {
             .partition(|row| row.target == "global" && table.environment().is_some());
         for row in others {
             let host = row.target.to_lowercase();
-            let target = match row.target.as_str() {
-                "global" => Ok(AttributeTarget::Global),
-                name if PREDEFINED_APPLIANCES.contains(&name) || self.appliances.contains(name) => {
-                    self.appliances.insert(name.to_owned());
-                    Ok(AttributeTarget::Appliance(name.to_owned()))
+            let is_host = self.hosts.iter().any(|known| known.name == host);
+            let target = match (row.target.as_str(), self.find_appliance(&row.target)) {
+                ("global", _) => Ok(AttributeTarget::Global),
+                (name, Some(appliance)) if name == appliance || !is_host => {
+                    self.appliances.insert(appliance.clone());
+                    Ok(AttributeTarget::Appliance(appliance))
                 }
-                _ if self.hosts.iter().any(|known| known.name == host) => Ok(AttributeTarget::Host(host)),
+                _ if is_host => Ok(AttributeTarget::Host(host)),
                 _ if !has_host_table && HostName::new(&host).is_ok() => {
                     program.add_todo(
                         "import the host table too; without it, the import treats every attribute target as a host",
@@ -147,7 +148,7 @@ impl Database {
                     self.add_host(&host, None, None, program);
                     Ok(AttributeTarget::Host(host))
                 }
-                name => Err(format!("unknown host or appliance `{name}`")),
+                (name, _) => Err(format!("unknown host or appliance `{name}`")),
             };
             for cell in &row.variables {
                 if cell.name == "environment"
@@ -163,6 +164,13 @@ impl Database {
             self.add_environment(table.environment().unwrap_or_default(), row, program);
         }
         program.record_warnings(table.warnings());
+    }
+
+    /// Returns the appliance that has this name in any letter case.
+    fn find_appliance(&self, name: &str) -> Option<String> {
+        let known = self.appliances.get(name).into_iter().chain(&self.appliances);
+        let mut names = known.map(String::as_str).chain(PREDEFINED_APPLIANCES);
+        names.find(|known| known.eq_ignore_ascii_case(name)).map(str::to_owned)
     }
 
     fn set_attribute_from_cell(
