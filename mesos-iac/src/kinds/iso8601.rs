@@ -38,7 +38,7 @@ impl Time {
     }
 
     /// Returns the time as a Unix timestamp. A time without a UTC offset is treated as UTC.
-    pub(super) fn unix_timestamp(&self) -> i64 {
+    pub(crate) fn unix_timestamp(&self) -> i64 {
         self.local - self.offset.unwrap_or_default()
     }
 }

@@ -1,4 +1,4 @@
-use super::read::mesos::{Daemon, read_mesos};
+use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
 use super::{finding, has_several_machines};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -7,12 +7,13 @@ use crate::words::{Location, fold_names};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 lints! {
+    WILDCARD_ADDRESS = Warning "wildcard-address": "a Mesos daemon has the address 0.0.0.0, and may announce an address that other hosts cannot reach";
     LOOPBACK_ADDRESS = Error "loopback-address": "a Mesos daemon uses a loopback address that other hosts cannot reach";
     ADDRESS_TWICE = Error "address-twice": "two hosts have the same address";
     FOREIGN_ADDRESS = Error "foreign-address": "a Mesos daemon uses the address of another host";
 }
 
-lint_rule!(check_addresses => [&LOOPBACK_ADDRESS, &FOREIGN_ADDRESS, &ADDRESS_TWICE]);
+lint_rule!(check_addresses => [&LOOPBACK_ADDRESS, &FOREIGN_ADDRESS, &ADDRESS_TWICE, &WILDCARD_ADDRESS]);
 
 fn check_addresses(cx: &LintCx<'_>) {
     if !has_several_machines(cx) {
@@ -26,6 +27,7 @@ fn check_addresses(cx: &LintCx<'_>) {
     }
     for host in cx.hosts() {
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
+            check_wildcard_address(cx, host, &mesos);
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
@@ -61,7 +63,34 @@ fn check_addresses(cx: &LintCx<'_>) {
     }
 }
 
-fn is_loopback(address: &str) -> bool {
+fn check_wildcard_address(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
+    let variable = |name: &str| mesos.variables.iter().rfind(|variable| variable.name == name);
+    let ip = (mesos
+        .get("advertise_ip")
+        .or_else(|| variable("LIBPROCESS_ADVERTISE_IP")))
+    .or_else(|| mesos.get("ip"))
+    .or_else(|| mesos.get("ip_discovery_command"))
+    .or_else(|| variable("LIBPROCESS_IP"));
+    for (setting, announced, flag) in [
+        (
+            ip,
+            "the address of its host name, which is often 127.0.1.1",
+            "advertise_ip",
+        ),
+        (mesos.get("hostname"), "it as its name", "hostname"),
+    ] {
+        if let Some(setting) = setting.filter(|setting| setting.value.trim() == "0.0.0.0") {
+            let message = format!(
+                "the {} has the address 0.0.0.0 (set by {}), and announces {announced}",
+                mesos.daemon, setting.source
+            );
+            let hint = format!("set the flag `{flag}` to an address that the other hosts can reach");
+            cx.report(finding(&WILDCARD_ADDRESS, host, setting.id, message).hint(hint));
+        }
+    }
+}
+
+pub(super) fn is_loopback(address: &str) -> bool {
     address == "localhost" || address == "::1" || address.starts_with("127.")
 }
 

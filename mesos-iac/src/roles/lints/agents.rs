@@ -19,12 +19,13 @@ lints! {
     CGROUP_V2 = Error "cgroup-v2": "a Mesos agent has cgroup isolators, but its operating system has only version 2 of control groups";
     CGROUP_V2_DEFAULT = Warning "cgroup-v2-default": "a Mesos agent doesn't start, unless its host is booted with version 1 of control groups";
     DOCKER_TIMEOUT = Warning "docker-timeout": "a Mesos agent gives Docker tasks too little time to pull their images";
+    FETCHER_TIMEOUT = Warning "fetcher-timeout": "a Mesos agent gives up on an executor before it notices a stalled download";
     NO_DOCKER = Warning "no-docker": "a Mesos agent needs Docker, but nothing installs Docker on its host";
 }
 
 lint_rule!(check_mesos_hosts => [
     &WIPED_AGENT_METADATA, &WORK_DIR_IN_TMP, &OTHER_DAEMON_RUNS, &CGROUP_V2, &CGROUP_V2_DEFAULT, &DOCKER_TIMEOUT,
-    &NO_DOCKER, &DOCKER_VERSION
+    &NO_DOCKER, &DOCKER_VERSION, &FETCHER_TIMEOUT
 ]);
 
 /// Packages that contain Docker.
@@ -52,6 +53,7 @@ fn check_mesos_hosts(cx: &LintCx<'_>) {
             check_undeclared_daemon(cx, host, mesos.daemon);
             if mesos.daemon == Daemon::Agent {
                 check_cgroup_version(cx, host, &mesos);
+                check_fetcher_timeout(cx, host, &mesos);
                 check_docker_containerizer(cx, host, &mesos);
             }
         }
@@ -194,6 +196,24 @@ fn find_uses_of_cgroups(agent: &MesosDaemonConfig<'_>, release: Release) -> Vec<
         .filter(|(is_used, ..)| *is_used)
         .map(|(_, name, flag)| (name, flag))
         .collect()
+}
+
+fn check_fetcher_timeout(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
+    let settings = ["fetcher_stall_timeout", "executor_registration_timeout"].map(|flag| agent.get(flag));
+    let has_stall_timeout = settings[0].is_some() || agent.release.is_some_and(|release| release.is_at_least(1, 6));
+    // Both flags have the same default.
+    let timeouts = settings.map(|setting| setting.map_or("1mins", |own| own.value.trim()).parse::<MesosDuration>());
+    if let [Ok(stall), Ok(registration)] = timeouts
+        && has_stall_timeout
+        && stall.get() > registration.get()
+    {
+        let message = format!(
+            "the Mesos agent waits {stall} for a stalled download, but only {registration} for the executor that needs it"
+        );
+        let id = settings.into_iter().find_map(|setting| setting?.id);
+        let hint = "set `fetcher_stall_timeout` to less than `executor_registration_timeout`";
+        cx.report(finding(&FETCHER_TIMEOUT, host, id, message).hint(hint));
+    }
 }
 
 fn check_docker_containerizer(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {

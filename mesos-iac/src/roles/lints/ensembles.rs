@@ -1,9 +1,10 @@
 use super::read::commands::read_commands;
 use super::read::zoo_cfg::{Server, ZooCfg, read_configs};
 use super::{add_host_locations, finding};
-use crate::kinds::File;
+use crate::kinds::{File, Symlink};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
+use crate::roles::common::uses_rpm;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 lints! {
@@ -145,30 +146,41 @@ fn check_myid_file(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
                     .hint("write a number from 1 to 255 and nothing else"),
             );
         }
-        None if config.servers.len() > 1 => {
-            // The lint found no text for the file `myid`, but the file may still exist: the definition may declare it
-            // with binary content, or a command may create it. Rule out both before reporting the file as missing.
-            let data = config.get("dataDir").map_or("", |(data, _)| data);
-            let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
-            if !is_declared
-                && !read_commands(host)
-                    .iter()
-                    .any(|command| command.words.iter().any(|word| word.contains("myid")))
-            {
-                let message = format!(
-                    "missing {data}/myid: each of the {} servers needs this file with its own ID",
-                    config.servers.len()
-                );
-                cx.report(
-                    finding(&ZOOKEEPER_ID_MISSING, host, Some(config.file.id), message).hint(
-                        "find the line `server.N=…` with the address of this host, and declare the file `myid` with \
-                         the number N",
-                    ),
-                );
-            }
-        }
+        _ if config.is_replicated(host) => check_missing_myid(cx, host, config),
         _ => {}
     }
+}
+
+/// Reports a server whose data directory gets no `myid`. ZooKeeper reads the file only there.
+fn check_missing_myid(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
+    let Some((data, _)) = config.get("dataDir") else { return };
+    let data = data.trim_end_matches('/');
+    let path = format!("{data}/myid");
+    // Debian's package links `myid` in its own data directory to the file next to `zoo.cfg`.
+    let has_link = data == "/var/lib/zookeeper" && !uses_rpm(&host.view()) || host.get::<Symlink>(data).is_some();
+    let exists = config.my_id.is_some_and(|file| file.path == path || has_link)
+        || host.get::<File>(&path).is_some_and(File::is_present)
+        || host.get::<Symlink>(&path).is_some()
+        || (read_commands(host).iter()).any(|command| command.words.iter().any(|word| word.contains("myid")));
+    if exists {
+        return;
+    }
+    let reason = match (config.my_id, config.servers.len()) {
+        (Some(other), _) => format!("ZooKeeper reads its ID from this file, not from {}", other.path),
+        (None, 1) => "with `standaloneEnabled=false`, the server needs this file with its ID".to_owned(),
+        (None, count) => format!("each of the {count} servers needs this file with its own ID"),
+    };
+    let hint =
+        "find the line `server.N=…` with the address of this host, and declare the file `myid` with the number N";
+    cx.report(
+        finding(
+            &ZOOKEEPER_ID_MISSING,
+            host,
+            Some(config.file.id),
+            format!("missing {path}: {reason}"),
+        )
+        .hint(hint),
+    );
 }
 
 /// Checks that `zoo.cfg` has a `server.ID` line for this host's `id`. Also checks that the address in that line does

@@ -6,7 +6,7 @@ use super::read::mesos::{Daemon, FlagChannel, MesosDaemonConfig, Setting, read_m
 use super::read::release::{self, Release};
 use super::read::zk_url;
 use crate::kinds::Package;
-use crate::lint::{LintCx, LintHost};
+use crate::lint::{Lint, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::{Effect, Problem};
 use crate::roles::Version;
@@ -70,17 +70,36 @@ fn check_flags(cx: &LintCx<'_>) {
         if let Some(marathon) = read_marathon(host)
             && let Some(release) = marathon.release
         {
-            for setting in marathon
-                .settings
-                .iter()
-                .filter(|setting| setting.channel != FlagChannel::Environment)
-            {
-                check_flag(cx, host, setting, release, &setting.name, check_manual_flag::<Marathon>);
+            for setting in marathon.settings.iter().filter(|setting| {
+                setting.channel != FlagChannel::Environment || is_manual_marathon_variable(host, setting, release)
+            }) {
+                check_flag(
+                    cx,
+                    host,
+                    setting,
+                    release,
+                    &setting.name,
+                    check_manual_flag::<Marathon>,
+                    &UNKNOWN_FLAG,
+                );
             }
             check_marathon_switches(cx, host, &marathon.settings);
         }
         check_unknown_release(cx, host);
     }
+}
+
+/// Returns whether a variable becomes an option of Marathon, and no role has checked it. Unlike Mesos, Marathon also
+/// converts the variables that it does not know.
+fn is_manual_marathon_variable(host: &LintHost<'_>, variable: &Setting<'_>, release: Release) -> bool {
+    let name = variable.name.as_str();
+    let is_ignored = match release.is_at_least(1, 5) {
+        true => name.starts_with("app_"),
+        false => name.starts_with("app") || name == "no_logger" || release < Release([0, 8, 2]),
+    };
+    let declaration = variable.id.and_then(|id| host.declaration(id));
+    let is_of_role = declaration.is_some_and(|declaration| declaration.role == "marathon");
+    !is_ignored && !is_of_role
 }
 
 fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
@@ -107,7 +126,16 @@ fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonCo
                 .find_flag(name)
                 .is_some_and(|facts| facts.form() == Form::Path);
             let resolved = (!is_path).then(|| setting.resolve_file_url(host));
-            check_flag(cx, host, resolved.as_ref().unwrap_or(setting), release, name, check);
+            let unknown = if is_variable { &UNKNOWN_VARIABLE } else { &UNKNOWN_FLAG };
+            check_flag(
+                cx,
+                host,
+                resolved.as_ref().unwrap_or(setting),
+                release,
+                name,
+                check,
+                unknown,
+            );
         }
     }
 }
@@ -219,6 +247,7 @@ fn check_flag(
     release: Release,
     name: &str,
     check: FlagValidator,
+    unknown_name: &'static Lint,
 ) {
     let value = match setting.is_dynamic() || setting.value.starts_with("file://") {
         true => None,
@@ -235,10 +264,7 @@ fn check_flag(
         .or(value);
     let (lint, problem) = match check(name, value.unwrap_or_default(), release.version()) {
         Ok(()) => return,
-        Err(ManualFlagError::Name(problem)) if setting.channel == FlagChannel::Environment => {
-            (&UNKNOWN_VARIABLE, problem)
-        }
-        Err(ManualFlagError::Name(problem)) => (&UNKNOWN_FLAG, problem),
+        Err(ManualFlagError::Name(problem)) => (unknown_name, problem),
         // Ignore the error if the real value is known only on the host (`value` is `None`). Also ignore the error if
         // the value is empty or starts with a blank line, because other lints report those mistakes.
         Err(ManualFlagError::Value(_))

@@ -1,6 +1,7 @@
+use super::addresses::is_loopback;
 use super::admission::{self, ACCESS_DENIED, DOMAIN_MISMATCH};
 use super::credentials::{self, CREDENTIALS_MISMATCH};
-use super::frameworks::{self, LAUNCH_TIMEOUT};
+use super::frameworks::{self, FRAMEWORK_UNREGISTERED, LAUNCH_TIMEOUT};
 use super::read::framework::{FrameworkConfig, read_frameworks};
 use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
 use super::read::zk_url;
@@ -10,6 +11,7 @@ use crate::lint_rule;
 use std::collections::BTreeMap;
 
 lints! {
+    FIXED_MASTER = Error "fixed-master": "the masters elect their leader, but a Mesos agent names one of them";
     MESOS_QUORUM = Error "mesos-quorum": "the quorum of a Mesos cluster is not the majority of its masters";
     TWO_MASTERS = Warning "two-masters": "a cluster has two masters and stops if either of them fails";
     EVEN_MASTERS = Warning "even-masters": "a cluster has an even number of masters";
@@ -18,7 +20,7 @@ lints! {
 
 lint_rule!(check_clusters => [
     &MESOS_QUORUM, &TWO_MASTERS, &EVEN_MASTERS, &AGENT_NEWER_THAN_MASTER, &CREDENTIALS_MISMATCH, &ACCESS_DENIED,
-    &DOMAIN_MISMATCH, &LAUNCH_TIMEOUT
+    &DOMAIN_MISMATCH, &LAUNCH_TIMEOUT, &FIXED_MASTER
 ]);
 
 /// Masters, agents and frameworks that use the same ZooKeeper address and therefore form one Mesos cluster. Each daemon is paired
@@ -58,9 +60,11 @@ fn check_clusters(cx: &LintCx<'_>) {
             }
         }
     }
+    let electing: Vec<_> = groups.values().filter(|group| group.masters.len() > 1).collect();
     for group in groups.values() {
         check_master_count(cx, group);
         check_quorum(cx, group);
+        check_fixed_masters(cx, group, &electing);
         check_agents_newer_than_masters(cx, group);
         credentials::check_agent_credentials(cx, group);
         frameworks::check_frameworks(cx, group);
@@ -79,6 +83,51 @@ fn cluster_key(host: &LintHost<'_>, zk: &str) -> String {
         }
         _ => zk.to_owned(),
     }
+}
+
+/// Reports the agents and frameworks of `group` whose flag `master` names one master of a cluster in `electing`.
+fn check_fixed_masters(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>, electing: &[&ClusterDaemons<'_, '_>]) {
+    let agents =
+        (group.agents.iter()).map(|(host, agent)| (host, "the Mesos agent", agent.zk_setting(), &FIXED_MASTER));
+    let frameworks =
+        (group.frameworks.iter()).map(|(host, own)| (host, own.name, own.get("master"), &FRAMEWORK_UNREGISTERED));
+    for (host, name, setting, lint) in agents.chain(frameworks) {
+        let Some(setting) = setting.map(|setting| setting.resolve_file_url(host)) else {
+            continue;
+        };
+        let value = setting.value.trim().trim_start_matches("master@");
+        let Some((address, Ok(port))) = value
+            .rsplit_once(':')
+            .map(|(address, port)| (address, port.parse::<u16>()))
+        else {
+            continue;
+        };
+        let address = if is_loopback(address) {
+            host.name().as_str()
+        } else {
+            address
+        };
+        let mut masters = electing.iter().flat_map(|cluster| &cluster.masters);
+        if let Some((named, _)) = masters.find(|(host, master)| is_master_at(host, master, address, port)) {
+            let message = format!(
+                "the masters elect their leader, but {name} registers only while {} leads: `--master={value}` (set by {})",
+                named.name(),
+                setting.source
+            );
+            let hint = "use the ZooKeeper address of the masters, which is the default of the role";
+            cx.report(finding(lint, host, setting.id, message).hint(hint));
+        }
+    }
+}
+
+fn is_master_at(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>, address: &str, port: u16) -> bool {
+    let has = |flag: &str, value: &str| master.get(flag).is_some_and(|setting| setting.value.trim() == value);
+    let has_address = host.name().as_str() == address
+        || host.view().addr().is_ok_and(|own| own == address)
+        || ["ip", "advertise_ip", "hostname"]
+            .into_iter()
+            .any(|flag| has(flag, address));
+    has_address && (master.port() == Some(port) || has("advertise_port", &port.to_string()))
 }
 
 fn check_master_count(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {

@@ -47,6 +47,7 @@ mod flags;
 mod frameworks;
 mod haproxy;
 mod java;
+mod jobs;
 mod marathon;
 mod masters;
 mod placement;
@@ -75,6 +76,7 @@ pub use flags::*;
 pub use frameworks::*;
 pub use haproxy::*;
 pub use java::*;
+pub use jobs::*;
 pub use marathon::*;
 pub use masters::*;
 pub use placement::*;
@@ -88,7 +90,7 @@ pub use zookeeper::*;
 pub use zookeeper_values::*;
 
 // These lints are defined next to the roles that report them.
-pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNDRAINED_AGENT};
+pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNCOUNTED_MASTERS, UNDRAINED_AGENT};
 pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIFFERS};
 
 use crate::lint::{Finding, Lint, LintCx, LintHost};

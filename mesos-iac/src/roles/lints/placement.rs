@@ -2,9 +2,9 @@
 //! even without these flags is an error of the compilation.
 
 use super::apps::read_agent_views;
-use super::read::framework::{FrameworkConfig, read_frameworks};
+use super::read::framework::{FrameworkConfig, PRINCIPAL_FLAG, read_frameworks};
 use super::read::mesos::{Daemon, read_mesos};
-use crate::lint::{LintCx, LintHost};
+use crate::lint::{Lint, LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::mesos::MesosAgentAt;
 use crate::words::Location;
@@ -17,10 +17,12 @@ use std::collections::BTreeSet;
 
 lints! {
     UNPLACEABLE_WORKLOAD = Warning "unplaceable-workload": "no Mesos agent has the attributes, the containerizer or the resources that a workload needs";
+    VOLUME_ROLE = Error "volume-role": "an app has a persistent volume, but Marathon cannot reserve resources for its role";
+    VOLUME_FLAG_MISSING = Warning "volume-flag-missing": "an app has a persistent volume, but Marathon has no role or no principal";
     PORT_NOT_REQUIRED = Warning "port-not-required": "the health check of an app asks a random port instead of the app's port";
 }
 
-lint_rule!(check_workloads => [&UNPLACEABLE_WORKLOAD, &PORT_NOT_REQUIRED]);
+lint_rule!(check_workloads => [&UNPLACEABLE_WORKLOAD, &PORT_NOT_REQUIRED, &VOLUME_ROLE, &VOLUME_FLAG_MISSING]);
 
 fn check_workloads(cx: &LintCx<'_>) {
     if cx.cluster().workloads().next().is_none() {
@@ -41,6 +43,9 @@ fn check_workloads(cx: &LintCx<'_>) {
     for app in &apps {
         let Some(demand) = app.demand() else { continue };
         check(&demand, "Marathon");
+        if let Some(marathon) = find("Marathon").filter(|_| app.has_persistent_volume()) {
+            check_reservation(cx, &demand, marathon);
+        }
         if let Some(port) = app.find_port_that_checks_miss() {
             let message = format!(
                 "{} has the port {port} on the host's network, but its health check asks a random port",
@@ -52,6 +57,27 @@ fn check_workloads(cx: &LintCx<'_>) {
     }
     for job in jobs {
         check(&job.demand(), "Chronos");
+    }
+}
+
+/// Reports the flags that keep Marathon from reserving the resources of an app with a persistent volume.
+fn check_reservation(cx: &LintCx<'_>, demand: &Demand, marathon: &FrameworkConfig<'_>) {
+    let report = |lint: &'static Lint, problem: String, hint: &str| {
+        let finding = lint.finding(format!("{} has a persistent volume, but {problem}", demand.label));
+        cx.report(finding.at("declared", demand.location.clone()).hint(hint));
+    };
+    // Since Marathon 1.9, an app can have its own role, or that of its group.
+    if demand.role.is_none() && marathon.get("new_group_enforce_role").is_none() {
+        let hint = "set the flag `mesos_role` of Marathon to one role other than `*`";
+        if marathon.get("mesos_role").is_none() {
+            report(&VOLUME_FLAG_MISSING, "Marathon has no role".to_owned(), hint);
+        } else if let Some(role) = marathon.role().filter(|role| role.split(',').any(|part| part == "*")) {
+            report(&VOLUME_ROLE, format!("Marathon has `--mesos_role={role}`"), hint);
+        }
+    }
+    if marathon.get(PRINCIPAL_FLAG).is_none() {
+        let hint = format!("set the flag `{PRINCIPAL_FLAG}` of Marathon");
+        report(&VOLUME_FLAG_MISSING, "Marathon has no principal".to_owned(), &hint);
     }
 }
 

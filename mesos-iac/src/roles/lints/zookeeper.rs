@@ -165,9 +165,9 @@ fn check_four_letter_words(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg
 }
 
 fn check_required_settings(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
-    let required: &[&str] = match config.servers.len() {
-        0 | 1 => &["dataDir"],
-        _ => &["dataDir", "initLimit", "syncLimit"],
+    let required: &[&str] = match config.is_replicated(host) {
+        false => &["dataDir"],
+        true => &["dataDir", "initLimit", "syncLimit"],
     };
     for name in required.iter().filter(|name| config.get(name).is_none()) {
         let message = format!("missing setting `{name}` in {}", config.file.path);
@@ -176,6 +176,16 @@ fn check_required_settings(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg
             "initLimit" => "set `initLimit=10`, the number of ticks in which a server must join",
             _ => "set `syncLimit=5`, the number of ticks that a server may lag behind",
         };
+        cx.report(finding(&ZOOKEEPER_SETTING_MISSING, host, Some(config.file.id), message).hint(hint));
+    }
+    let has_servers =
+        !config.servers.is_empty() || !config.invalid_servers.is_empty() || config.get("dynamicConfigFile").is_some();
+    if config.forbids_standalone(host) && !has_servers {
+        let message = format!(
+            "missing `server.N` lines in {}: `standaloneEnabled=false` needs at least one",
+            config.file.path
+        );
+        let hint = "list the servers, or remove `standaloneEnabled`";
         cx.report(finding(&ZOOKEEPER_SETTING_MISSING, host, Some(config.file.id), message).hint(hint));
     }
     // A server line may end with `;PORT`, also in the file of `dynamicConfigFile`.

@@ -1,5 +1,5 @@
-//! Lints for Mesos agent settings that cannot take effect. Such a setting ends up in none of the host's resources, and
-//! ordinary lints see only resources. The agent role therefore reports these lints itself.
+//! Lints for settings of the Mesos roles. Such a setting ends up in none of the host's resources, and
+//! ordinary lints see only resources. The roles therefore report these lints themselves.
 
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};
@@ -21,7 +21,15 @@ pub static IGNORED_UNIT_SETTING: Lint = Lint {
     page: include_str!("../lints/pages/ignored-unit-setting.md"),
 };
 
-lint_rule!([&UNDRAINED_AGENT, &IGNORED_UNIT_SETTING]);
+/// `uncounted-masters`: the number in `.changing_from(…)` omits retired masters.
+pub static UNCOUNTED_MASTERS: Lint = Lint {
+    name: "uncounted-masters",
+    level: Level::Warning,
+    summary: "the number in `.changing_from(…)` omits retired masters, which may still run",
+    page: include_str!("../lints/pages/uncounted-masters.md"),
+};
+
+lint_rule!([&UNCOUNTED_MASTERS, &UNDRAINED_AGENT, &IGNORED_UNIT_SETTING]);
 
 /// The reason why rolling updates cannot use the HTTP API of a daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

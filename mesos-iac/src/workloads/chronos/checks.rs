@@ -2,12 +2,18 @@
 
 use super::job::Job;
 use super::schedule::Schedule;
-use crate::kinds::iso8601::Period;
+use crate::kinds::iso8601::{Period, Time};
 use crate::model::{Code, Problem, Problems};
 use crate::workloads::checks::{find_field_with_nul, is_user_name, is_variable_name, is_word};
 use mesos_iac_core::internal::visible;
 
 impl Job {
+    /// Returns the start of the schedule in Unix seconds, if the job has one.
+    pub(crate) fn start_timestamp(&self) -> Option<i64> {
+        let start = self.schedule.as_ref()?.parse::<Schedule>().ok()?.start?;
+        Some(Time::parse(&start)?.unix_timestamp())
+    }
+
     /// Returns all reasons why Chronos would reject the job.
     #[must_use]
     pub fn problems(&self) -> Problems {

@@ -195,6 +195,17 @@ impl AppChecker<'_> {
         }
         let roles = &app.accepted_roles;
         self.require_feature(Feature::ACCEPTED_ROLES, roles.is_some(), "`acceptedResourceRoles`");
+        if let Some(role) = roles.iter().flatten().find(|role| *role != "*")
+            && app.has_persistent_volume()
+        {
+            self.report(
+                format!(
+                    "an app with a persistent volume cannot accept resources of the role `{}`",
+                    visible(role)
+                ),
+                "remove `.accepted_resource_roles(…)`, or accept only `*`; Marathon reserves the resources itself",
+            );
+        }
         if roles.as_ref().is_some_and(Vec::is_empty) {
             self.report(
                 "empty list of accepted resource roles",
@@ -390,6 +401,18 @@ impl AppChecker<'_> {
                 self.report(
                     format!("invalid constraint `{constraint}`: {error}"),
                     "see the documentation of `Constraint`",
+                );
+            }
+            if constraint.operator() == Operator::Cluster
+                && constraint.value().is_none_or(str::is_empty)
+                && self.version.needs_cluster_value()
+            {
+                self.report(
+                    format!(
+                        "Marathon {} rejects the constraint `{constraint}` without a value",
+                        self.version
+                    ),
+                    "set a value with `Constraint::cluster(…)`, or use Marathon 1.3.13, or 1.4.8 or later",
                 );
             }
             if constraints[..index].contains(constraint) {

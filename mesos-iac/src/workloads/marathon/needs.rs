@@ -26,6 +26,11 @@ impl App {
             .is_none_or(|container| container.network == Network::Host)
     }
 
+    pub(crate) fn has_persistent_volume(&self) -> bool {
+        let mut volumes = self.container.iter().flat_map(|container| &container.volumes);
+        volumes.any(|volume| matches!(volume.source, VolumeSource::Persistent(_)))
+    }
+
     /// Returns the needs of one instance. Returns `None` if the app has no instances, or if its JSON is edited directly.
     pub(crate) fn demand(&self) -> Option<Demand> {
         let is_edited = |field| self.fields.contains_key(field);

@@ -71,6 +71,9 @@ pub(super) trait MarathonVersion {
     /// the app and `portMappings` is a field of the container.
     fn has_networks_field(self) -> bool;
 
+    /// Returns whether this version rejects the operator `CLUSTER` without a value. Earlier and later ones accept it.
+    fn needs_cluster_value(self) -> bool;
+
     /// Returns whether this version is known to lack the feature.
     fn lacks(self, feature: Feature) -> bool;
 
@@ -89,6 +92,11 @@ impl MarathonVersion for Version {
 
     fn has_networks_field(self) -> bool {
         self.has(Feature::NETWORKS_FIELD)
+    }
+
+    fn needs_cluster_value(self) -> bool {
+        (Self::new(1, 2, 0)..Self::new(1, 3, 13)).contains(&self)
+            || (Self::new(1, 4, 0)..Self::new(1, 4, 8)).contains(&self)
     }
 
     fn lacks(self, feature: Feature) -> bool {

@@ -1,3 +1,4 @@
+use super::release;
 use crate::lint::{LintHost, RenderedFile};
 
 /// The configuration of a ZooKeeper server.
@@ -96,6 +97,19 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
     /// Returns the number of voting servers, which excludes observers.
     pub(crate) fn voter_count(&self) -> usize {
         self.servers.iter().filter(|server| !server.is_observer).count()
+    }
+
+    /// Returns whether `standaloneEnabled=false` is in force. Releases before 3.5 ignore the setting.
+    pub(crate) fn forbids_standalone(&self, host: &LintHost<'_>) -> bool {
+        let packages = ["zookeeperd", "zookeeper", "zookeeper-server", "mesosphere-zookeeper"];
+        self.get("standaloneEnabled")
+            .is_some_and(|(value, _)| value.eq_ignore_ascii_case("false"))
+            && release::pinned_release(host, &packages).is_none_or(|release| release.is_at_least(3, 5))
+    }
+
+    /// Returns whether the server runs as a member of the listed ensemble, even as the only one.
+    pub(crate) fn is_replicated(&self, host: &LintHost<'_>) -> bool {
+        self.servers.len() > 1 || !self.servers.is_empty() && self.forbids_standalone(host)
     }
 
     pub(crate) fn client_port(&self) -> Option<u16> {
