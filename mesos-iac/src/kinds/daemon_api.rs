@@ -197,7 +197,16 @@ impl Client<'_> {
     }
 
     pub(super) fn fetch_metrics(&self) -> Result<Metrics> {
-        self.get_json("/metrics/snapshot").map(Metrics)
+        self.get_json(Metrics::PATH).map(Metrics)
+    }
+
+    /// Like [`Self::fetch_metrics`], but returns `None` if the daemon rejects the login.
+    pub(super) fn fetch_metrics_if_allowed(&self) -> Result<Option<Metrics>> {
+        let response = self.get(Metrics::PATH)?;
+        match response.status {
+            401 | 403 => Ok(None),
+            _ => Ok(Some(Metrics(self.parse_json_response(Metrics::PATH, &response)?))),
+        }
     }
 
     fn build_request(&self, path: &str, timeout: Duration) -> HttpQuestion {
@@ -241,6 +250,7 @@ impl Redirect {
 pub(super) struct Metrics(Json);
 
 impl Metrics {
+    const PATH: &str = "/metrics/snapshot";
     pub(super) const MASTER_ELECTED: &str = "master/elected";
     /// Metric that is 1 as soon as the agent has found a leader, even if that leader refuses the agent.
     pub(super) const AGENT_HAS_LEADER: &str = "slave/registered";

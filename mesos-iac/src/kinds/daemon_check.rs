@@ -2,6 +2,7 @@
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use super::http_api::redact_and_shorten;
+use super::mesos_agent::reject_stop_with_tasks;
 use super::mesos_api::{AgentState, Masters, NOT_ACCEPTED, Registration};
 use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, Step, System};
 use mesos_iac_macros::Resource;
@@ -53,6 +54,8 @@ pub(crate) enum PassCondition {
     },
     /// The Mesos agent runs, and no leading master refuses it. A new cluster may have no leader yet.
     UnrefusedAgent(Masters),
+    /// No Mesos agent with tasks runs on this host. This condition does not use the API.
+    NoAgentWithTasks,
     /// `/ping` returns status 200.
     Ping,
     /// A request for `path` returns a JSON object whose `leader` field equals `address`.
@@ -64,6 +67,9 @@ pub(crate) enum PassCondition {
 
 impl Converge for DaemonCheck {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if self.expected == PassCondition::NoAgentWithTasks {
+            return reject_stop_with_tasks(system).map(|()| Check::NoChange);
+        }
         let daemon = match self.api.connect(system) {
             // A stopped master cannot count the others, and must remain repairable.
             Err(_) if matches!(self.expected, PassCondition::NoSurplusMasters { .. }) => return Ok(Check::NoChange),
@@ -71,7 +77,7 @@ impl Converge for DaemonCheck {
         };
         let mut diff = Diff::new();
         match &self.expected {
-            PassCondition::OpenPort => {}
+            PassCondition::OpenPort | PassCondition::NoAgentWithTasks => {}
             PassCondition::ZooKeeperMode(modes) => {
                 let reply = daemon.send_tcp_message("srvr")?;
                 let mode = reply.lines().find_map(|line| line.strip_prefix("Mode: "));
@@ -92,10 +98,10 @@ impl Converge for DaemonCheck {
                 }
                 // An election is no reason to restart a master, so wait for its result.
                 let started = Instant::now();
-                let mut leaders = count_leaders(&daemon, &metrics, peers.as_deref(), system);
+                let mut leaders = count_leaders(&self.api, &daemon, &metrics, peers.as_deref(), system);
                 while diff.is_empty() && !matches!(leaders, Ok(1)) && started.elapsed() < ELECTION_TIMEOUT {
                     std::thread::sleep(POLL_INTERVAL);
-                    leaders = count_leaders(&daemon, &daemon.fetch_metrics()?, peers.as_deref(), system);
+                    leaders = count_leaders(&self.api, &daemon, &daemon.fetch_metrics()?, peers.as_deref(), system);
                 }
                 match leaders? {
                     1 => {}
@@ -103,12 +109,7 @@ impl Converge for DaemonCheck {
                 }
             }
             PassCondition::LeadingMaster => {
-                // A master that has not restarted yet may reject a new login, but still names its leader.
-                let is_leader = match daemon.fetch_metrics() {
-                    Ok(metrics) => metrics.is_positive(Metrics::MASTER_ELECTED),
-                    Err(_) => (daemon.ask_for_leader()?.leader).is_some_and(|(host, port)| daemon.is_at(&host, port)),
-                };
-                if !is_leader {
+                if !is_elected(&daemon)? {
                     diff.push(Metrics::MASTER_ELECTED, "0", "1");
                 }
             }
@@ -206,7 +207,9 @@ fn is_agent_refused(api: &DaemonApi, agent: &Client<'_>, masters: &Masters, syst
     Ok(false)
 }
 
+/// Counts the masters that report their own election.
 fn count_leaders(
+    api: &DaemonApi,
     master: &Client<'_>,
     metrics: &Metrics,
     peers: Option<&[DaemonApi]>,
@@ -219,12 +222,29 @@ fn count_leaders(
         .count()
         + usize::from(metrics.is_positive(Metrics::MASTER_ELECTED));
     // The local master redirects this request to its leader. The status is 503 if there is no leader, or if the leader
-    // cannot read its registry yet. That leader may be missing from the count: it may still use its old port or
-    // password, or have been removed from the definition.
+    // cannot read its registry yet.
     match master.get("/master/maintenance/status") {
         Ok(answer) if answer.status == 503 => Ok(0),
-        Ok(answer) if matches!(answer.status, 200 | 307) => Ok(leaders.max(1)),
         _ if leaders > 0 => Ok(leaders),
-        _ => Ok(master.ask_for_leader()?.leader.iter().count()),
+        _ => is_named_leader_elected(api, master, system).map(usize::from),
+    }
+}
+
+/// Asks the leader that `master` names. That leader may still use its old port or password, or have been removed from
+/// the definition. The name alone proves nothing: masters name a stopped leader until its ZooKeeper session expires.
+fn is_named_leader_elected(api: &DaemonApi, master: &Client<'_>, system: &dyn ReadSystem) -> Result<bool> {
+    let Some((host, port)) = master.ask_for_leader()?.leader else {
+        return Ok(false);
+    };
+    let leader = (DaemonApi::for_host(&host, port, api.login.clone()).connect(system))
+        .map_err(|error| Error::message(format!("cannot reach the leading master: {error}")))?;
+    is_elected(&leader)
+}
+
+fn is_elected(master: &Client<'_>) -> Result<bool> {
+    match master.fetch_metrics_if_allowed()? {
+        Some(metrics) => Ok(metrics.is_positive(Metrics::MASTER_ELECTED)),
+        // A master that rejects a new login has not restarted yet, so it cannot be naming its own previous process.
+        None => Ok((master.ask_for_leader()?.leader).is_some_and(|(host, port)| master.is_at(&host, port))),
     }
 }

@@ -6,7 +6,7 @@
 
 use super::daemon_api::{Client, DaemonApi};
 use super::http_api::redact_and_shorten;
-use super::mesos_agent::read_stored_id;
+use super::mesos_agent::{MesosAgentIdentity, TaskProcesses, read_stored_id};
 use super::mesos_api::{AgentState, DrainStatus, Masters, NOT_ACCEPTED, Registration, array_items, unix_time};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System};
 use crate::words::{AbsPath, HumanDuration};
@@ -52,7 +52,7 @@ pub(crate) struct MesosDrain {
     pub(crate) work_dir: AbsPath,
 }
 
-/// Phases of a drain, in execution order. The host is updated between `AwaitTasks` and `AwaitMaster`.
+/// Phases of a drain, in execution order. The host is updated between `AwaitTasks` and `EndLostTasks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DrainPhase {
@@ -61,6 +61,8 @@ pub(crate) enum DrainPhase {
     AwaitLeader,
     Start,
     AwaitTasks,
+    /// Ends the tasks that the agent accepted between the removal of its old ID and its restart.
+    EndLostTasks,
     /// Waits until the frameworks have acknowledged the end of their tasks. Until then, the master refuses to reactivate the agent.
     AwaitMaster,
     End,
@@ -68,6 +70,8 @@ pub(crate) enum DrainPhase {
     AwaitActive,
     /// Removes a drained agent from the cluster for good. This phase replaces the update and the later phases.
     MarkGone,
+    /// Ends the tasks of a retired agent that cannot be marked as gone, after the agent has stopped.
+    EndAllTasks,
 }
 
 impl fmt::Display for DrainPhase {
@@ -80,6 +84,8 @@ impl fmt::Display for DrainPhase {
             Self::End => "end",
             Self::AwaitActive => "wait for activation",
             Self::MarkGone => "mark gone",
+            Self::EndLostTasks => "end lost tasks",
+            Self::EndAllTasks => "end all tasks",
         })
     }
 }
@@ -331,10 +337,31 @@ impl MesosDrain {
             if answer.status != 404 {
                 leader.require_success(OPERATOR_API_PATH, &answer)?;
             }
+            // A running agent now ends its tasks itself, and must not be stopped before that.
+            let mut tasks = TaskProcesses::find([id], system)?;
+            if agent.is_some() {
+                tasks.wait(self.grace_period.0, system)?;
+            }
+            tasks.end(system)?;
             // With its old ID, the agent could never join again.
             system.remove(&self.work_dir.join("meta/slaves/latest")?)?;
         }
         Ok(system.remove(&AbsPath::new(JOURNAL_PATH)?)?)
+    }
+
+    fn find_tasks_to_end(&self, system: &dyn ReadSystem) -> Result<TaskProcesses> {
+        match self.phase {
+            DrainPhase::EndAllTasks => TaskProcesses::find(read_stored_id(system, &self.work_dir)?, system),
+            _ => MesosAgentIdentity::find_lost_tasks(system),
+        }
+    }
+
+    fn check_tasks_ended(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = Diff::new();
+        if !self.find_tasks_to_end(system)?.is_empty() {
+            diff.push("tasks", "running", "killed");
+        }
+        Ok(diff.into())
     }
 
     fn check_drain_ended(system: &dyn ReadSystem) -> Result<Check> {
@@ -401,6 +428,7 @@ impl Converge for MesosDrain {
             DrainPhase::AwaitActive if system.is_simulated() => Ok(Check::NoChange),
             DrainPhase::AwaitActive => self.require_accepted_agent(system).map(|_| Check::NoChange),
             DrainPhase::MarkGone => self.check_gone(system),
+            DrainPhase::EndLostTasks | DrainPhase::EndAllTasks => self.check_tasks_ended(system),
         }
     }
 
@@ -411,6 +439,7 @@ impl Converge for MesosDrain {
                 Ok(())
             }
             DrainPhase::MarkGone => self.mark_gone(system),
+            DrainPhase::EndLostTasks | DrainPhase::EndAllTasks => self.find_tasks_to_end(system)?.end(system),
             DrainPhase::End => self.end_drain(system).map_err(|error| add_manual_end_hint(&error)),
         }
     }
@@ -420,7 +449,11 @@ impl Converge for MesosDrain {
             timeout: match self.phase {
                 DrainPhase::AwaitLeader | DrainPhase::AwaitActive => REGISTRATION_TIMEOUT,
                 DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => self.grace_period.0 + ACKNOWLEDGEMENT_TIMEOUT,
-                DrainPhase::Start | DrainPhase::End | DrainPhase::MarkGone => return None,
+                DrainPhase::Start
+                | DrainPhase::End
+                | DrainPhase::MarkGone
+                | DrainPhase::EndLostTasks
+                | DrainPhase::EndAllTasks => return None,
             },
             interval: POLL_INTERVAL,
         })

@@ -63,11 +63,14 @@ impl<'b> Cluster<'b> {
 
     /// Installs the cluster, or returns it to its first settings after an earlier test.
     pub(super) fn start(bed: &'b Bed) -> Self {
-        let mut cluster = Self::define(bed);
-        cluster.setup.agents.tasks_may_be_lost = true;
-        cluster.apply();
-        cluster.setup.agents.tasks_may_be_lost = false;
-        cluster
+        Self::define(bed).install()
+    }
+
+    pub(super) fn install(mut self) -> Self {
+        self.setup.agents.tasks_may_be_lost = true;
+        self.apply();
+        self.setup.agents.tasks_may_be_lost = false;
+        self
     }
 
     fn zookeepers(&self) -> &'static [&'static str] {

@@ -9,6 +9,7 @@ mod operations;
 mod packages;
 mod pulling;
 mod recording;
+mod removals;
 #[path = "../../it/roles/settings/generated.rs"]
 mod settings;
 #[path = "../../clusters/mesos/setup.rs"]
@@ -35,6 +36,17 @@ pub(crate) fn groups() -> Vec<Group> {
             agent_in_maintenance_is_updated,
             unacknowledged_task_is_named,
             acls_need_the_rules_that_check_names,
+        ),
+        with_tests!(Group::new("removals", &["m1:java", "a1", "a2"]), on removals:
+            new_id_without_a_drain_ends_the_tasks,
+            late_task_of_an_old_id_is_ended,
+            prune_refuses_an_agent_that_is_not_retired,
+            master_refuses_to_stop_an_agent_with_tasks,
+            retirement_without_the_api_ends_the_tasks,
+        ),
+        with_tests!(group("elections"), on operations:
+            update_ends_with_an_elected_master,
+            agent_of_one_standby_master_is_refused,
         ),
         with_tests!(group("logins"), on operations: logins_are_turned_on_and_rotated),
         with_tests!(group("masters"), on operations:

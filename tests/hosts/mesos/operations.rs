@@ -33,6 +33,27 @@ pub(super) fn new_port_reaches_the_leading_master_last(bed: &Bed) {
     cluster.start_tasks();
 }
 
+pub(super) fn update_ends_with_an_elected_master(bed: &Bed) {
+    let mut cluster = Cluster::start(bed);
+    // The masters first name the stopped leader at the address of its new process, and then at a closed port.
+    for port in [5050, 5055] {
+        cluster.setup.masters.port = port;
+        cluster.set_master_flag("zk_session_timeout", "15secs");
+        cluster.run(&["apply", "--limit", "m*"], 0);
+        let leads = |host: &&str| cluster.request(host, port, "/master/slaves", "", None).0 == 200;
+        assert_eq!(MASTERS.into_iter().filter(leads).count(), 1, "{port}");
+    }
+}
+
+pub(super) fn agent_of_one_standby_master_is_refused(bed: &Bed) {
+    let mut cluster = Cluster::start(bed);
+    let (tasks, leader) = (cluster.start_tasks(), cluster.leader());
+    let standby = MASTERS.into_iter().find(|host| *host != leader).unwrap();
+    cluster.set_agent_flag("master", &format!("{}:5050", bed.address(standby)));
+    cluster.run(&["apply"], 1).assert_output_contains("fixed-master");
+    tasks.assert_running_on(&AGENTS);
+}
+
 /// Turns on authentication in two runs.
 fn require_logins(cluster: &mut Cluster<'_>) {
     let (agent, operator) = (login("agent", "FIRST_SECRET"), login("operator", "FIRST_SECRET"));
@@ -160,7 +181,7 @@ pub(super) fn agent_is_replaced(bed: &Bed) {
     bed.run_on("a3", "systemctl stop mesos-slave");
     cluster.setup.agents.retired.extend(cluster.setup.agents.hosts.pop());
     cluster.apply();
-    assert!(cluster.agent("a3").is_null());
+    assert!(cluster.agent("a3").is_null() && !replacement.is_running());
 
     cluster.setup.agents.hosts.push(cluster.setup.agents.retired.remove(0));
     cluster.apply();

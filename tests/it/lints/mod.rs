@@ -11,6 +11,7 @@ mod library;
 mod marathon;
 mod masters;
 mod mesos;
+mod overrides;
 mod releases;
 mod roles;
 mod security;
@@ -65,6 +66,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         late_failures::cases(),
         late_failures::firewall_cases(),
         levels::cases(),
+        overrides::cases(),
         releases::cases(),
         roles::cases(),
         security::cases(),

@@ -5,12 +5,16 @@
 mod attributes;
 mod identity;
 mod reconfiguration;
+mod removal;
 mod resources;
 mod role_name;
 mod stored;
-
-pub(super) use stored::read_stored_id;
+mod tasks;
 mod value;
+
+pub(super) use removal::reject_stop_with_tasks;
+pub(super) use stored::read_stored_id;
+pub(super) use tasks::TaskProcesses;
 
 pub use attributes::Attributes;
 #[cfg(feature = "roles")]

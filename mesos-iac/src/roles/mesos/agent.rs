@@ -24,6 +24,7 @@ use crate::roles::updates::DaemonChecks;
 use crate::roles::zookeeper::ZooKeeper;
 use crate::words::{AbsPath, HumanDuration, ResourceId};
 use mesos_iac_macros::Role;
+use std::str::FromStr;
 use std::time::Duration;
 
 const FIRST_VERSION_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
@@ -240,7 +241,7 @@ impl MesosAgent {
     /// Removes this agent from the cluster. `apply` drains the agent, marks it as gone, and stops and disables it.
     /// Afterwards, remove the role or the host from the definition.
     ///
-    /// Before Mesos 1.5, or without access to the masters' API, the agent only stops, and its tasks may keep running.
+    /// Before Mesos 1.5, or without access to the masters' API, `apply` stops the agent and then kills its tasks.
     pub const fn retired(mut self) -> Self {
         self.is_retired = true;
         self
@@ -341,7 +342,9 @@ impl MesosAgent {
 
     /// Adds the steps before and after a turn, and describes their effect on the agent's tasks.
     fn add_drain_steps(&self, update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> Result<RollingUpdate> {
-        use DrainPhase::{AwaitActive, AwaitLeader, AwaitMaster, AwaitTasks, End, MarkGone, Start};
+        use DrainPhase::{
+            AwaitActive, AwaitLeader, AwaitMaster, AwaitTasks, End, EndAllTasks, EndLostTasks, MarkGone, Start,
+        };
         let version = self.mesos.version;
         let has_drain_call = version >= FIRST_VERSION_WITH_DRAIN_CALL;
         let has_api = version >= FIRST_VERSION_WITH_MAINTENANCE && self.undrained_agent_finding(cx).is_none();
@@ -357,10 +360,10 @@ impl MesosAgent {
             (true, _) if has_api && version >= FIRST_VERSION_WITH_GONE_CALL => {
                 (&[MarkGone], &[], "marks the agent gone and kills its tasks")
             }
-            (true, _) => (&[], &[], "stops the agent and loses its tasks"),
+            (true, _) => (&[], &[EndAllTasks], "stops the agent and kills its tasks"),
             (false, true) => (
                 &[AwaitLeader, Start, AwaitTasks],
-                &[AwaitMaster, End, AwaitActive],
+                &[EndLostTasks, AwaitMaster, End, AwaitActive],
                 match has_drain_call {
                     true => "drains the agent and kills its tasks",
                     false => "schedules maintenance and kills the tasks of frameworks without checkpoints",
@@ -368,9 +371,14 @@ impl MesosAgent {
             ),
             (false, false) => (
                 &[],
-                &[AwaitMaster, End],
+                &[EndLostTasks, AwaitMaster, End],
                 "kills the tasks of frameworks without checkpoints",
             ),
+        };
+        let kills_all_tasks = self.is_retired || drains && has_drain_call;
+        let effect = match self.tasks_may_be_lost && !kills_all_tasks {
+            true => format!("{effect}, or all tasks if the agent gets a new ID"),
+            false => effect.to_owned(),
         };
         let masters = self.masters(cx);
         let work_dir = AbsPath::new(self.flags.value_as_text("work_dir").unwrap_or(&self.mesos.work_dir))?;
@@ -382,7 +390,9 @@ impl MesosAgent {
             grace_period: HumanDuration(self.grace_period),
             work_dir: work_dir.clone(),
         };
-        let after = after.iter().filter(|_| version >= FIRST_VERSION_WITH_MAINTENANCE);
+        let after = after
+            .iter()
+            .filter(|phase| version >= FIRST_VERSION_WITH_MAINTENANCE || matches!(phase, EndLostTasks | EndAllTasks));
         let update = before.iter().map(step).fold(update, RollingUpdate::before_turn);
         Ok(after.map(step).fold(update, RollingUpdate::after_turn).effect(effect))
     }
@@ -522,6 +532,23 @@ fn flag_text<'f>(flags: &'f [CheckedFlag], name: &str) -> Option<&'f str> {
     })
 }
 
+/// Removes the flag `name`, and returns its items. They replace the items of `method` in their directory, because a file
+/// for the flag would have the path of that directory.
+fn take_overriding_items<T: FromStr>(flags: &mut Vec<CheckedFlag>, name: &str, method: &str) -> Result<Option<T>> {
+    let Some(text) = flag_text(flags, name) else {
+        return Ok(None);
+    };
+    let is_list = !text.trim_start().starts_with('[') && !text.starts_with("file://");
+    let Some(items) = text.parse().ok().filter(|_| is_list) else {
+        return Err(invalid_value(format!(
+            "the flag `{name}` cannot override `.{method}(…)` in this layout: expected `NAME:VALUE;…`; remove one of them"
+        ))
+        .into());
+    };
+    flags.retain(|flag| flag.name() != name);
+    Ok(Some(items))
+}
+
 impl Declares for MesosAgent {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         if self.is_retired {
@@ -582,7 +609,7 @@ impl Declares for MesosAgent {
             handle.add_to(&mut credential_files);
         }
         gate.extend(credential_files.iter().cloned());
-        let flags = self.checked_flags(cx, &attributes)?;
+        let mut flags = self.checked_flags(cx, &attributes)?;
         self.check_docker_version(cx, &flags);
         if self.drains
             && mesos.version >= FIRST_VERSION_WITH_MAINTENANCE
@@ -591,12 +618,22 @@ impl Declares for MesosAgent {
             cx.report(finding);
         }
         cx.add(self.identity(&flags, &attributes)).add_to(&mut gate);
+        let attributes = match self.has_flag_directory() && !attributes.is_empty() {
+            true => take_overriding_items(&mut flags, "attributes", "attribute")?.unwrap_or(attributes),
+            false => attributes,
+        };
+        let resources = match self.has_resource_files() && !self.resources.is_empty() {
+            true => take_overriding_items(&mut flags, "resources", "resources")?,
+            false => None,
+        };
         DaemonSetup {
             mesos,
             daemon: Daemon::Agent,
             flags,
             attributes: self.has_flag_directory().then_some(&attributes),
-            resources: self.has_resource_files().then_some(&self.resources),
+            resources: self
+                .has_resource_files()
+                .then_some(resources.as_ref().unwrap_or(&self.resources)),
             port: self.port,
             environment: mesos.tls_environment()?,
             unit: self.unit.clone(),

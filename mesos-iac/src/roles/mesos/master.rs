@@ -2,6 +2,7 @@ use super::MesosAgentAt;
 use super::cluster::Mesos;
 use super::cluster::ZooKeeperLocation;
 use super::daemon::{self, DaemonSetup};
+use super::lints::UNCOUNTED_MASTERS;
 use super::membership::{self, quorum};
 use super::{Acls, Credentials, Daemon, MesosAgent, MesosMasterAt};
 use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
@@ -112,11 +113,36 @@ impl MesosMaster {
         self
     }
 
+    fn retired_masters(&self, cx: &Cx<'_>) -> Vec<RetiredMaster> {
+        let election = self.mesos.election_key();
+        let retired = cx.endpoints::<RetiredMaster>().into_iter().map(|(_, master)| master);
+        retired.filter(|master| master.election == election).collect()
+    }
+
+    /// Reports a number in [`Self::changing_from`] that holds only if retired masters have already stopped.
+    fn report_uncounted_masters(&self, cx: &mut Cx<'_>, masters: usize) {
+        let Some(change) = &self.change else { return };
+        let (from, retired) = (change.from, self.retired_masters(cx).len());
+        let all = masters + retired;
+        if retired > 0 && from < all {
+            let message = format!(
+                "`.changing_from({from})` counts fewer than the {all} masters of the definition, {retired} of them retired: \
+                 each retired master that it omits must already be stopped"
+            );
+            let hint = "count every running master, and remove the role from the stopped ones; add and retire masters in separate runs";
+            cx.report(
+                UNCOUNTED_MASTERS
+                    .finding(message)
+                    .at("set here", change.location.clone())
+                    .hint(hint),
+            );
+        }
+    }
+
     /// Returns the change that the retired masters imply, except the one from two masters to one, which has no safe way.
     fn implied_change(&self, cx: &Cx<'_>, masters: usize) -> Option<membership::MasterCountChange> {
-        let (election, mut retired) = (self.mesos.election_key(), cx.endpoints::<RetiredMaster>());
-        retired.retain(|(_, master)| master.election == election);
-        let (from, location) = (masters + retired.len(), retired.first()?.1.location.clone());
+        let retired = self.retired_masters(cx);
+        let (from, location) = (masters + retired.len(), retired.first()?.location.clone());
         (from > 2).then_some(membership::MasterCountChange { from, location })
     }
 }
@@ -172,6 +198,7 @@ impl Declares for MesosMaster {
         if let Some(change) = self.change.clone().or_else(|| self.implied_change(cx, peers)) {
             membership::reject_unsafe_change(&change, peers)?;
         }
+        self.report_uncounted_masters(cx, peers);
         let zk = self.mesos.zk_url(cx)?;
         let address = cx.addr()?.to_owned();
         let mut defaults = Flags::<Master>::new()
@@ -250,6 +277,9 @@ impl Declares for MesosMaster {
             }
         }
         update = checks.into_iter().fold(update, RollingUpdate::precondition);
+        if !cx.has_role::<MesosAgent>() && mesos.layout.package_provides_units() {
+            update = update.precondition(check(PassCondition::NoAgentWithTasks));
+        }
         if self.change.as_ref().is_some_and(|change| change.from < masters.len()) {
             update = update.new_hosts_last();
         }
