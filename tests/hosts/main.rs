@@ -18,6 +18,7 @@ mod deb;
 mod examples;
 mod families;
 mod group;
+mod histories;
 mod host;
 mod kernel;
 mod lab;
@@ -43,6 +44,7 @@ use std::process::ExitCode;
 /// The areas, in the order in which their groups start. Areas with long groups come first, so that the run does not end
 /// with one busy processor.
 const AREAS: &[runner::Area] = &[
+    ("histories", histories::groups),
     ("mesos", mesos::groups),
     ("kernel", kernel::groups),
     ("pull", pull::groups),
