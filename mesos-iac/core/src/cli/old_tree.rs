@@ -185,6 +185,8 @@ impl OldTree {
             let (path, copy, kind) = (directory.join(entry.file_name()), entry.path(), entry.file_type()?);
             match (self.old.contains(&path), kind.is_dir()) {
                 (false, true) => fs::remove_dir_all(copy)?,
+                // A new lock file would make Cargo run build scripts again.
+                (false, false) if path.ends_with("Cargo.lock") => {}
                 (false, false) => fs::remove_file(copy)?,
                 (true, true) => self.tidy(&path)?,
                 (true, false) if kind.is_symlink() && fs::read_link(&copy)?.is_absolute() => {

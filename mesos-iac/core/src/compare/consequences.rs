@@ -192,7 +192,8 @@ pub(super) fn is_affected_by(entry: &Entry, dependency: &dyn Converge, host: &dy
         }),
         // Without a guard, a command runs again only if its result is gone.
         Command::KIND => first.removes,
-        Edit::KIND => !first.provides.is_empty() || reads_result_of(&own, &first),
+        // Another edit owns another part of the file.
+        Edit::KIND => !first.provides.is_empty() || first.writes.iter().any(|effect| own.reads.contains(effect)),
         _ => reads_result_of(&own, &first),
     }
 }

@@ -411,6 +411,9 @@ impl<'c> HostPlanner<'c> {
 
     /// Returns the resources that change in every run, and that have a new watcher.
     fn newly_watched_steps(&self, catalog: &'c Catalog) -> Vec<&'c ResourceId> {
+        if self.old.details(&catalog.host).is_none() {
+            return Vec::new();
+        }
         let watchers = |definition: &'c StoredDefinition, id: &ResourceId| -> BTreeSet<_> {
             let triggers = definition
                 .details(&catalog.host)

@@ -12,12 +12,11 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// Returns the file of a secret, and whether the file is encrypted.
 fn file_of(source: &SecretSource) -> Option<(&str, bool)> {
-    match source {
+    match source.innermost() {
         SecretSource::File(path) => Some((path, false)),
         SecretSource::Age(address) | SecretSource::Sops(address) | SecretSource::AnsibleVault(address) => {
             Some((address.split('#').next()?, true))
         }
-        SecretSource::PasswordHash(_, password) => file_of(password),
         _ => None,
     }
 }
