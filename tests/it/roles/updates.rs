@@ -270,17 +270,23 @@ impl Declares for MasterWithShortTimeout {
 }
 
 /// Starts a fake HTTP API of a Mesos master, and returns its address and port. Pass 503 as `leader_status` to simulate
-/// a master that knows no leader.
-fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, u16)) -> (String, u16) {
+/// a master that knows no leader. A master without another `leader` is elected.
+fn serve_master(
+    number: u8,
+    leader: Option<(String, u16)>,
+    (recovered, ensemble_size, leader_status): (u8, u8, u16),
+) -> (String, u16) {
     let address = format!("127.0.0.{number}");
     let listener = TcpListener::bind((address.as_str(), 0)).unwrap();
     let port = listener.local_addr().unwrap().port();
     let metrics = serde_json::json!({
         "registrar/log/recovered": recovered, "registrar/log/ensemble_size": ensemble_size,
-        "master/elected": u8::from(number == 2),
+        "master/elected": u8::from(leader.is_none()),
     });
+    let (leader_host, leader_port) = leader.unwrap_or_else(|| (address.clone(), port));
     serve(listener, move |head, _| match head.split(' ').nth(1) {
         Some("/metrics/snapshot") => (200, metrics.to_string()),
+        Some("/master/redirect") if leader_status == 200 => (307, format!("//{leader_host}:{leader_port}")),
         _ => (leader_status, String::new()),
     });
     (address, port)
@@ -290,10 +296,11 @@ fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, 
 fn master_outside_the_quorum_fails_health_check() {
     const HEALTHY_MASTER_STATE: (u8, u8, u16) = (1, 3, 200);
     let update = |first| {
+        let leader = serve_master(2, None, HEALTHY_MASTER_STATE);
         let apis = [
-            serve_master(1, first),
-            serve_master(2, HEALTHY_MASTER_STATE),
-            serve_master(3, HEALTHY_MASTER_STATE),
+            serve_master(1, Some(leader.clone()), first),
+            leader.clone(),
+            serve_master(3, Some(leader), HEALTHY_MASTER_STATE),
         ];
         let cluster = |open_files| {
             // With an explicit quorum, the health check does not query the other masters to find the leader. Instead,
