@@ -81,6 +81,7 @@ impl<'t> Project<'t> {
         command.current_dir(&self.directory).env("MESOS_IAC_COMMIT", "0123abcd");
         // The quote makes the forms of a secret differ.
         for (slot, (rotation, mark)) in self.rotations.iter().zip(["-", "\""]).enumerate() {
+            command.env(format!("LOGIN{slot}"), format!("admin:p{rotation}{CANARY}"));
             let value = format!("p{rotation}{CANARY}{mark}{slot}");
             command
                 .env(format!("SECRET{slot}"), &value)

@@ -73,6 +73,11 @@ impl Item {
         Secret::from_env(format!("SECRET{}", self.slot))
     }
 
+    /// Returns a secret of the form `NAME:PASSWORD`, without a quote.
+    pub(crate) fn login(&self) -> Secret {
+        Secret::from_env(format!("LOGIN{}", self.slot))
+    }
+
     /// Returns a URL, with the secret if the item has one.
     pub(crate) fn text(&self) -> Content {
         let login = if self.is_secret {

@@ -52,14 +52,14 @@ pub(crate) const TABLE: &[Generator] = table! { |cluster, it|
     SandboxOnly "mirror": assign(cluster, HOSTS[1], MirrorClient::new([&mirror(it)?])), MirrorServer::new([&mirror(it)?]).port(it.port());
     SandboxOnly "docker": cluster,
         Docker::new(Version::new(20, 10, 0), Source::packages(["docker.io"])).option("log-driver", it.pick(["syslog", "journald", "local"]));
-    SandboxOnly "haproxy": cluster, it.option(HaProxy::new().marathons([format!("127.0.0.1:{}", it.port())]), |role| role.stats("admin", it.secret()));
+    SandboxOnly "haproxy": cluster, it.option(HaProxy::new().marathons([format!("127.0.0.1:{}", it.port())]), |role| role.stats("admin", it.login()));
     SandboxOnly "zookeeper": cluster.set(ZooKeeperHost::ID, 1),
         it.option(ZooKeeper::new().heap_megabytes(it.pick([64, 128, 256])), |role| role.super_digest(it.secret()));
     SandboxOnly "mesos": cluster,
         mesos(it)?.master().cluster(it.word()).credentials(Credentials::new().with(Credential::new("agent", it.secret())?)?),
         mesos(it)?.agent().credential(Credential::new("agent", Secret::from_env(format!("COPY{}", it.slot)))?);
     SandboxOnly "mesos-control": cluster, mesos(it)?.control();
-    SandboxOnly "marathon": cluster, Marathon::new(MARATHON, MarathonLayout::mesosphere(), &mesos(it)?).port(it.port()).credentials(it.secret());
+    SandboxOnly "marathon": cluster, Marathon::new(MARATHON, MarathonLayout::mesosphere(), &mesos(it)?).port(it.port()).credentials(it.login());
     SandboxOnly "marathon-app": cluster.workload(app(format!("/{}", it.name())).cmd(it.word()).env_secret("TOKEN", it.secret())),
         MarathonElsewhere::at(([127, 0, 0, 1], 8080), MARATHON);
     SandboxOnly "chronos": cluster.workload(job(it.name()).schedule("R/2030-01-01T02:00:00Z/P1D").command(it.word()).env_secret("TOKEN", it.secret())),
