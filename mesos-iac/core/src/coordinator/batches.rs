@@ -1,6 +1,6 @@
 //! Selects the next batch of a rolling update from the states of its hosts.
 
-use super::rules::{Limits, Rank, Room, group_key, precedes};
+use super::rules::{Limits, Rank, Room, depth, group_key, precedes};
 use super::turns::RollingUpdateOptions;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates, RoleUpdate};
@@ -59,6 +59,7 @@ pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
     key: String,
+    depth: usize,
     limits: Limits,
     predecessors: BTreeSet<usize>,
     /// Groups that share a host with this group, or whose hosts drain this group's hosts or are drained by them. Two
@@ -152,6 +153,7 @@ impl UpdateState {
                 self.groups.push(UpdateGroup {
                     name,
                     key,
+                    depth: depth(update),
                     ..UpdateGroup::default()
                 });
             }
@@ -352,20 +354,37 @@ impl UpdateState {
         }
     }
 
-    /// Returns the hosts that request a turn and whose preceding updates are done. If there are none, returns all hosts
-    /// that request a turn. In that case, an earlier update is stuck waiting for a value from a later one, so the later
-    /// one must go first.
+    /// Returns the hosts that request a turn and whose preceding updates are done. If there are none, an earlier
+    /// update waits for a value from a later one, or hosts with several roles wait for each other. Then returns the
+    /// hosts up to the earliest role that can start.
     pub(super) fn batch_candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
-        let (due, early): (Vec<usize>, Vec<usize>) = self.hosts_requesting_turns().partition(|host| {
+        let (due, mut early): (Vec<usize>, Vec<usize>) = self.hosts_requesting_turns().partition(|host| {
             let own = self.requested_groups(*host);
             let mut earlier = own
                 .iter()
                 .flat_map(|group| self.groups[*group].predecessors.difference(&own));
             !earlier.any(|group| pending[*group])
         });
-        if due.is_empty() { early } else { due }
+        if !due.is_empty() {
+            return due;
+        }
+        let earliest = |host: &usize| {
+            self.requested_groups(*host)
+                .iter()
+                .map(|group| self.groups[*group].depth)
+                .min()
+        };
+        let can_start = |host: &&usize| {
+            !self.hosts[**host].status.is_partial
+                && !self
+                    .requested_members(**host)
+                    .any(|member| self.status(member).is_leader)
+        };
+        let least = early.iter().filter(can_start).map(earliest).min();
+        early.retain(|host| least.is_none_or(|least| earliest(host) <= least));
+        early
     }
 
     /// Returns the hosts that only need to finish an interrupted turn in the groups of `candidates`. Such a host may

@@ -17,6 +17,12 @@ pub(crate) fn precedes(earlier: &RoleUpdate, later: &RoleUpdate) -> bool {
     later.after.contains(&earlier.role) && environments.is_none_or(|(one, other)| one == other)
 }
 
+/// Returns a number that exceeds those of all preceding roles. If hosts with several roles wait for each other, the
+/// hosts with the least depth go first.
+pub(crate) fn depth(update: &RoleUpdate) -> usize {
+    update.after.len()
+}
+
 /// The limits of a group on unavailable hosts. Members may declare different limits, so there is one list per
 /// declaration, and the strictest applies. Each list holds the limit for the first batch, the second batch, and so on.
 #[derive(Debug, Clone, Default)]

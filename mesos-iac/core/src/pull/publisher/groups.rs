@@ -1,6 +1,6 @@
 //! The sets of hosts that share a limit, or that must change before others.
 
-use crate::coordinator::rules::{Limits, group_key, precedes};
+use crate::coordinator::rules::{Limits, depth, group_key, precedes};
 use crate::mirror::MirrorPackages;
 use crate::model::Catalog;
 use crate::model::run::updates::RoleUpdate;
@@ -18,6 +18,7 @@ pub(super) struct Group {
     pub(super) limits: Limits,
     /// Groups that go first, including indirect ones.
     pub(super) after: Vec<usize>,
+    pub(super) depth: usize,
     pub(super) pause: Duration,
     pub(super) timeout: Duration,
     pub(super) new_hosts_go_last: bool,
@@ -67,6 +68,7 @@ impl GroupCollector {
                 self.groups.push(Group {
                     key: key.clone(),
                     role: role.clone(),
+                    depth: depth(update),
                     ..Group::default()
                 });
                 (self.groups.len() - 1, update.clone())

@@ -169,7 +169,7 @@ impl<'r> Census<'r> {
                 .membership
                 .groups
                 .iter()
-                .map(|group| groups[*group].after.len())
+                .map(|group| groups[*group].depth)
                 .min()
         };
         let least = early.iter().map(depth).min();

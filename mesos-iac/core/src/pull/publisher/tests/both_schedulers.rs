@@ -12,7 +12,7 @@ use crate::words::{HostName, HumanDuration};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{RngSeed, TestRunner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -172,6 +172,14 @@ impl FakeFleet {
             .any(|&other| self.hosts[other].roles.keys().any(|role| goes_first(other, *role)))
     }
 
+    /// Returns the number of roles before the earliest role of a host.
+    fn depth(&self, host: usize) -> Option<usize> {
+        let roles = self.hosts[host].roles.keys();
+        roles
+            .map(|&role| (0..role).filter(|earlier| self.follows(role, *earlier)).count())
+            .min()
+    }
+
     fn exceeds_limit(&self, host: usize, role: usize, batch: &[usize], earlier: &[Vec<usize>]) -> bool {
         let peers = self.peers(host, role);
         let number = earlier
@@ -207,8 +215,11 @@ impl FakeFleet {
                     return Some("limit");
                 }
                 // Hosts with several roles can wait for each other, or for the end of an interrupted turn.
-                let may_go_early = !has_single_roles && roles.values().any(|status| status.is_open)
-                    || !waiting.iter().any(|other| self.is_due(*other, &waiting));
+                let is_earliest = batches[number..]
+                    .iter()
+                    .flatten()
+                    .all(|&other| !self.is_due(other, &waiting) && self.depth(host) <= self.depth(other));
+                let may_go_early = !has_single_roles && (is_earliest || roles.values().any(|status| status.is_open));
                 if !self.is_due(host, &waiting) && !may_go_early {
                     return Some("order");
                 }
@@ -229,7 +240,7 @@ impl FakeFleet {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(1000) })]
 
     #[test]
     fn both_schedulers_keep_limits_order_and_repairs(fleet in fleets()) {

@@ -30,6 +30,7 @@ fn group(role: &str, limits: &[MaxUnavailable], after: &[usize]) -> Group {
         key: role.into(),
         role: role.into(),
         after: after.to_vec(),
+        depth: after.len(),
         ..Group::default()
     };
     group.limits.add(limits);
