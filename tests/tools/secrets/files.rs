@@ -189,11 +189,18 @@ fn inventory_values_become_secrets() {
 fn errors_of_tools_quote_no_secret() {
     let project = Project::with_tools();
     let hidden = "the rest is hidden";
-    for file in ["plain.env", "plain.ini", "plain.yaml"] {
+    for (file, after_edit) in [
+        ("plain.env", hidden),
+        ("plain.ini", hidden),
+        ("plain.yaml", "invalid YAML"),
+    ] {
         project.write(file, "canary\n");
         project.rejects("", &format!("age:{file}"), hidden);
         project.rejects("", &format!("sops:{file}"), hidden);
-        project.fails(&format!("EDITOR='cp {file}' shop secrets edit sops:new-{file}"), hidden);
+        project.fails(
+            &format!("EDITOR='cp {file}' shop secrets edit sops:new-{file}"),
+            after_edit,
+        );
     }
     project.rejects("SOPS_AGE_KEY_FILE=AGE-SECRET-KEY-1canary", "age:plain.env", hidden);
     project.sh("shop secrets generate sops:s.yaml#a; echo 'b: canary' >>s.yaml");
