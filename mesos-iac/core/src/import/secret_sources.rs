@@ -11,7 +11,7 @@ use glob::{MatchOptions, Pattern};
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 
-/// Options with which no wildcard matches `..`.
+/// Options with which no wildcard matches `..` after a slash.
 const WITHIN_DIRECTORY: MatchOptions = MatchOptions {
     case_sensitive: true,
     require_literal_separator: true,
@@ -50,8 +50,18 @@ fn has_only_allowed(json: &Json, allowed: &[Pattern]) -> bool {
 fn is_allowed(source: &SecretSource, allowed: &[Pattern]) -> bool {
     match source.innermost() {
         SecretSource::Environment(_) | SecretSource::Vault(_) => true,
-        other => allowed
-            .iter()
-            .any(|pattern| pattern.matches_with(&other.to_string(), WITHIN_DIRECTORY)),
+        other => {
+            let text = other.to_string();
+            // The first name of a path follows the scheme instead of a slash.
+            let keeps_start = |pattern: &&Pattern| {
+                [":..", ":/"]
+                    .iter()
+                    .all(|start| !text.contains(start) || pattern.as_str().contains(start))
+            };
+            allowed
+                .iter()
+                .filter(keeps_start)
+                .any(|pattern| pattern.matches_with(&text, WITHIN_DIRECTORY))
+        }
     }
 }

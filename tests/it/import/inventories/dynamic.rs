@@ -98,13 +98,16 @@ fn command_chooses_no_local_source_of_a_secret() {
 
 #[test]
 fn definition_allows_sources_by_pattern() {
-    let allowed = ["age:s.age#*", "file:keys/*/*", "command:pass show db"];
+    let allowed = ["age:s.age#*", "file:keys/*/*", "sops:*/a", "command:pass show db"];
     for (source, expected) in [
         ("env:A", true),
         ("vault:secret/a#b", true),
         ("age:s.age#db.password", true),
         ("file:keys/web/a.pem", true),
         ("command:pass show db", true),
+        ("sops:web/a", true),
+        ("sops:../a", false),
+        ("sops:/a", false),
         ("age:other.age#a", false),
         ("file:keys/../a.pem", false),
         ("file:keys/web/../../a.pem", false),
