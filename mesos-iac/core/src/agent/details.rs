@@ -2,8 +2,8 @@
 
 use crate::converge::{Event, Outcome};
 use crate::kinds::File;
-use crate::model::{Catalog, Entry, MAX_SHOWN_BYTES, ReadSystem, Redactor};
-use crate::plan::{Plan, Planned, add_masked_content, add_properties_of_new};
+use crate::model::{Catalog, Entry, MAX_SHOWN_BYTES, ReadSystem};
+use crate::plan::{Mask, Plan, Planned, add_masked_content, add_properties_of_new};
 use crate::state::MaskedFiles;
 use crate::words::ResourceId;
 use std::collections::HashMap;
@@ -35,13 +35,7 @@ impl<'r> Details<'r> {
 
     /// Completes the diffs of a plan. A result that already equals the one in the `saved` plan stays, so that the plans
     /// of earlier releases, which have no details, still match.
-    pub(super) fn add_to_plan(
-        &self,
-        plan: &mut Plan,
-        saved: Option<&Plan>,
-        system: &dyn ReadSystem,
-        redactor: &Redactor,
-    ) {
+    pub(super) fn add_to_plan(&self, plan: &mut Plan, saved: Option<&Plan>, system: &dyn ReadSystem, mask: &dyn Mask) {
         let saved = saved.iter().flat_map(|saved| &saved.resources);
         let saved: HashMap<_, _> = saved.map(|resource| (&resource.id, &resource.planned)).collect();
         for resource in &mut plan.resources {
@@ -58,12 +52,12 @@ impl<'r> Details<'r> {
                 if let Some(file) = self.file(entry) {
                     add_masked_content(file, self.stored.0.get(&entry.id), system, diff);
                 }
-                // The definition may also have the value of a secret as plain text.
+                // A saved plan has passed the mask as a whole, and must equal this one.
                 let added = diff
                     .changes
                     .iter_mut()
                     .filter(|change| !redacted.changes.contains(change));
-                added.for_each(|change| redactor.redact_change(change));
+                added.for_each(|change| mask.mask_changes(&entry.id, std::slice::from_mut(change)));
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The guard: a process on the host that reverts a `--confirm` run if no confirmation arrives.
 
 use super::recorder::record_revert;
+use super::secret_record::SecretRecord;
 use super::serve::Machinery;
 use crate::converge::{Event, RESTORED, UndoOptions, undo_log};
 use crate::kinds::File;
@@ -115,7 +116,11 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
             lines.push("rebooted, because the system had already read a restored file".to_owned());
         }
         lines.splice(0..0, messages);
-        let events = lines.into_iter().map(Event::Noted).collect();
+        SecretRecord::load(state, &*system);
+        let events = lines
+            .into_iter()
+            .map(|line| Event::Noted(system.redacted(line)))
+            .collect();
         // Ignore an error in storing the report, because the revert itself is already complete.
         Reports::of(state).keep(&KeptReport::new(who, began, events)).ok();
     }

@@ -11,6 +11,7 @@ mod handshake;
 pub(crate) mod history_request;
 mod protocol;
 mod recorder;
+mod secret_record;
 mod serve;
 mod unreported;
 pub(crate) mod uploads;

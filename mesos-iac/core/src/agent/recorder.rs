@@ -1,6 +1,6 @@
 //! Turns the events of a run into its record in the history.
 //!
-//! Redaction finds only the current values of declared secrets. Old file contents and the output of programs may hold
+//! Redaction finds only the values of declared secrets. Old file contents and the output of programs may hold
 //! others, so a record gets neither contents nor error messages.
 
 use super::protocol::{Mode, RunOptions};
@@ -44,6 +44,11 @@ pub(super) struct Recorder {
 }
 
 impl Recording<'_> {
+    /// Returns whether the run may leave a trace in the stored state.
+    pub(super) fn may_write(&self, exchange: &Exchange, options: &RunOptions) -> bool {
+        !exchange.extras().is_supporting && (!options.leaves_state || self.origin.is_some())
+    }
+
     /// Starts or resumes the record. Returns `None` for a run that must leave no trace in the stored state.
     pub(super) fn start(
         mut self,
@@ -54,7 +59,7 @@ impl Recording<'_> {
         options: &RunOptions,
         store: &mut Store,
     ) -> Option<Recorder> {
-        if exchange.extras().is_supporting || (options.leaves_state && self.origin.is_none()) {
+        if !self.may_write(exchange, options) {
             return None;
         }
         let command = if mode == Mode::Forget { "forget" } else { "apply" };

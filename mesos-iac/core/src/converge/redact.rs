@@ -2,126 +2,83 @@
 
 use super::coordination::TurnOutcome;
 use super::event::{Event, OrphanOutcome, Outcome, RefreshOutcome};
-use crate::model::{Change, Diff, Redactor, Shown};
-use crate::plan::{Because, Plan, Planned};
+use crate::model::Redactor;
+use crate::plan::{Mask, Plan};
 
 impl Redactor {
     /// Returns the event with secret values redacted.
     #[must_use]
-    pub fn event(&self, mut event: Event) -> Event {
-        if !self.is_empty() {
-            self.redact_event(&mut event);
-        }
-        event
-    }
-
-    fn redact_event(&self, event: &mut Event) {
-        match event {
-            Event::ResourceFinished { outcome, .. } => match outcome {
-                Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.redact_diff(diff),
-                Outcome::Unknown(reason) | Outcome::Failed(reason) | Outcome::ConditionFalse(reason) => {
-                    self.redact_in_place(reason);
-                }
-                Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => {}
-            },
-            Event::RefreshFinished { outcome, .. } => {
-                if let RefreshOutcome::Failed(reason) | RefreshOutcome::Unknown(reason) = outcome {
-                    self.redact_in_place(reason);
-                }
-            }
-            Event::OrphanFinished { outcome, .. } => match outcome {
-                OrphanOutcome::Removed(diff) => self.redact_diff(diff),
-                OrphanOutcome::Kept(reason) | OrphanOutcome::Released(reason) | OrphanOutcome::Failed(reason) => {
-                    self.redact_in_place(reason);
-                }
-            },
-            Event::Planned(plan) => *plan = self.plan(std::mem::take(plan)),
-            Event::Retrying { why, .. } => self.redact_in_place(why),
-            Event::Noted(text) | Event::Damaged(text) => self.redact_in_place(text),
-            Event::Earlier { events, .. } => events.iter_mut().for_each(|event| self.redact_event(event)),
-            Event::TurnFinished(result) => match &mut result.outcome {
-                TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.redact_in_place(reason),
-                TurnOutcome::Healthy | TurnOutcome::Paused => {}
-            },
-            Event::TurnReverted(turn) => {
-                for text in turn.actions.iter_mut().chain(&mut turn.failure) {
-                    self.redact_in_place(text);
-                }
-            }
-            Event::RunStarted { .. }
-            | Event::Armed(_)
-            | Event::Working(_)
-            | Event::RunFinished(_)
-            | Event::Waiting(_)
-            | Event::Resumed
-            | Event::TurnConfirmed { .. }
-            | Event::TurnStarted(_)
-            | Event::TurnPlanned(_)
-            | Event::DrainStarted(_)
-            | Event::DrainFinished(_)
-            | Event::Supporting => {}
-        }
+    pub fn event(&self, event: Event) -> Event {
+        event.masked(self)
     }
 
     /// Returns the plan with secret values redacted.
     #[must_use]
     pub fn plan(&self, mut plan: Plan) -> Plan {
-        if self.is_empty() {
-            return plan;
-        }
-        for resource in &mut plan.resources {
-            self.redact_planned(&mut resource.planned);
-        }
-        for orphan in &mut plan.orphans {
-            self.redact_planned(&mut orphan.removal);
-        }
-        for transaction in &mut plan.transactions {
-            transaction
-                .unknown
-                .iter_mut()
-                .for_each(|reason| self.redact_in_place(reason));
-        }
+        self.mask_plan(&mut plan);
         plan
     }
+}
 
-    fn redact_planned(&self, planned: &mut Planned) {
-        match planned {
-            Planned::WouldChange(diff) => self.redact_diff(diff),
-            Planned::Failed(reason) => self.redact_in_place(reason),
-            Planned::Unknown {
-                because, as_it_stands, ..
-            } => {
-                if let Because::Unknowable(reason) = because {
-                    self.redact_in_place(reason);
+impl Event {
+    /// Applies `mask` to all text that can come from the host. The other text comes from the definition.
+    pub(crate) fn masked(mut self, mask: &dyn Mask) -> Self {
+        match &mut self {
+            Self::ResourceFinished { id, outcome, .. } => match outcome {
+                Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => mask.mask_changes(id, &mut diff.changes),
+                Outcome::Unknown(reason) | Outcome::Failed(reason) | Outcome::ConditionFalse(reason) => {
+                    mask.mask_message(reason);
                 }
-                if let Some(diff) = as_it_stands {
-                    self.redact_diff(diff);
+                Outcome::NoChange | Outcome::Skipped { .. } | Outcome::NotReached | Outcome::MissingValue(_) => {}
+            },
+            Self::RefreshFinished { outcome, .. } => match outcome {
+                RefreshOutcome::Failed(reason) | RefreshOutcome::Unknown(reason) => mask.mask_message(reason),
+                RefreshOutcome::Done
+                | RefreshOutcome::Satisfied
+                | RefreshOutcome::OutOfBounds
+                | RefreshOutcome::Held { .. }
+                | RefreshOutcome::NotReached
+                | RefreshOutcome::NotSelected => {}
+            },
+            Self::OrphanFinished { id, outcome, .. } => match outcome {
+                OrphanOutcome::Removed(diff) => mask.mask_changes(id, &mut diff.changes),
+                OrphanOutcome::Kept(reason) | OrphanOutcome::Released(reason) | OrphanOutcome::Failed(reason) => {
+                    mask.mask_message(reason);
                 }
+            },
+            Self::Planned(plan) => mask.mask_plan(plan),
+            Self::Retrying { why, .. } => mask.mask_message(why),
+            Self::Noted(text) | Self::Damaged(text) => mask.mask_note(text),
+            Self::Earlier { events, .. } => *events = events.drain(..).map(|event| event.masked(mask)).collect(),
+            Self::TurnFinished(result) => match &mut result.outcome {
+                TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => mask.mask_message(reason),
+                TurnOutcome::Healthy | TurnOutcome::Paused => {}
+            },
+            Self::TurnReverted(turn) => {
+                turn.actions.iter_mut().for_each(|action| mask.mask_note(action));
+                turn.failure.iter_mut().for_each(|reason| mask.mask_message(reason));
             }
-            Planned::NoChange | Planned::Skipped { .. } => {}
+            Self::RunStarted { .. }
+            | Self::Armed(_)
+            | Self::Working(_)
+            | Self::RunFinished(_)
+            | Self::Waiting(_)
+            | Self::Resumed
+            | Self::TurnConfirmed { .. }
+            | Self::TurnStarted(_)
+            | Self::TurnPlanned(_)
+            | Self::DrainStarted(_)
+            | Self::DrainFinished(_)
+            | Self::Supporting => {}
         }
-    }
-
-    fn redact_diff(&self, diff: &mut Diff) {
-        diff.changes.iter_mut().for_each(|change| self.redact_change(change));
-    }
-
-    pub(crate) fn redact_change(&self, Change { from, to, .. }: &mut Change) {
-        for shown in [from, to] {
-            if let Shown::Value(text) | Shown::Text(text) = shown {
-                self.redact_in_place(text);
-            }
-        }
-    }
-
-    fn redact_in_place(&self, text: &mut String) {
-        *text = self.text(std::mem::take(text));
+        self
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::{Diff, Shown};
     use crate::words::{SecretSource, SecretText};
 
     #[test]

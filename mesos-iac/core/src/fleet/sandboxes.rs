@@ -4,7 +4,7 @@ use super::stop::Stop;
 use crate::agent::{Mode, Recording, RunContext, RunOptions, execute_run};
 use crate::converge::Event;
 use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
-use crate::model::{Catalog, Redactor};
+use crate::model::Catalog;
 use crate::state::history::RunOrigin;
 use crate::system::Sandbox;
 use crate::words::{HostName, SecretSource, SecretText};
@@ -54,11 +54,10 @@ pub(crate) struct SandboxRun<'r> {
 
 impl SandboxRun<'_> {
     pub(crate) fn execute(&self, roster: &Roster<'_>, emit: &mut dyn FnMut(FleetEvent)) {
-        let redactor = Redactor::new(self.secrets);
         run_in_process(
             roster,
             || self.stop.create_sandbox_control(),
-            |host, emit| self.run_host(host, &redactor, emit),
+            |host, emit| self.run_host(host, emit),
             |host, progress| emit(self.record_and_convert_progress(host.clone(), progress)),
         );
     }
@@ -79,12 +78,7 @@ impl SandboxRun<'_> {
         }
     }
 
-    fn run_host(
-        &self,
-        host: &HostContext<'_>,
-        redactor: &Redactor,
-        emit: &mut dyn FnMut(Event),
-    ) -> Result<HostResult, HostError> {
+    fn run_host(&self, host: &HostContext<'_>, emit: &mut dyn FnMut(Event)) -> Result<HostResult, HostError> {
         self.stop.check_not_stopped()?;
         let catalog = &*host.participant.catalog;
         let options = &self.options[&catalog.host];
@@ -107,7 +101,6 @@ impl SandboxRun<'_> {
                 secrets: secrets.iter().flatten().map(ToString::to_string).collect(),
             }),
             machine: None,
-            redactor,
             exchange: &host.exchange,
         };
         let mut result = None;

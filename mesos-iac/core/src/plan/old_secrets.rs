@@ -1,12 +1,16 @@
-//! Hides content that an earlier run wrote from a secret. The current run may not know that secret, and so cannot
-//! redact it.
+//! Tracks the files to which earlier runs wrote secrets. This covers values that the recorded digests miss: very short
+//! or altered ones, and those that an earlier release wrote.
 
+use super::declared_text::DeclaredText;
+use super::output_mask::shown_text;
 use crate::kinds::{Edit, File};
 use crate::model::{
-    Catalog, Diff, Effect, Entry, FileWrite, Kind as _, Ledger, OwnedResource, ReadSystem, Result, Shown, System,
+    Catalog, Diff, Effect, Entry, FileWrite, Kind as _, Ledger, MAX_SHOWN_BYTES, OwnedResource, ReadSystem, Result,
+    SecretDigests, Shown, System,
 };
 use crate::words::{AbsPath, ResourceId};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The list of the files that got a secret and have not been replaced since. The ledger cannot tell, because a secret
 /// stays in its file when the resource is redeclared or no longer managed.
@@ -16,7 +20,7 @@ const LIST_FILE: &str = "/var/lib/mesos-iac/secret-files";
 pub(crate) struct OldSecrets {
     /// The digest of each resource's last declaration. `None` if its first change was interrupted.
     resources: HashMap<ResourceId, Option<String>>,
-    /// The files that hold a secret which no declared resource names.
+    /// The files that hold a secret.
     files: HashSet<String>,
 }
 
@@ -27,9 +31,7 @@ impl OldSecrets {
         let suspects = || ledger.owned.iter().filter(may_hold_secret);
         let declared: HashSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();
         let mut files = read_list(system);
-        for (id, _) in suspects().filter(|(id, owned)| declared.contains(id) && owned.had_secret()) {
-            files.remove(file_of(id));
-        }
+        files.extend(files_with_secrets(ledger));
         let orphans = suspects().filter(|(id, _)| !declared.contains(id));
         Self {
             resources: suspects().map(|(id, owned)| (id.clone(), digest(owned))).collect(),
@@ -60,12 +62,7 @@ impl OldSecrets {
                 files.remove(entry.id.key.as_str());
             }
         }
-        let is_text = |id: &ResourceId| [File::KIND, Edit::KIND].contains(&id.kind.as_str());
-        let with_secret = ledger
-            .owned
-            .iter()
-            .filter(|(id, owned)| is_text(id) && owned.had_secret());
-        files.extend(with_secret.map(|(id, _)| file_of(id).to_owned()));
+        files.extend(files_with_secrets(ledger));
         let path = AbsPath::new(LIST_FILE)?;
         if files == old
             || system.is_simulated()
@@ -88,16 +85,83 @@ impl OldSecrets {
             .get(&entry.id)
             .is_some_and(|digest| *digest != entry.digest().ok());
         if has_changed || !self.files.is_empty() && entry.resource.behavior().effects().writes.iter().any(is_in_file) {
+            let declared = LazyCell::new(|| DeclaredText::of(Some(entry)));
+            // The properties of other crates are unknown, so any of them may hold the secret.
+            let hides_all =
+                !entry.id.kind.as_str().starts_with("core.") && matches!(self.resources.get(&entry.id), Some(Some(_)));
             for change in diff.changes.iter_mut().filter(|change| change.from != Shown::Absent) {
-                if change.property.ends_with("content") || change.property.starts_with("line") {
+                if hides_all || change.property.ends_with("content") || change.property.starts_with("line") {
                     change.from = Shown::Secret;
-                    if entry.as_kind::<Edit>().is_some_and(Edit::has_back_references) && change.to != Shown::Absent {
+                    // The new lines of an edit can repeat the old ones, for example with a comma.
+                    let is_declared = shown_text(&mut change.to).is_some_and(|text| declared.has_words_of(text));
+                    let may_repeat = |edit: &Edit| edit.has_back_references() || !is_declared;
+                    if entry.as_kind::<Edit>().is_some_and(may_repeat) && change.to != Shown::Absent {
                         change.to = Shown::Secret;
                     }
                 }
             }
         }
     }
+}
+
+/// Returns the undeclared lines of each file that holds a secret which neither this run nor `recorded` knows. Any of
+/// these lines may be the secret, and may also be in a copy or in the output of a tool.
+pub(crate) fn read_unrecorded_secrets(
+    catalog: &Catalog,
+    ledger: &Ledger,
+    key: &[u8],
+    recorded: &SecretDigests,
+    system: &dyn ReadSystem,
+) -> Vec<(AbsPath, String)> {
+    /// Shorter lines, such as `done`, would be hidden in too many other texts.
+    const MIN_LINE_BYTES: usize = 8;
+    let mut files: BTreeMap<String, Option<&Entry>> = read_list(system).into_iter().map(|path| (path, None)).collect();
+    for path in files_with_secrets(ledger) {
+        files.remove(&path);
+    }
+    for (id, owned) in ledger.owned.iter().filter(|(_, owned)| owned.had_secret()) {
+        let entry = catalog.entry(id);
+        if entry.and_then(|entry| entry.digest_with_secrets(system, key)) != owned.desired {
+            files.insert(file_of(id).to_owned(), entry);
+            for effect in entry
+                .iter()
+                .flat_map(|entry| entry.resource.behavior().effects().writes)
+            {
+                if let Effect::Path(path) | Effect::FilePart(path, _) = effect {
+                    files.insert(path.to_string(), entry);
+                }
+            }
+        }
+    }
+    let scanner = LazyCell::new(|| recorded.scanner());
+    let read = |(path, entry): (String, Option<&Entry>)| {
+        let path = AbsPath::new(&path).ok()?;
+        let bytes = system
+            .read(&path)
+            .ok()?
+            .filter(|bytes| bytes.len() <= MAX_SHOWN_BYTES)?;
+        let (text, declared) = (String::from_utf8_lossy(&bytes), DeclaredText::of(entry));
+        let mut lines: Vec<&str> = text.split('\n').filter(|line| !declared.has_line(line)).collect();
+        if lines.iter().any(|line| !scanner.find(line).is_empty()) {
+            return None;
+        }
+        if lines.len() > 1 {
+            lines.retain(|line| line.trim().len() >= MIN_LINE_BYTES);
+        }
+        let lines: Vec<&str> = lines.iter().map(|line| line.trim().trim_end_matches(',')).collect();
+        Some((path, lines.join("\n")))
+    };
+    files.into_iter().filter_map(read).collect()
+}
+
+/// Returns the paths of the managed files and edits that have a secret.
+fn files_with_secrets(ledger: &Ledger) -> impl Iterator<Item = String> {
+    let is_text = |id: &ResourceId| [File::KIND, Edit::KIND].contains(&id.kind.as_str());
+    let with_secret = ledger
+        .owned
+        .iter()
+        .filter(move |(id, owned)| is_text(id) && owned.had_secret());
+    with_secret.map(|(id, _)| file_of(id).to_owned())
 }
 
 /// Returns the path in the key of a file or an edit. The key of an edit is `PATH: PART`.

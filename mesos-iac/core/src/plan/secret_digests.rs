@@ -39,10 +39,11 @@ pub(crate) fn observed_value_digest(value: &ValueRef, bytes: &SecretText, key: &
 
 /// Returns whether the planned change of `resource` contains a secret.
 fn contains_secret(resource: &PlannedResource) -> bool {
+    let is_masked = |shown: &Shown| matches!(shown, Shown::Text(text) | Shown::Value(text) if text.contains('«'));
     let has_secret = |diff: &Diff| {
         diff.changes
             .iter()
-            .any(|change| change.from == Shown::Secret || change.to == Shown::Secret)
+            .any(|change| change.from == Shown::Secret || change.to == Shown::Secret || is_masked(&change.from))
     };
     match &resource.planned {
         Planned::WouldChange(diff) => has_secret(diff),

@@ -1,8 +1,10 @@
 //! Finds resources that match their declaration, but are not in force.
 
 use super::call_kind::call_kind_catching_panics;
+use super::declared_text::DeclaredText;
 use super::types::{Plan, Planned};
 use crate::model::{Catalog, Diff, Entry, ReadSystem, SharedAnswers, Shown};
+use std::cell::LazyCell;
 use std::collections::HashMap;
 
 /// Returns the [warnings](crate::model::hooks::Verification::warnings) of resources that need no change.
@@ -19,13 +21,16 @@ pub(crate) fn collect_warnings(entries: &[&Entry], system: &dyn ReadSystem) -> V
     notes
 }
 
-/// Returns a warning if a resource without secrets declares the value of a secret. Its redacted diff gives that value
-/// away to a reader who knows the definition.
+/// Returns a warning if a resource without secrets declares the whole value of a secret, which its diff then shows.
 pub(crate) fn plain_secret_warning(entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> Option<String> {
-    let has_secret = diff.changes.iter().any(|change| match &change.to {
-        Shown::Text(text) | Shown::Value(text) => system.redacted(text.clone()) != *text,
-        _ => false,
+    let known = system.known_secrets()?;
+    let mut values = diff.changes.iter().flat_map(|change| match &change.to {
+        Shown::Text(text) | Shown::Value(text) => known.find_whole_values(text),
+        _ => Vec::new(),
     });
+    // The result of an edit also has text from the host.
+    let declared = LazyCell::new(|| DeclaredText::of(Some(entry)));
+    let has_secret = values.any(|value| value.lines().all(|line| declared.has_part(line)));
     (has_secret && !entry.depends_on_observed_values() && entry.secrets().ok()?.is_empty()).then(|| {
         format!(
             "{}: the value of a secret also occurs in its plain text; choose another value",

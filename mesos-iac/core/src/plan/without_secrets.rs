@@ -3,13 +3,13 @@
 //! Any file or command output on the host may contain a secret, and such a run cannot recognize it. The plan therefore
 //! keeps only the lines that the definition contains too, and properties that hold no free text.
 
+use super::declared_text::DeclaredText;
 use super::types::{Because, Doubt, Plan, Planned};
-use crate::model::{Catalog, Change, ChangeCause, Diff, Entry, Ledger, Shown};
-use serde_json::Value as Json;
-use std::collections::{HashMap, HashSet};
+use crate::model::{Catalog, Change, ChangeCause, Entry, Ledger, Shown};
+use std::collections::HashMap;
 
 pub(crate) const NOT_CHECKED: &str = "not checked, because it needs a secret";
-const HIDDEN: &str = "(hidden)";
+pub(super) const HIDDEN: &str = "(hidden)";
 const HIDDEN_MESSAGE: &str = "the reason may contain a secret; omit `--without-secrets` to see it";
 const PUBLIC_PROPERTIES: [&str; 8] = ["mode", "owner", "group", "groups", "uid", "gid", "type", "version"];
 
@@ -67,7 +67,7 @@ impl Plan {
 fn hide_in_result(planned: &mut Planned, entry: Option<&Entry>) {
     match planned {
         Planned::NoChange | Planned::Skipped { .. } => {}
-        Planned::WouldChange(diff) => hide_in_diff(diff, entry),
+        Planned::WouldChange(diff) => hide_undeclared_lines(&mut diff.changes, entry),
         Planned::Failed(reason) => HIDDEN_MESSAGE.clone_into(reason),
         Planned::Unknown {
             because, as_it_stands, ..
@@ -80,21 +80,17 @@ fn hide_in_result(planned: &mut Planned, entry: Option<&Entry>) {
                 _ => {}
             }
             if let Some(diff) = as_it_stands {
-                hide_in_diff(diff, entry);
+                hide_undeclared_lines(&mut diff.changes, entry);
             }
         }
     }
 }
 
-fn hide_in_diff(diff: &mut Diff, entry: Option<&Entry>) {
-    let declaration = entry
-        .and_then(|entry| serde_json::to_value(&entry.resource).ok())
-        .unwrap_or_default();
-    let mut public = HashSet::from(["", "yes", "no"]);
-    collect_lines(&declaration, &mut public);
+pub(super) fn hide_undeclared_lines(changes: &mut [Change], entry: Option<&Entry>) {
+    let declared = DeclaredText::of(entry);
     // A custom kind may give these names another meaning.
     let is_built_in = entry.is_some_and(|entry| entry.id.kind.as_str().starts_with("core."));
-    for Change { property, from, to } in &mut diff.changes {
+    for Change { property, from, to } in changes {
         if is_built_in && PUBLIC_PROPERTIES.contains(&property.as_str()) {
             continue;
         }
@@ -102,7 +98,7 @@ fn hide_in_diff(diff: &mut Diff, entry: Option<&Entry>) {
             if let Shown::Value(text) | Shown::Text(text) = side {
                 let lines = text
                     .split('\n')
-                    .map(|line| if public.contains(line) { line } else { HIDDEN });
+                    .map(|line| if declared.has_line(line) { line } else { HIDDEN });
                 *text = lines.collect::<Vec<_>>().join("\n");
             }
         }
@@ -110,14 +106,5 @@ fn hide_in_diff(diff: &mut Diff, entry: Option<&Entry>) {
         if from == to && matches!(from, Shown::Text(_)) {
             (*from, *to) = (HIDDEN.into(), HIDDEN.into());
         }
-    }
-}
-
-fn collect_lines<'j>(json: &'j Json, lines: &mut HashSet<&'j str>) {
-    match json {
-        Json::String(text) => lines.extend(text.split('\n')),
-        Json::Array(items) => items.iter().for_each(|item| collect_lines(item, lines)),
-        Json::Object(fields) => fields.values().for_each(|field| collect_lines(field, lines)),
-        _ => {}
     }
 }

@@ -1,7 +1,6 @@
 //! Machines that a catalog can be applied to: the host itself, a sandbox directory, and a fake host in memory.
 
 mod fake;
-mod known_secrets;
 pub mod local;
 mod machine;
 mod planning;

@@ -6,7 +6,7 @@ use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, resolve_only_option, run_in_process, validate_only_option,
 };
 use crate::model::run::updates::HostUpdates;
-use crate::model::{Cluster, HostSelection, Problems, Redactor};
+use crate::model::{Cluster, HostSelection, Problems};
 use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;
 use crate::words::{HostName, fold_names};
@@ -307,7 +307,6 @@ fn run_on_fake_host(
         memory: Some(&mut fake.store),
         recording: None,
         machine: None,
-        redactor: &Redactor::default(),
         exchange: &host.exchange,
     };
     let emit = &mut |event: Event| {

@@ -257,4 +257,8 @@ impl<L: Layer> ReadSystem for L {
     fn redacted(&self, text: String) -> String {
         self.underlying_system().redacted(text)
     }
+
+    fn known_secrets(&self) -> Option<&crate::model::KnownSecrets> {
+        self.underlying_system().known_secrets()
+    }
 }

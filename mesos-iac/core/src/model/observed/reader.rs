@@ -96,14 +96,15 @@ impl ValueReader {
                 let shown = if self.secret {
                     "the secret".to_owned()
                 } else {
-                    excerpt(&text)
+                    excerpt(&system.redacted(text))
                 };
                 return Err(Error::message(format!(
                     "step `{step}` found nothing in {shown}; for such values, set a fallback with `.or(…)`"
                 )));
             }
         }
-        self.validate_and_normalize(value.or_else(|| self.fallback.clone()).unwrap_or_default().as_bytes())
+        let value = value.or_else(|| self.fallback.clone()).unwrap_or_default();
+        self.validate_and_normalize(value.as_bytes(), |text| system.redacted(text))
             .map(SecretText::new)
     }
 
@@ -135,7 +136,7 @@ impl ValueReader {
         match self
             .fallback
             .as_ref()
-            .map(|fallback| self.validate_and_normalize(fallback.as_bytes()))
+            .map(|fallback| self.validate_and_normalize(fallback.as_bytes(), |text| text))
         {
             Some(Err(error)) => Err(Error::message(format!(
                 "invalid `.or(…)` of value[{}]: {error}",
@@ -167,7 +168,8 @@ impl ValueReader {
                 return Ok(SecretText::new(Vec::new()));
             }
         };
-        self.validate_and_normalize(&bytes).map(SecretText::new)
+        self.validate_and_normalize(&bytes, |text| system.redacted(text))
+            .map(SecretText::new)
     }
 
     fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
@@ -211,7 +213,7 @@ impl ValueReader {
         }
     }
 
-    fn validate_and_normalize(&self, bytes: &[u8]) -> Result<Vec<u8>> {
+    fn validate_and_normalize(&self, bytes: &[u8], redact: impl Fn(String) -> String) -> Result<Vec<u8>> {
         let invalid = |reason: &str| Error::message(format!("invalid value: {reason}"));
         if bytes.len() > MAX_VALUE_BYTES {
             return Err(invalid(&format!("it exceeds the limit of {MAX_VALUE_BYTES} bytes")));
@@ -238,7 +240,7 @@ impl ValueReader {
             let shown = if self.secret {
                 "(secret)".to_owned()
             } else {
-                excerpt(text)
+                excerpt(&redact(text.to_owned()))
             };
             Error::message(format!(
                 "invalid value {shown}: expected {}",

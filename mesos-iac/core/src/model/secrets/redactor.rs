@@ -1,9 +1,10 @@
 //! Finds and replaces secret values in text, even if the text contains only a fragment of a value.
 
+use super::digests::{DigestScanner, SecretDigests};
 use super::private_key::find_non_secret_ranges;
 use crate::model::SecretForm;
 use crate::words::{SecretSource, SecretText};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::ops::Range;
 
@@ -18,7 +19,7 @@ use std::ops::Range;
 /// not found.
 ///
 /// In a private key, only the secret numbers are redacted. The other parts of the key are public, because they also
-/// occur in its certificate.
+/// occur in its certificate. In a line such as `db_password=…`, a fragment of the name alone is not redacted either.
 ///
 /// Creating a redactor processes every byte of all values, so create it once and reuse it.
 #[derive(Debug, Clone, Default)]
@@ -35,6 +36,43 @@ impl Redactor {
     #[must_use]
     pub fn text(&self, text: String) -> String {
         self.0.replace_secrets(&text).unwrap_or(text)
+    }
+
+    /// Also hides earlier secrets. One search must cover both, because a replaced fragment of the current value would
+    /// make the rest of a similar earlier value unrecognizable.
+    pub(super) fn with_earlier(mut self, digests: &[&SecretDigests]) -> Self {
+        let digests = digests.iter().filter(|digests| !digests.is_empty());
+        self.0.earlier = digests.map(|digests| digests.scanner()).collect();
+        self
+    }
+
+    /// Replaces each match for which `is_public` is false. Returns `None` if there is none.
+    pub(crate) fn replace_unless(&self, text: &str, is_public: impl Fn(&str) -> bool) -> Option<String> {
+        let mut matches = self.0.find_secrets(text, &|_| false);
+        matches.retain(|(range, _)| !is_public(&text[range.clone()]));
+        self.0.replace_matches(text, matches)
+    }
+
+    /// Replaces each word that contains a secret, because the rest of a URL or name can give the gap away. Keeps the
+    /// lines for which `is_public` is true. Returns `None` if nothing is replaced.
+    pub(crate) fn replace_words(&self, text: &str, is_public: impl Fn(&str) -> bool) -> Option<String> {
+        let mut matches = self.0.find_secrets(text, &is_public);
+        matches.sort_by_key(|(range, _)| range.start);
+        let is_space = |c: char| c.is_ascii_whitespace();
+        let mut word = 0..0;
+        for (range, _) in &mut matches {
+            if range.end > word.end {
+                let start = text[..range.start].rfind(is_space).map_or(0, |space| space + 1);
+                let rest = if text[..range.end].ends_with(is_space) {
+                    ""
+                } else {
+                    &text[range.end..]
+                };
+                word = start..range.end + rest.find(is_space).unwrap_or(rest.len());
+            }
+            range.clone_from(&word);
+        }
+        self.0.replace_matches(text, matches)
     }
 
     /// Returns whether there are no secrets.
@@ -58,6 +96,14 @@ const LONG_VALUE_BYTES: usize = 64 * 1024;
 /// The distance in bytes between the indexed fragments of a value that is longer than [`LONG_VALUE_BYTES`].
 const FRAGMENT_STRIDE: usize = 8;
 
+const MAX_PIECES_PER_VALUE: usize = 8192;
+
+const EARLIER_SECRET: &str = "«earlier secret»";
+
+/// The byte range of a secret in a text, with its index in [`SecretIndex::values`]. An earlier secret has the index
+/// after the last one.
+type Match = (Range<usize>, usize);
+
 /// The search index of a [`Redactor`]: the secret values, their lines and their fragments.
 #[derive(Clone, Default)]
 pub(super) struct SecretIndex {
@@ -69,6 +115,7 @@ pub(super) struct SecretIndex {
     /// Maps each fragment to two numbers: the index of its secret in `values`, and the offset at which it first occurs
     /// in that secret.
     pieces: HashMap<[u8; MIN_FRAGMENT_BYTES], (usize, usize)>,
+    earlier: Vec<DigestScanner>,
 }
 
 impl SecretIndex {
@@ -76,32 +123,28 @@ impl SecretIndex {
         let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
+            let names = text.lines().filter_map(|line| Some(split_setting(line)?.0));
+            let names = names
+                .flat_map(|name| name.as_bytes().windows(MIN_FRAGMENT_BYTES))
+                .collect();
             // Also index the escaped spellings of the secret. An error message may quote an API request or a line of a
             // configuration file, and the secret appears there in escaped form.
             for spelling in escaped_spellings(&text)
                 .into_iter()
                 .filter(|spelling| *spelling != text)
             {
-                index.add(spelling, format!("«{source}»"));
+                index.add(spelling, format!("«{source}»"), &names);
             }
-            index.add(text, format!("«{source}»"));
+            index.add(text.clone(), format!("«{source}»"), &names);
         }
         index
     }
 
-    fn add(&mut self, text: String, replacement: String) {
+    /// Indexes a spelling of a secret, except for the fragments in `names`.
+    fn add(&mut self, text: String, replacement: String, names: &HashSet<&[u8]>) {
         let owner = self.values.len();
         let public = find_non_secret_ranges(&text);
-        let mut end = 0;
-        let lines = text.split_inclusive('\n').filter_map(|line| {
-            let start = end;
-            end += line.len();
-            let line = line.trim();
-            let is_public = public
-                .iter()
-                .any(|part| part.start <= start && start + line.len() <= part.end);
-            (line.len() >= MIN_LINE_BYTES && !is_public).then_some(line)
-        });
+        let lines = secret_lines(&text, &public);
         let mut whole: Vec<&str> = [text.as_str(), text.trim()].into_iter().chain(lines).collect();
         whole.retain(|pattern| !pattern.is_empty());
         whole.sort_unstable();
@@ -114,9 +157,10 @@ impl SecretIndex {
             1
         };
         for (position, piece) in text.as_bytes().windows(MIN_FRAGMENT_BYTES).enumerate().step_by(stride) {
-            if public
-                .iter()
-                .any(|part| part.start < position + MIN_FRAGMENT_BYTES && position < part.end)
+            if names.contains(piece)
+                || public
+                    .iter()
+                    .any(|part| part.start < position + MIN_FRAGMENT_BYTES && position < part.end)
             {
                 continue;
             }
@@ -128,13 +172,16 @@ impl SecretIndex {
     }
 
     pub(in crate::model) fn is_empty(&self) -> bool {
-        self.values.is_empty()
+        self.values.is_empty() && self.earlier.is_empty()
     }
 
     /// Returns `text` with all secrets replaced, or `None` if `text` contains no secret. Overlapping matches are
     /// replaced as one.
     pub(super) fn replace_secrets(&self, text: &str) -> Option<String> {
-        let mut matches = self.find_secrets(text);
+        self.replace_matches(text, self.find_secrets(text, &|_| false))
+    }
+
+    fn replace_matches(&self, text: &str, mut matches: Vec<Match>) -> Option<String> {
         if matches.is_empty() {
             return None;
         }
@@ -149,15 +196,46 @@ impl SecretIndex {
                 end = end.max(next.end);
             }
             clean.push_str(&text[position..range.start]);
-            clean.push_str(&self.values[owner].1);
+            clean.push_str(self.values.get(owner).map_or(EARLIER_SECRET, |(_, name)| name));
             position = end;
         }
         clean.push_str(&text[position..]);
         Some(clean)
     }
 
-    /// Returns the byte range of each secret in `text`, with the index of the secret in `values`.
-    fn find_secrets(&self, text: &str) -> Vec<(Range<usize>, usize)> {
+    /// Finds current and earlier secrets, except in the lines for which `is_public` is true.
+    fn find_secrets(&self, text: &str, is_public: &dyn Fn(&str) -> bool) -> Vec<Match> {
+        if self.is_empty() {
+            return Vec::new();
+        }
+        let mut matches = self.find_current_secrets(text);
+        let mut is_exempt = vec![false; text.len() + 1];
+        let mut start = 0;
+        for line in text.split('\n') {
+            if is_public(line) {
+                is_exempt[start..=start + line.len()].fill(true);
+            } else {
+                let found = self.earlier.iter().flat_map(|scanner| scanner.find(line));
+                matches.extend(found.map(|range| (start + range.start..start + range.end, self.values.len())));
+            }
+            start += line.len() + 1;
+        }
+        // Text can pass a redactor twice, and the name of a secret can contain the value of one.
+        for (start, _) in text.match_indices('«') {
+            let mut names = self
+                .values
+                .iter()
+                .map(|(_, name)| name.as_str())
+                .chain([EARLIER_SECRET]);
+            if let Some(name) = names.find(|name| text[start..].starts_with(name)) {
+                is_exempt[start..start + name.len()].fill(true);
+            }
+        }
+        matches.retain(|(range, _)| is_exempt[range.clone()].contains(&false));
+        matches
+    }
+
+    fn find_current_secrets(&self, text: &str) -> Vec<Match> {
         let mut matches = Vec::new();
         for (pattern, owner) in &self.whole {
             matches.extend(
@@ -205,6 +283,54 @@ impl fmt::Debug for SecretIndex {
             .entries(self.values.iter().map(|(_, replacement)| replacement))
             .finish()
     }
+}
+
+/// Returns the trimmed lines of a secret, except for short ones and those in the `public` ranges.
+fn secret_lines<'t>(text: &'t str, public: &[Range<usize>]) -> Vec<&'t str> {
+    let mut end = 0;
+    let lines = text.split_inclusive('\n').filter_map(|line| {
+        let start = end;
+        end += line.len();
+        let line = line.trim();
+        let is_public = public
+            .iter()
+            .any(|part| part.start <= start && start + line.len() <= part.end);
+        (line.len() >= MIN_LINE_BYTES && !is_public).then_some(line)
+    });
+    lines.collect()
+}
+
+/// Splits a line such as `db_password="VALUE"` into the text before the value, and the value. A name has no digits and
+/// only one case, unlike the start of a random password.
+fn split_setting(line: &str) -> Option<(&str, &str)> {
+    let (name, rest) = line.split_once(['=', ':'])?;
+    let value = rest.trim_start_matches([' ', '\t', '"', '\'']);
+    let name = name.trim_start_matches("export ");
+    let consists_of = |is_letter: fn(&char) -> bool| name.chars().all(|c| is_letter(&c) || "_-.\" \t".contains(c));
+    let is_name = consists_of(char::is_ascii_lowercase) || consists_of(char::is_ascii_uppercase);
+    (is_name && value.contains(|c| c != '=')).then(|| {
+        let end = line.len() - value.len();
+        (&line[..end], value.trim_end_matches(['"', '\'', ',', ';']))
+    })
+}
+
+/// Returns the texts by which a secret is recognized after its value is gone: its lines, the values of its settings,
+/// and their escaped spellings. The most important ones come first.
+pub(super) fn recognizable_pieces(text: &str) -> Vec<String> {
+    let lines = secret_lines(text, &find_non_secret_ranges(text));
+    let values = lines.iter().filter_map(|line| Some(split_setting(line)?.1));
+    let plain = lines
+        .iter()
+        .copied()
+        .chain(values.filter(|value| value.len() >= MIN_FRAGMENT_BYTES));
+    let may_be_escaped = |piece: &&str| piece.contains(|c: char| !c.is_alphanumeric());
+    let escaped = plain.clone().filter(may_be_escaped).flat_map(escaped_spellings);
+    let mut seen = HashSet::new();
+    let pieces = plain.map(str::to_owned).chain(escaped);
+    pieces
+        .filter(|piece| seen.insert(piece.clone()))
+        .take(MAX_PIECES_PER_VALUE)
+        .collect()
 }
 
 /// Returns all escaped spellings of the text, including doubly escaped ones such as JSON inside a shell variable.

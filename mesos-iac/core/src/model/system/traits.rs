@@ -568,6 +568,12 @@ pub trait ReadSystem: Send + Sync {
     /// All output of a run passes through this method. Call it before truncating a text, because a truncated secret may
     /// not be recognized.
     fn redacted(&self, text: String) -> String;
+
+    /// Returns the secrets that [`ReadSystem::redacted`] hides, so that a run can add the earlier ones of the host.
+    #[doc(hidden)]
+    fn known_secrets(&self) -> Option<&crate::model::KnownSecrets> {
+        None
+    }
 }
 
 /// A fully written file that has not yet been moved to its final path. Dropping the draft deletes the file.

@@ -10,7 +10,7 @@ use crate::converge::{Control, Event, Outcome, RefreshOutcome, TurnOutcome, Turn
 use crate::model::run::exchange::{CoordinatorMessage, Exchange, HostMessage, Phase, Reading, RunExtras, Uplink};
 use crate::model::run::turns::RoleStatus;
 use crate::model::run::updates::RoleUpdate;
-use crate::model::{Catalog, Entry, Ledger, Redactor, Sha256Digest, Step, System, Uploads};
+use crate::model::{Catalog, Entry, Ledger, Sha256Digest, Step, System, Uploads};
 use crate::plan::Plan;
 use crate::pull::format::{BundleBody, Digest, ObjectKind, names};
 use crate::pull::store::Store as _;
@@ -154,7 +154,6 @@ impl<'c> Engine<'c> {
             confirm: request.confirm.clone(),
             ..RunOptions::default()
         };
-        let redactor = Redactor::new(&self.secrets);
         let secrets = self.secrets.keys().map(ToString::to_string).collect();
         let context = RunContext {
             system: &*system,
@@ -166,7 +165,6 @@ impl<'c> Engine<'c> {
                 secrets,
             }),
             machine: client.host.machine_id()?,
-            redactor: &redactor,
             exchange: &exchange,
         };
         let roles = self.roles();

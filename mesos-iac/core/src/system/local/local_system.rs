@@ -21,6 +21,7 @@ use super::systemd::{self, Systemd};
 use super::trace::{self, Activity};
 use super::unit_files;
 use super::verification_error::verification_error;
+use crate::model::KnownSecrets;
 use crate::model::{
     Account, AccountChange, COMMAND_TIME_OUT, Ended, Facts, Fetch, FileDraft, FileWrite, GroupEntry, HttpAnswer,
     HttpChange, HttpQuestion, Invocation, MOST_BYTES, Output, PackageForecast, PackageRequest, PackageSource,
@@ -28,7 +29,6 @@ use crate::model::{
     System, SystemError, UnitAction, UnitDetails, UnitState, Unpack, Uploads,
 };
 use crate::model::{PackageChange, PackageMaintenance, PackageOptions, TreeAttributes, TreeCount};
-use crate::system::known_secrets::KnownSecrets;
 use crate::words::{AbsPath, CommandLine, HumanDuration, SecretSource, SecretText, ValueRef};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -468,6 +468,10 @@ impl ReadSystem for LocalSystem {
 
     fn redacted(&self, text: String) -> String {
         self.secrets.redacted(text)
+    }
+
+    fn known_secrets(&self) -> Option<&KnownSecrets> {
+        Some(&self.secrets)
     }
 }
 

@@ -4,7 +4,7 @@ use super::fixture::{FakeHost, OWN, body};
 use crate::agent::{Machinery as _, Mode, RunContext, RunOptions, execute_run};
 use crate::converge::Control;
 use crate::model::run::exchange::Exchange;
-use crate::model::{Catalog, Diff, Redactor, Shown};
+use crate::model::{Catalog, Diff, Shown};
 use crate::plan::{Plan, Planned, PlannedResource};
 use crate::pull::client::job::Findings;
 use crate::pull::format::{BundleBody, ObjectKind, Progress, names};
@@ -50,7 +50,6 @@ fn push_catalog(host: &FakeHost, who: &str, catalog: &Catalog) {
         memory: None,
         recording: None,
         machine: Some(host.machine.to_owned()),
-        redactor: &Redactor::new(&BTreeMap::new()),
         exchange: &Exchange::default(),
     };
     let options = RunOptions {
