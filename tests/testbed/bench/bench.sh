@@ -155,6 +155,9 @@ figure_ten() {
     measure_edits edit
     measure_idle_runs 'nothing to do' "${APPLY[@]}"
     measure_with_delay
+    quietly testbed controller env $(seq 0 99 | sed 's/.*/SECRET_&=password-&/') "${APPLY[@]}" --set secrets=100
+    quietly testbed controller "${APPLY[@]}" --prune
+    measure_idle_runs 'nothing to do, after 100 secrets' "${APPLY[@]}"
     ADDRESSES=${ADDRESSES%%,*}
     measure_after_foreign_writes
     export SERVICES=10

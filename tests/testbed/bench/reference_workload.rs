@@ -25,6 +25,9 @@ struct WorkloadAttributes {
     /// Number of services. Each restarts when a flag file changes.
     #[attr(default = 1)]
     services: u32,
+    /// Number of extra files, each with a secret from the variable `SECRET_N`.
+    #[attr(default = 0)]
+    secrets: u32,
 }
 
 /// Template for one of the fifty flag files of the Mesos slave.
@@ -57,6 +60,9 @@ impl Declares for Slave {
             "/var/log/mesos",
         ] {
             cx.add(directory(path).owner("mesos").mode("0755"));
+        }
+        for number in 0..cx.get(WorkloadAttributes::SECRETS)? {
+            cx.add(file(format!("/etc/mesos/secret{number}")).content(Secret::from_env(format!("SECRET_{number}"))));
         }
         let mut flags = Vec::new();
         for number in 0..50 {
