@@ -8,18 +8,20 @@ mod login;
 pub(crate) mod order;
 pub(crate) mod packages;
 mod reboots;
+mod secrets;
 mod systemd;
 
 use crate::Case;
 use mesos_iac::prelude::*;
 
 /// Name of each test host, with the definitions that its tests can select.
-const CASES_BY_HOST: [(&str, &[Case]); 6] = [
+const CASES_BY_HOST: [(&str, &[Case]); 7] = [
     ("accounts", accounts::CASES),
     ("files", files::CASES),
     ("login", login::CASES),
     ("order", order::CASES),
     ("packages", packages::CASES),
+    ("secrets", secrets::CASES),
     ("systemd", systemd::CASES),
 ];
 

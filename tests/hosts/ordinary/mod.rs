@@ -8,6 +8,7 @@ mod login;
 pub(crate) mod order;
 pub(crate) mod packages;
 mod reboots;
+mod secrets;
 mod systemd;
 
 use crate::group::Group;
@@ -30,6 +31,7 @@ pub(crate) fn groups() -> Vec<Group> {
             .quick(),
         CASES.group("accounts", &["accounts"], accounts::TESTS).quick(),
         CASES.group("exchange", &["peer-1", "peer-2"], exchange::TESTS).quick(),
+        CASES.group("secrets", &["secrets"], secrets::TESTS).quick(),
         CASES.group("order", &["order"], order::TESTS).quick(),
         CASES.group("files", &["files"], files::TESTS).quick(),
     ]

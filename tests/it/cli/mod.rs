@@ -11,6 +11,7 @@ mod inspect;
 mod limited;
 mod many_hosts;
 mod mirrors;
+mod old_secrets;
 mod options;
 mod output;
 pub(crate) mod progress;
