@@ -55,7 +55,7 @@ fn declare_secrets(cx: &mut Cx<'_>) -> Result<()> {
 }
 
 fn declare_new_neighbors(cx: &mut Cx<'_>) -> Result<()> {
-    cx.add(json_setting("/srv/app.json", "port").value(80).create());
+    cx.add(json_setting("/srv/app.json", "port").value(80));
     cx.add(replacement("/srv/url", "db://app:old").with("db://shop:old"));
     declare_edits(cx);
     cx.add(file("/srv/original").content(password_line("COPY")));
