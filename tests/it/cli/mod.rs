@@ -11,7 +11,6 @@ mod inspect;
 mod limited;
 mod many_hosts;
 mod mirrors;
-mod old_secrets;
 mod options;
 mod output;
 pub(crate) mod progress;
