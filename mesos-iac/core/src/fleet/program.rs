@@ -6,6 +6,7 @@ use flate2::write::GzEncoder;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, Read as _, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -95,7 +96,11 @@ impl AgentProgram {
 
     /// Reads an executable that is already open.
     pub(crate) fn read_from(path: &Path, file: &File) -> Result<Self, ProgramError> {
-        let bytes = read_up_to(file, u64::MAX).map_err(|error| ProgramError::unreadable(path, &error))?;
+        // The header is enough to reject another sort of file, however large it is.
+        let mut magic = [0; 4];
+        let is_other = file.read_exact_at(&mut magic, 0).is_ok() && magic != *b"\x7fELF";
+        let limit = if is_other { HEADER_BYTES } else { u64::MAX };
+        let bytes = read_up_to(file, limit).map_err(|error| ProgramError::unreadable(path, &error))?;
         Self::new(path, Sha256Digest::of(&bytes), bytes, None)
     }
 
