@@ -1,6 +1,7 @@
 //! A fleet of any size for the tests of reports. All hosts can run in a sandbox. `REPORT_WEB_HOSTS` sets the number of
 //! web servers.
 
+use mesos_iac::kinds::support::{read_text, set_line};
 use mesos_iac::prelude::*;
 
 const RELEASE: Key<String> = Key::new("release");
@@ -9,6 +10,26 @@ const DATABASE_PORT: Key<String> = Key::new("database_port");
 const EXTRA_FILE: Key<String> = Key::new("extra_file");
 /// If false, the settings of the database no longer contain the password.
 const HAS_PASSWORD: Key<bool> = Key::new("has_password");
+/// If true, the web servers manage files that may exist already.
+const HAS_LEGACY: Key<bool> = Key::new("has_legacy");
+
+/// A custom kind that implements only the required functions.
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize, Resource)]
+#[resource(kind = "reports.marker", key = path)]
+struct Marker {
+    path: String,
+}
+
+impl Converge for Marker {
+    fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        let text = read_text(system, self.path.as_str())?;
+        Ok(Diff::of("text", text.as_deref(), "marked\n").into())
+    }
+
+    fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
+        set_line(system, self.path.as_str(), &|_| true, Some("marked"))
+    }
+}
 
 #[derive(Debug, Clone)]
 struct PoolSize(Observed<u16>);
@@ -28,6 +49,19 @@ impl Declares for Storefront {
         let identity = cx.add(file(format!("/etc/shop/{name}.id")).content(format!("{name}\n")));
         let limits = cx.add(file("/etc/shop/limits.conf").content("max_upload = 10M\n"));
         cx.add(service("shop").running().restart_on([settings, limits]).after(identity));
+        if cx.get(HAS_LEGACY)? {
+            cx.add(file("/etc/file").content(format!("name {name}\nrelease {release}\n")));
+            cx.add(file("/etc/equal").content("new\n"));
+            cx.add(file("/etc/secret").content(password()));
+            cx.add(file("/etc/moded").content("limit 1\n").mode("0400"));
+            cx.add(file("/etc/obsolete").absent());
+            cx.add(line("/etc/edited").matching("^limit").content("limit 2"));
+            cx.add(file("/etc/seeded").content("limit 1\n").only_if_missing());
+            cx.add(line("/etc/seeded").matching("^limit").content("limit 2"));
+            cx.add(Marker {
+                path: "/etc/custom".to_owned(),
+            });
+        }
         Ok(())
     }
 }
@@ -97,6 +131,7 @@ pub(crate) fn cluster() -> Result<Cluster> {
         .set(DATABASE_PORT, "5432")
         .set(EXTRA_FILE, "")
         .set(HAS_PASSWORD, true)
+        .set(HAS_LEGACY, false)
         .hosts(hosts(format!("web-[1-{count}]")).role(Storefront))
         .hosts(hosts("db-[1-3]").role(Orders))
         .hosts(host("pooler").role(Pooler))

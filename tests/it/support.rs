@@ -189,10 +189,15 @@ impl std::fmt::Display for ProgramOutput {
     }
 }
 
-/// Replaces the duration at the end of each summary line, such as `apply: …`, with `{time}`.
+/// Replaces the duration at the end of each summary line, such as `apply: …`, and the time of a page with `{time}`.
 fn without_duration(text: &str) -> String {
     let mut lines: Vec<String> = text.split('\n').map(ToOwned::to_owned).collect();
     for line in &mut lines {
+        if let Some(start) = line.find("As of 2")
+            && let Some(length) = line[start..].find("Z, commit ")
+        {
+            line.replace_range(start..=start + length, "As of {time}");
+        }
         let commands = [
             "apply: ",
             "plan: ",

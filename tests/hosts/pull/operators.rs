@@ -187,7 +187,13 @@ fn pull_of_a_balancer_keeps_an_open_drain(site: &mut Site<'_>) {
     site.assert_file(&[balancer], "/etc/backend", "drained");
 
     site.state.definition = published;
+    site.await_state(&[balancer], "pending");
+    site.await_state(&[HOST], "failed");
+    let skipped = site.publish("", 4);
+    skipped.assert_output_contains("the latest push has not succeeded");
+    skipped.assert_output_contains(" fails: ");
     site.run(&apply, 0);
+    site.await_state(site.nodes, "current");
     site.assert_file(&[balancer], "/etc/backend", "ready");
     site.set("CASE", "");
     site.publish("", 0);

@@ -20,3 +20,4 @@ mod sandbox;
 mod secrets;
 mod terminal;
 pub(crate) mod transcript;
+mod verdicts;

@@ -105,14 +105,14 @@ fn unreachable_hosts_are_in_every_report() {
 fn metrics_replace_the_file_and_keep_its_mode() {
     let fleet = Fleet::applied(2);
     fleet.drift("web-1");
-    fleet.write("m.prom", "old");
+    fleet.write("m.prom", "mesos_iac_old 1\n");
     let path = fleet.lab.path("m.prom");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
     let reader = fs::File::open(&path).unwrap();
     fleet.run("status unknown-host --metrics m.prom").expect(1);
-    assert_eq!(fleet.lab.read("m.prom"), "old");
+    assert_eq!(fleet.lab.read("m.prom"), "mesos_iac_old 1\n");
     fleet.run("status web-1 --set release=42 --metrics m.prom").expect(0);
-    assert_eq!(std::io::read_to_string(reader).unwrap(), "old");
+    assert_eq!(std::io::read_to_string(reader).unwrap(), "mesos_iac_old 1\n");
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
     assert_eq!(fs::read_dir(fleet.lab.path("")).unwrap().count(), 2);
     let metrics = fleet.lab.read("m.prom");

@@ -13,7 +13,7 @@ fn status_states_each_fact_once() {
     site.report(4, News::Age(-i64::MAX));
     let text = site.status("web-[0-4]").expect(5).stdout;
     let expected = r"web-0  current
-web-1  current
+web-1  unknown
     overdue: the latest report is 90m old
 web-2  failed: no space
     | hint: forged
@@ -55,11 +55,11 @@ fn status_lists_ten_groups_of_each_topic() {
     site.publish("--waves 100%").expect(0);
     (7..37).for_each(|host| site.report(host, News::Problem(&format!("trouble {host}"))));
     site.report(36, News::UnhealthyRole("rare"));
-    let text = site.status("").expect(0).stdout;
+    let text = site.status("").expect(4).stdout;
     assert_eq!(text.matches("trouble").count(), 10 + 1, "{text}");
     assert_has(
         &text,
-        &["rare fails", " more  current, problem; `-v` lists the details"],
+        &["rare fails", " more  unknown, problem; `-v` lists the details"],
     );
     assert_eq!(site.status("-v").stdout.matches("trouble").count(), 30);
 }
@@ -145,9 +145,9 @@ fn publish_lists_twenty_failures_with_their_lines() {
 fn unhealthy_host_has_no_green_tile() {
     let site = Simulation::published();
     site.report(1, News::UnhealthyRole("web"));
-    let is_green = ["web-0", "web-1"].map(|host| {
+    let is_green = [("web-0", 0), ("web-1", 4)].map(|(host, code)| {
         site.status(&format!("{host} --as html"))
-            .expect(0)
+            .expect(code)
             .stdout
             .contains(r#""tone":"good""#)
     });

@@ -383,3 +383,48 @@ fn run_under_another_name_is_refused() {
         assert_eq!(persons(&site, "web-0", 4), ["a", "b", "c"]);
     }
 }
+
+#[test]
+fn status_and_publish_agree_on_broken_hosts() {
+    let plan = json!({
+        "resources": [{ "id": { "kind": "core.file", "key": "/a" }, "planned": { "Failed": "denied" } }],
+        "transactions": [], "refreshes": [], "orphans": [], "generation": 1,
+    });
+    for (news, state, reason) in [
+        (News::UnhealthyRole("web"), "unhealthy", "a health check of web fails"),
+        (News::Problem("cannot check for drift: killed"), "failed", "killed"),
+        (News::Problem("cannot repair drift: no space"), "failed", "no space"),
+        (News::Plan(serde_json::from_value(plan).unwrap()), "failed", "file[/a]"),
+    ] {
+        let site = Simulation::published();
+        site.report(1, news);
+        assert_eq!(site.column("web-[0-1]", "state"), ["current", state]);
+        assert_has(&site.status("--metrics metrics").expect(4).stdout, &[reason]);
+        let sample = format!("host_state{{cluster=\"simulated\",host=\"web-1\",state=\"{state}\"}} 1\n");
+        assert_eq!(site.lab.read("metrics").matches(&sample).count(), 2);
+        assert_has(
+            &site.run_with_secret(PUBLISH).expect(4).stdout,
+            &["failed: web-1: ", reason],
+        );
+        site.run_with_secret(&format!("{PUBLISH} --max-failures 1")).expect(0);
+    }
+}
+
+#[test]
+fn publish_passes_only_a_healthy_push() {
+    let site = Simulation::published();
+    site.report(1, News::PushBy("operator"));
+    site.run_with_secret(PUBLISH).expect(0);
+    site.report(1, News::UnhealthyRole("web"));
+    site.run_with_secret(PUBLISH).expect(4);
+}
+
+#[test]
+fn doubtful_report_is_not_current() {
+    let site = Simulation::published();
+    site.report(0, News::Age(5400));
+    site.report(1, News::Age(-1800));
+    site.report(2, News::Problem("the head is refused"));
+    assert_eq!(site.column("web-[0-2]", "state"), ["unknown"; 3]);
+    assert_has(&site.status("--as html").expect(0).stdout, &["As of {time}, commit"]);
+}

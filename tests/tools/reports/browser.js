@@ -19,6 +19,9 @@ const scenarios = {
     await expectCount('.host', 1000);
     await expectTexts('#states button', ['✓ up to date 4', '~ outdated 845', '≠ drifted 150', '! failed 1']);
     await expectCount('details', 100);
+    await expectTexts('#entries h2', ['Failures', 'Restarts and reloads', 'Changes']);
+    await page.click('#sections button:last-child');
+    await expectCount('.change > summary:focus', 1);
     await page.click('#more');
     await expectCount('details', 156);
     await page.fill('#search', '= 77g');
@@ -130,6 +133,7 @@ async function main() {
     await page.goto(url);
     assert.deepEqual(errors, []);
     await expectCount('details[open]:not(:has(pre))', 0);
+    assert.match((await texts('#stamp'))[0], /^As of .*, commit /);
     await scenarios[basename(file, '.html')]();
     assert.deepEqual({ requests, errors }, { requests: [url], errors: [] });
     await page.screenshot({ path: file.replace(/html$/, 'png'), fullPage: true });

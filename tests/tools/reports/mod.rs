@@ -28,7 +28,8 @@ pub(crate) fn output_of(command: &mut Command) -> String {
 /// Runs a scenario of `browser.js`. The page and a screenshot stay in the directory of the tools.
 fn browse(scenario: &str, page: &str) {
     let file = TOOLS.join(format!("{scenario}.html"));
-    std::fs::write(&file, page).unwrap();
+    // `ProgramOutput` has replaced the time, which the screenshot should show.
+    std::fs::write(&file, page.replace("As of {time}", "As of 2026-12-29T08:00:00Z")).unwrap();
     let mut node = Command::new(TOOLS.join("node"));
     node.arg(repository().join("tests/tools/reports/browser.js"))
         .arg(file)
@@ -156,7 +157,7 @@ fn promtool_accepts_the_metrics() {
     fleet.run("status --without-secrets --metrics checked.prom").expect(4);
     fleet.run_unreachable("status --metrics unreachable.prom").expect(5);
     for name in ["checked.prom", "unreachable.prom"] {
-        assert_eq!(fleet.lab.read(name).matches("mesos_iac_host_state{").count(), 6 * 7);
+        assert_eq!(fleet.lab.read(name).matches("mesos_iac_host_state{").count(), 6 * 8);
         let file = File::open(fleet.lab.path(name)).unwrap();
         assert_eq!(
             output_of(

@@ -1,5 +1,6 @@
 //! Exit codes of a cluster program, listed from best to worst. If several codes apply, the program returns the worst.
 
+use crate::fleet::verdict::HostState;
 use std::process::ExitCode;
 
 /// Success. With `--detailed-exitcode`, this code also means that there was nothing to change.
@@ -44,6 +45,18 @@ pub enum Grade {
     Unreachable,
     /// The run was stopped.
     Stopped,
+}
+
+impl Grade {
+    /// Returns the grade that `status` gives a host.
+    pub(super) const fn of_status(state: HostState) -> Self {
+        match state {
+            HostState::UpToDate => Self::Unchanged,
+            HostState::Unknown | HostState::Outdated | HostState::Pending | HostState::Drifted => Self::Changed,
+            HostState::Unhealthy | HostState::Failed => Self::Failed,
+            HostState::Unreachable => Self::Unreachable,
+        }
+    }
 }
 
 /// Collects the results of a run and keeps the worst.

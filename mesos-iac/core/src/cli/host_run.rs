@@ -10,7 +10,7 @@ use super::exit_code::{Grade, Verdict};
 use super::first_run::summary_of_apply;
 use super::only;
 use super::plan_file::{self, PlanFileUsage};
-use super::run_origin::describe_run;
+use super::run_origin::{describe_run, stamp};
 use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
@@ -22,6 +22,7 @@ use crate::agent::{
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
+use crate::fleet::verdict::Verdicts;
 use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, QueuedTask, SandboxRun, SecretError,
     Stop, run_hosts_with_coordinator,
@@ -206,8 +207,10 @@ impl HostRun<'_> {
             output.count_and_print(&event);
         })?;
 
+        saved_plan.inspections.clone_from(&output.verdicts.inspections);
         let (mut verdict, written) = output.finish();
         if let PlanFileUsage::Write(file) = self.request.plan {
+            saved_plan.stamp = Some(stamp().clone());
             plan_file::save(&saved_plan, file)?;
             Environment::print_to_stderr(&escape_each_line(&format!("plan saved to {}\n", file.display())));
         }
@@ -584,6 +587,7 @@ impl SupportingHostFilter {
 pub(super) struct RunOutput {
     reporter: Option<Box<dyn Reporter>>,
     tally: Tally,
+    verdicts: Verdicts,
     /// Hosts whose rolling update was paused on request.
     paused: BTreeSet<HostName>,
     has_failed_turn: bool,
@@ -606,6 +610,7 @@ impl RunOutput {
 
     pub(super) fn count_and_print(&mut self, event: &FleetEvent) {
         self.tally.count(event);
+        self.verdicts.record(event);
         if let FleetEvent::Host {
             host,
             event: Event::TurnFinished(result),
@@ -625,6 +630,8 @@ impl RunOutput {
 
     /// Prints the summary. Returns the verdict and the first write error.
     pub(super) fn finish(mut self) -> (Verdict, std::io::Result<()>) {
+        // An unhealthy host does not fail a plan, or `plan -o FILE && apply FILE` could not repair it.
+        self.tally.hosts_unknown += self.verdicts.count_without_differences();
         let written = match self.write_error {
             Some(error) => Err(error),
             None => self

@@ -4,6 +4,7 @@ use super::environment::Environment;
 use super::host_run::{RunRequest, Secrets};
 use super::in_lab::non_empty_variable;
 use crate::model::Redactor;
+use crate::plan::Stamp;
 use crate::state::history::{Commit, RunOrigin};
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -28,6 +29,15 @@ static COMMIT: LazyLock<Option<Commit>> = LazyLock::new(|| match name_from_varia
 pub(super) fn prefetch_commit() {
     // Without the thread, the first use looks up the commit.
     std::thread::Builder::new().spawn(|| LazyLock::force(&COMMIT)).ok();
+}
+
+/// Returns the time and the commit for the pages and the saved plan of this command.
+pub(super) fn stamp() -> &'static Stamp {
+    static STAMP: LazyLock<Stamp> = LazyLock::new(|| Stamp {
+        time: crate::pull::now(),
+        commit: COMMIT.as_ref().map(ToString::to_string),
+    });
+    &STAMP
 }
 
 pub(super) fn parse_note(text: &str) -> Result<String, String> {

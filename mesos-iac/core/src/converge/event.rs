@@ -1,6 +1,6 @@
 use super::coordination::{Drain, MissingValue, PlannedTurn, RevertedTurn, Turn, TurnOutcome, TurnResult, Wait};
 use crate::model::{ChangeCause, Diff, Ownership, RefreshAction};
-use crate::plan::Plan;
+use crate::plan::{Inspection, Plan};
 use crate::words::{HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
 
@@ -109,6 +109,8 @@ pub enum Event {
     Supporting,
     /// The host reverted a turn, or tried to (see `--revert-failed`). Follows the `TurnFinished` of the failed turn.
     TurnReverted(RevertedTurn),
+    /// The host has findings that its plan lacks. Comes before `Planned`.
+    Inspected(Box<Inspection>),
 }
 
 impl Event {
@@ -130,6 +132,7 @@ impl Event {
                 | Self::Armed(_)
                 | Self::Working(_)
                 | Self::Planned(_)
+                | Self::Inspected(_)
                 | Self::RunFinished(_)
                 | Self::Waiting(_)
                 | Self::Resumed
@@ -278,6 +281,7 @@ impl Summary {
             },
             Event::RunStarted { .. }
             | Event::Planned(_)
+            | Event::Inspected(_)
             | Event::Armed(_)
             | Event::Working(_)
             | Event::Retrying { .. }

@@ -170,7 +170,7 @@ pub(crate) fn current_status(
     status
 }
 
-fn run_checks(system: &dyn ReadSystem, checks: &[CompiledHostCheck]) -> Result<()> {
+pub(super) fn run_checks(system: &dyn ReadSystem, checks: &[CompiledHostCheck]) -> Result<()> {
     checks
         .iter()
         .try_for_each(|check| match run_health_check(system, check) {

@@ -47,6 +47,7 @@ impl Event {
                 }
             },
             Self::Planned(plan) => mask.mask_plan(plan),
+            Self::Inspected(found) => found.failed_checks.values_mut().for_each(|why| mask.mask_message(why)),
             Self::Retrying { why, .. } => mask.mask_message(why),
             Self::Noted(text) | Self::Damaged(text) => mask.mask_note(text),
             Self::Earlier { events, .. } => *events = events.drain(..).map(|event| event.masked(mask)).collect(),

@@ -8,7 +8,7 @@ use super::{Coordinator, SelectedResourcesByHost};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::run::exchange::{Phase, RunExtras, ValueId};
-use crate::model::run::updates::{CompiledHostCheck, HostUpdates};
+use crate::model::run::updates::HostUpdates;
 use crate::model::{Catalog, CatalogPart, Ledger};
 use crate::words::HostName;
 use std::borrow::Cow;
@@ -84,7 +84,7 @@ impl Participant<'_> {
         self.extras != RunExtras::default()
     }
 
-    /// Prepares a plan without secrets. Checks that need a secret count as passed, like those that a sandbox cannot run.
+    /// Prepares a plan without secrets.
     fn withhold_secrets(&mut self) {
         let auxiliary = self.extras.turns.iter().flat_map(HostUpdates::auxiliary_entries);
         let has_secrets = self
@@ -95,11 +95,6 @@ impl Participant<'_> {
             .any(crate::model::Entry::needs_secret);
         // The values and errors of another host may contain the secrets of that host.
         self.extras.lacks_secrets = has_secrets || !self.extras.imports.is_empty();
-        for role in self.extras.turns.iter_mut().flat_map(|updates| &mut updates.roles) {
-            for checks in [&mut role.rules.health_checks, &mut role.rules.preconditions] {
-                checks.retain(|check| !matches!(check, CompiledHostCheck::Resource(entry) if entry.needs_secret()));
-            }
-        }
     }
 
     /// Returns whether the run never changes this host, even during `apply`. This is true for a supporting (unselected)
@@ -144,6 +139,13 @@ impl<'c> Roster<'c> {
         updated.retain(|host| affects_rolling_updates(compiled, host, &settings.only));
         let (scheduler, mut turns) = TurnScheduler::for_run(compiled, &updated, mode, &settings.turns);
         roster.turns = scheduler;
+        if mode == Mode::Plan && settings.turns.is_disabled {
+            // `status` predicts no batches, but needs the health checks and the drains.
+            let updates = updated
+                .iter()
+                .filter_map(|host| compiled.updates.get_key_value(host.name()));
+            turns.extend(updates.map(|(host, updates)| (host.clone(), updates.clone())));
+        }
         roster.add_supporting_hosts(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());

@@ -25,6 +25,7 @@ mod stop;
 mod sudo;
 mod sudo_password;
 mod upload;
+pub(crate) mod verdict;
 
 pub(crate) use access::Access;
 pub use adhoc::{CommandResult, run_command};

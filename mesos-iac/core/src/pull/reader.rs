@@ -1,5 +1,6 @@
 //! An operator's verified view of a store: key lists, head and index. It also writes the next head.
 
+mod reasons;
 pub(crate) mod reports;
 pub(crate) mod runs;
 pub(crate) mod scope;

@@ -4,6 +4,7 @@ use super::detail::Detail;
 use super::groups::group_hosts;
 use super::page::{Page, PageEntry, Tone};
 use super::paint::Paint;
+use crate::plan::Stamp;
 use crate::state::history::{RecordedChange, RunOrigin, RunRecord, RunResult};
 use crate::words::{HostName, visible};
 use jiff::Timestamp;
@@ -119,7 +120,12 @@ impl Timeline {
     }
 
     /// Writes a page with the newest run first. A host has the color of its last listed run, or of its problem.
-    pub(crate) fn write_html(&self, out: &mut impl Write, problems: &[(&HostName, &str)]) -> io::Result<()> {
+    pub(crate) fn write_html(
+        &self,
+        out: &mut impl Write,
+        problems: &[(&HostName, &str)],
+        stamp: &Stamp,
+    ) -> io::Result<()> {
         let titles: Vec<String> = self
             .runs
             .keys()
@@ -170,6 +176,7 @@ impl Timeline {
             notes: Vec::from_iter(self.has_older_runs.then(|| OLDER_RUNS.to_owned())),
             hosts: states.into_iter().collect(),
             entries,
+            stamp: Some(stamp),
             catalogs: &[],
             names: self.detail,
         };

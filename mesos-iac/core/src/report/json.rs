@@ -153,6 +153,12 @@ impl<W: Write> Reporter for JsonReporter<W> {
             "agent_bytes": program,
             "message_bytes": messages,
         });
+        let (verdicts, states) = (&self.overview.verdicts, self.overview.verdicts.states());
+        if matches!(self.command, "plan" | "status" | "pending") && !states.is_empty() {
+            value["states"] = json!(states);
+            value["reasons"] = json!(verdicts.reasons());
+            value["takeovers"] = json!(verdicts.count_takeovers());
+        }
         self.overview.add_json_fields(&mut value);
         self.write_line(&value)?;
         self.out.flush()

@@ -1,6 +1,7 @@
-use super::page::PageEntry;
+use super::batches::write_batch_tables;
+use super::page::{PageEntry, unindent_lines};
 use super::plan::format_host_names;
-use super::review::{CHANGES, Review};
+use super::review::{BATCHES, Review, SECTIONS_WITH_DIFFS};
 use crate::plan::Plan;
 use crate::words::{HostName, visible};
 use std::io::{self, Write};
@@ -26,12 +27,20 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
 pub(super) fn write_review(out: &mut dyn Write, review: &Review<'_>, summary: &str) -> io::Result<()> {
     let (title, cluster) = (escape(review.title), format_as_code(review.cluster));
     writeln!(out, "## {title} for {cluster}: {summary}")?;
+    if let Some(stamp) = review.stamp {
+        writeln!(out, "\n{}", escape(&stamp.describe()))?;
+    }
+    review.overview().write_markdown(out)?;
     for note in review.notes {
         writeln!(out, "\n**Note:** {}", escape(note))?;
     }
     for section in review.entries().chunk_by(|a, b| a.section == b.section) {
+        if section[0].section == BATCHES {
+            write_batch_tables(out, review.batches)?;
+            continue;
+        }
         writeln!(out, "\n### {}", section[0].section)?;
-        if section[0].section == CHANGES {
+        if SECTIONS_WITH_DIFFS.contains(&section[0].section) {
             section.iter().try_for_each(|entry| write_change(out, entry))?;
             continue;
         }
@@ -43,7 +52,7 @@ pub(super) fn write_review(out: &mut dyn Write, review: &Review<'_>, summary: &s
             }
         }
     }
-    review.overview().write_markdown(out)
+    Ok(())
 }
 
 fn format_heading(entry: &PageEntry<'_>) -> String {
@@ -54,7 +63,7 @@ fn format_heading(entry: &PageEntry<'_>) -> String {
 
 fn write_change(out: &mut dyn Write, entry: &PageEntry<'_>) -> io::Result<()> {
     let mut text = String::new();
-    for (line, is_diff) in entry.unindented_lines() {
+    for (line, is_diff) in unindent_lines(&entry.lines) {
         // A line of an error message must not pass for a line of a diff.
         if !is_diff && line.starts_with(|c: char| c.is_ascii_punctuation()) {
             text.push(' ');

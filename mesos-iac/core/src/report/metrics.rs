@@ -1,7 +1,8 @@
 //! Writes the status of hosts in the text format of Prometheus. Labels contain only validated names.
 
-use super::results::{FleetResults, HostState, ResourceState, host_states};
+use super::results::{FleetResults, host_states};
 use super::state::pending_refreshes;
+use crate::fleet::verdict::{HostState, ResourceState};
 use crate::words::HostName;
 use std::io::{self, Write};
 

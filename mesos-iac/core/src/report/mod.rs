@@ -1,6 +1,7 @@
 //! Prints runs, plans and graphs. Only this module and the command-line interface print output.
 
 mod batches;
+mod changes;
 mod declared;
 mod detail;
 mod graph;
@@ -37,6 +38,7 @@ pub use markdown::write_markdown;
 pub(crate) use metrics::write_metrics;
 pub(crate) use overview::Overview;
 pub use paint::Paint;
+pub(crate) use plan::write_inspected_plans;
 pub use plan::write_plans;
 pub(crate) use pulled::PullStatus;
 pub(crate) use results::FleetResults;

@@ -1,10 +1,11 @@
 //! Collects and prints the parts of a report that concern the whole run rather than one host.
 
-use super::batches::{record_planned_turn, write_batch_tables, write_batches};
+use super::batches::{record_planned_turn, write_batches};
 use super::markdown::format_as_code;
 use super::paint::Paint;
 use super::unfinished::UnfinishedWork;
 use crate::fleet::FleetEvent;
+use crate::fleet::verdict::Verdicts;
 use crate::plan::PlannedBatch;
 use crate::words::visible;
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ pub(crate) struct Overview {
     only: Vec<String>,
     batches: Vec<PlannedBatch>,
     undone: UnfinishedWork,
+    pub(super) verdicts: Verdicts,
     /// Shell command that continues the run. `None` for commands other than `apply`.
     continuation: Option<String>,
 }
@@ -26,6 +28,7 @@ impl Overview {
             only,
             batches: Vec::new(),
             undone: UnfinishedWork::new(),
+            verdicts: Verdicts::new(),
             continuation,
         }
     }
@@ -38,6 +41,7 @@ impl Overview {
     pub(super) fn record(&mut self, event: &FleetEvent) {
         record_planned_turn(&mut self.batches, event);
         self.undone.record(event);
+        self.verdicts.record(event);
     }
 
     /// Returns whether every host has completed the run.
@@ -57,7 +61,6 @@ impl Overview {
     }
 
     pub(crate) fn write_markdown(&self, out: &mut dyn Write) -> io::Result<()> {
-        write_batch_tables(out, &self.batches)?;
         if !self.only.is_empty() {
             writeln!(out, "\n**Partial plan:** {}", self.describe_selection(format_as_code))?;
         }

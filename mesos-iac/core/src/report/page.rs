@@ -1,7 +1,9 @@
 //! The content of a report about many hosts, apart from its format. All texts are plain: the writers escape them.
 
 use super::detail::Detail;
+use super::history::format_time;
 use crate::model::Catalog;
+use crate::plan::Stamp;
 use crate::words::{HostName, ResourceId};
 use serde::Serialize;
 
@@ -11,6 +13,7 @@ pub(crate) struct Page<'p> {
     pub(crate) title: String,
     /// One line below the title.
     pub(crate) summary: String,
+    pub(crate) stamp: Option<&'p Stamp>,
     pub(crate) notes: Vec<String>,
     /// All hosts, each with its state.
     pub(crate) hosts: Vec<(&'p HostName, Label)>,
@@ -66,17 +69,22 @@ impl Tone {
     }
 }
 
-impl PageEntry<'_> {
-    /// Returns each line, and whether it belongs to a diff. The marker of such a line is in the first column.
-    pub(super) fn unindented_lines(&self) -> impl Iterator<Item = (&str, bool)> {
-        let mut indent = None;
-        self.lines.iter().map(move |line| {
-            if let Some(rest) = indent.and_then(|indent: &str| line.strip_prefix(indent)) {
-                return (rest, true);
-            }
-            let (spaces, rest) = line.split_at(line.len() - line.trim_start_matches(' ').len());
-            indent = (!spaces.is_empty() && rest.starts_with("@@ ")).then_some(spaces);
-            indent.map_or((line.as_str(), false), |_| (rest, true))
-        })
+impl Stamp {
+    pub(super) fn describe(&self) -> String {
+        let commit = self.commit.as_deref().unwrap_or("commit unknown");
+        format!("As of {}, {commit}", format_time(self.time.saturating_mul(1000)))
     }
+}
+
+/// Returns each line, and whether it belongs to a diff. The marker of such a line is in the first column.
+pub(super) fn unindent_lines(lines: &[String]) -> impl Iterator<Item = (&str, bool)> {
+    let mut indent = None;
+    lines.iter().map(move |line| {
+        if let Some(rest) = indent.and_then(|indent: &str| line.strip_prefix(indent)) {
+            return (rest, true);
+        }
+        let (spaces, rest) = line.split_at(line.len() - line.trim_start_matches(' ').len());
+        indent = (!spaces.is_empty() && rest.starts_with("@@ ")).then_some(spaces);
+        indent.map_or((line.as_str(), false), |_| (rest, true))
+    })
 }

@@ -1,6 +1,9 @@
+use super::changes::{SharedChange, Urgency, group_changes};
 use super::groups::group_hosts;
 use super::paint::Paint;
+use super::results::list_messages;
 use super::state::describe_prune_effect;
+use crate::fleet::verdict::Verdicts;
 use crate::model::{ChangeCause, PackageChange};
 use crate::plan::{
     Because, Certainty, Doubt, Plan, Planned, PlannedRefresh, PlannedResource, PlannedTransaction, change_text,
@@ -14,19 +17,9 @@ use std::io::{self, Write};
 pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// True if the resource has drifted: it was changed outside of a run. Drift is the only cause of a change that the
-    /// printed plan mentions.
+    /// True if the resource has drifted: it was changed outside of a run.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
-}
-
-/// Returns each distinct change once, with its hosts.
-pub(super) fn group_changes(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(FormattedChange, Vec<&HostName>)> {
-    group_hosts(plans.iter().flat_map(|(host, plan)| {
-        plan.resources
-            .iter()
-            .filter_map(move |resource| Some((host, format_change(resource, verbose)?)))
-    }))
 }
 
 /// Writes the plans of many hosts. Each distinct change is printed once, with its hosts.
@@ -34,33 +27,79 @@ pub(super) fn group_changes(plans: &[(HostName, Plan)], verbose: bool) -> Vec<(F
 /// # Errors
 /// The output cannot be written.
 pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)], verbose: bool) -> io::Result<()> {
-    for (shown, on) in group_changes(plans, verbose) {
-        let drifted = if shown.has_drifted { ", drifted" } else { "" };
-        let heading = format!("{} {}{drifted}", shown.mark, shown.id);
-        let heading = match shown.mark {
-            '~' => paint.yellow(&heading),
-            '!' => paint.red(&heading),
-            '?' => paint.cyan(&heading),
-            _ => paint.dim(&heading),
-        };
-        write_heading(out, paint, &heading, &on)?;
-        for line in &shown.lines {
-            writeln!(out, "    {}", paint.diff_line(line))?;
-        }
+    write_inspected_plans(out, paint, plans, &Verdicts::new(), verbose)
+}
+
+/// Writes failures, takeovers, removals and restarts, and then the other changes.
+pub(crate) fn write_inspected_plans(
+    out: &mut dyn Write,
+    paint: Paint,
+    plans: &[(HostName, Plan)],
+    verdicts: &Verdicts,
+    verbose: bool,
+) -> io::Result<()> {
+    let changes = group_changes(plans, verdicts, verbose);
+    let write_changes = |out: &mut dyn Write, urgency| {
+        let mut selected = changes.iter().filter(|shared| shared.urgency == urgency);
+        selected.try_for_each(|shared| write_change(out, paint, shared))
+    };
+    write_reasons(out, paint, verdicts)?;
+    for urgency in [Urgency::Failure, Urgency::Takeover, Urgency::Removal] {
+        write_changes(out, urgency)?;
     }
+    write_transactions(out, paint, plans, true)?;
+    write_orphans(out, paint, plans)?;
+    write_refreshes(out, paint, plans)?;
+    write_changes(out, Urgency::Routine)?;
     for (waiting, on) in group_package_waits(plans) {
         let line = format!("? unknown until the packages are installed: {}", join_list(waiting));
         write_heading(out, paint, &paint.cyan(&line), &on)?;
     }
-    for (lines, on) in group_transactions(plans) {
+    write_transactions(out, paint, plans, false)
+}
+
+/// Writes the findings outside the plans, such as open turns.
+pub(super) fn write_reasons(out: &mut dyn Write, paint: Paint, verdicts: &Verdicts) -> io::Result<()> {
+    let messages = list_messages(verdicts);
+    for (message, on) in group_hosts(messages.iter().map(|(host, message)| (host, message))) {
+        write_heading(out, paint, &paint.red(&format!("! {}", message.subject)), &on)?;
+        for line in message.text.lines() {
+            writeln!(out, "    {}", visible(line))?;
+        }
+    }
+    Ok(())
+}
+
+fn write_change(out: &mut dyn Write, paint: Paint, shared: &SharedChange<'_>) -> io::Result<()> {
+    let shown = &shared.change;
+    let cause = match shared.urgency {
+        Urgency::Takeover => ", takeover",
+        _ if shown.has_drifted => ", drifted",
+        _ => "",
+    };
+    let heading = format!("{} {}{cause}", shown.mark, shown.id);
+    let heading = match shown.mark {
+        '~' => paint.yellow(&heading),
+        '!' => paint.red(&heading),
+        '?' => paint.cyan(&heading),
+        _ => paint.dim(&heading),
+    };
+    write_heading(out, paint, &heading, &shared.hosts)?;
+    shown
+        .lines
+        .iter()
+        .try_for_each(|line| writeln!(out, "    {}", paint.diff_line(line)))
+}
+
+fn write_transactions(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)], removes: bool) -> io::Result<()> {
+    for (lines, on) in group_transactions(plans, removes) {
         let heading = paint.dim("  packages");
         write_heading(out, paint, &heading, &on)?;
         for line in lines {
             writeln!(out, "    {line}")?;
         }
     }
-    write_refreshes(out, paint, plans)?;
-    write_orphans(out, paint, plans)
+    Ok(())
 }
 
 fn write_heading(out: &mut dyn Write, paint: Paint, heading: &str, hosts: &[&HostName]) -> io::Result<()> {
@@ -82,10 +121,14 @@ pub(super) fn group_package_waits(plans: &[(HostName, Plan)]) -> Vec<(Vec<&Resou
 }
 
 /// Returns the side effects of package transactions: changes to dependencies and other undeclared packages. Hosts with
-/// equal changes are grouped.
-pub(super) fn group_transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>, Vec<&HostName>)> {
+/// equal changes are grouped. `removes` selects the transactions that remove such a package, or the others.
+pub(super) fn group_transactions(plans: &[(HostName, Plan)], removes: bool) -> Vec<(Vec<String>, Vec<&HostName>)> {
     group_hosts(plans.iter().flat_map(|(host, plan)| {
-        let effects = plan.transactions.iter().map(transaction_lines);
+        let effects = plan
+            .transactions
+            .iter()
+            .filter(move |transaction| transaction.along.iter().any(|change| change.to.is_none()) == removes)
+            .map(transaction_lines);
         effects
             .filter(|lines| !lines.is_empty())
             .map(move |lines| (host, lines))
@@ -115,7 +158,7 @@ fn transaction_lines(transaction: &PlannedTransaction) -> Vec<String> {
 }
 
 /// Returns each orphan with the effect of pruning, and its hosts.
-pub(super) fn group_orphans(plans: &[(HostName, Plan)]) -> Vec<((&ResourceId, &'static str), Vec<&HostName>)> {
+pub(super) fn group_orphans(plans: &[(HostName, Plan)]) -> Vec<((&ResourceId, String), Vec<&HostName>)> {
     group_hosts(plans.iter().flat_map(|(host, plan)| {
         plan.orphans
             .iter()

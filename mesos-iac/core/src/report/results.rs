@@ -1,12 +1,11 @@
-//! Collects the results of a read-only run, and derives the state of each host.
+//! Collects the results of a read-only run.
 
 use super::batches::record_planned_turn;
 use super::page::{Label, Tone};
-use super::state::pending_refreshes;
 use crate::converge::Event;
+use crate::fleet::verdict::{HostState, Reason, ResourceState, Verdicts, judge, state_of_error};
 use crate::fleet::{FleetEvent, HostResult};
-use crate::model::ChangeCause;
-use crate::plan::{Because, Doubt, Plan, Planned, PlannedBatch, PlannedResource};
+use crate::plan::{Plan, PlannedBatch, SavedPlan};
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +15,26 @@ pub(crate) struct FleetResults {
     pub(crate) plans: Vec<(HostName, Plan)>,
     pub(crate) batches: Vec<PlannedBatch>,
     pub(crate) messages: Vec<(HostName, HostMessage)>,
+    pub(crate) verdicts: Verdicts,
     /// Numbers of the unchanged resources that plans from a store omit.
     pub(super) unlisted_unchanged: BTreeMap<HostName, usize>,
 }
 
 impl FleetResults {
+    pub(crate) fn of_saved_plan(saved: &SavedPlan) -> Self {
+        let mut results = Self::default();
+        results.verdicts.inspections.clone_from(&saved.inspections);
+        for (host, planned) in &saved.hosts {
+            results.verdicts.record_plan(host, &planned.plan);
+            results.plans.push((host.clone(), planned.plan.clone()));
+        }
+        results.finish(saved.hosts.keys());
+        results
+    }
+
     pub(crate) fn record(&mut self, event: &FleetEvent) {
         record_planned_turn(&mut self.batches, event);
+        self.verdicts.record(event);
         self.messages.extend(HostMessage::from_event(event));
         if let FleetEvent::HostFinished {
             host,
@@ -34,8 +46,9 @@ impl FleetResults {
         }
     }
 
-    /// Sorts the results, which arrive in any order.
-    pub(crate) fn sort<'h>(&mut self, order: impl Iterator<Item = &'h HostName>) {
+    /// Adds the reasons, which can depend on other hosts. Sorts the results, which arrive in any order.
+    pub(crate) fn finish<'h>(&mut self, order: impl Iterator<Item = &'h HostName>) {
+        self.messages.extend(list_messages(&self.verdicts));
         let positions: BTreeMap<_, usize> = order.zip(0..).collect();
         self.plans.sort_by_key(|(host, _)| positions.get(host).copied());
         self.messages.sort_by_key(|(host, _)| positions.get(host).copied());
@@ -46,11 +59,16 @@ impl FleetResults {
         resources.any(|resource| ResourceState::of(resource) == ResourceState::Drifted)
     }
 
-    /// Returns the hosts that are unreachable or have a failure.
+    pub(crate) fn worst_state(&self) -> HostState {
+        let states = host_states(&self.plans, &self.messages).into_values();
+        states.max().unwrap_or(HostState::UpToDate)
+    }
+
+    /// Returns the hosts that are unreachable, are unhealthy or have a failure.
     pub(crate) fn failed_hosts(&self) -> BTreeSet<&HostName> {
         let states = host_states(&self.plans, &self.messages).into_iter();
         states
-            .filter(|(_, state)| *state >= HostState::Failed)
+            .filter(|(_, state)| state.is_failure())
             .map(|(host, _)| host)
             .collect()
     }
@@ -73,27 +91,23 @@ pub(crate) struct HostMessage {
 
 impl HostMessage {
     pub(super) fn from_event(event: &FleetEvent) -> Option<(HostName, Self)> {
-        let (subject, state, text, hint) = match event {
+        let state = state_of_error(event);
+        let (subject, text, hint) = match event {
             FleetEvent::HostFinished {
                 result: HostResult::Failed(error),
                 ..
             } => match error.is_unreachable() {
-                true => (
-                    "unreachable",
-                    Some(HostState::Unreachable),
-                    error.to_string(),
-                    error.hint(),
-                ),
-                false => ("refused", Some(HostState::Failed), error.to_string(), error.hint()),
+                true => ("unreachable", error.to_string(), error.hint()),
+                false => ("refused", error.to_string(), error.hint()),
             },
             FleetEvent::Host {
                 event: Event::Damaged(text),
                 ..
-            } => ("corrupt state", Some(HostState::Failed), text.clone(), None),
+            } => ("corrupt state", text.clone(), None),
             FleetEvent::Host {
                 event: Event::Noted(text),
                 ..
-            } => ("note", None, text.clone(), None),
+            } => ("note", text.clone(), None),
             _ => return None,
         };
         Some((
@@ -109,42 +123,27 @@ impl HostMessage {
     }
 }
 
-/// The most severe finding on a host. The variants are ordered from best to worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum HostState {
-    UpToDate,
-    Unknown,
-    Outdated,
-    Pending,
-    Drifted,
-    Failed,
-    Unreachable,
+impl From<Reason> for HostMessage {
+    fn from(Reason { state, subject, text }: Reason) -> Self {
+        Self {
+            section: PROBLEMS,
+            subject,
+            state: Some(state),
+            text,
+            hint: None,
+        }
+    }
+}
+
+/// Returns the reasons of all hosts.
+pub(super) fn list_messages(verdicts: &Verdicts) -> Vec<(HostName, HostMessage)> {
+    let hosts = verdicts.reasons().into_iter();
+    hosts
+        .flat_map(|(host, reasons)| reasons.into_iter().map(move |reason| (host.clone(), reason.into())))
+        .collect()
 }
 
 impl HostState {
-    pub(super) const ALL: [Self; 7] = [
-        Self::UpToDate,
-        Self::Unknown,
-        Self::Outdated,
-        Self::Pending,
-        Self::Drifted,
-        Self::Failed,
-        Self::Unreachable,
-    ];
-
-    fn of(plan: &Plan) -> Self {
-        let resources = plan.resources.iter().map(|resource| match ResourceState::of(resource) {
-            ResourceState::Unchanged => Self::UpToDate,
-            ResourceState::Unknown => Self::Unknown,
-            ResourceState::Outdated => Self::Outdated,
-            ResourceState::Drifted => Self::Drifted,
-            ResourceState::Skipped | ResourceState::Failed => Self::Failed,
-        });
-        let orphans = plan.orphans.iter().map(|_| Self::Outdated);
-        let pending = pending_refreshes(plan).map(|_| Self::Pending);
-        resources.chain(orphans).chain(pending).max().unwrap_or(Self::UpToDate)
-    }
-
     pub(super) fn label(self) -> Label {
         match self {
             Self::UpToDate => Tone::Good.label("up to date"),
@@ -152,6 +151,7 @@ impl HostState {
             Self::Outdated => Tone::Change.label("outdated"),
             Self::Pending => Tone::Refresh.label("pending"),
             Self::Drifted => Tone::Warning.label("drifted"),
+            Self::Unhealthy => Tone::Failure.label("unhealthy"),
             Self::Failed => Tone::Failure.label("failed"),
             Self::Unreachable => Tone::Missing.label("unreachable"),
         }
@@ -164,63 +164,9 @@ pub(super) fn host_states<'h>(
     messages: &'h [(HostName, HostMessage)],
 ) -> BTreeMap<&'h HostName, HostState> {
     let planned = plans.iter().map(|(host, plan)| (host, HostState::of(plan)));
-    let failed = messages
-        .iter()
-        .filter_map(|(host, message)| Some((host, message.state?)));
-    let mut states = BTreeMap::new();
-    for (host, state) in planned.chain(failed) {
-        let worst = states.entry(host).or_insert(state);
-        *worst = state.max(*worst);
+    let mut states: BTreeMap<_, _> = planned.collect();
+    for (host, message) in messages.iter().filter(|(_, message)| message.state.is_some()) {
+        states.insert(host, judge(states.get(host).copied(), message.state));
     }
     states
-}
-
-/// The result of comparing a resource with its definition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ResourceState {
-    Unchanged,
-    Unknown,
-    /// The resource is new, its definition has changed, or it runs in every run.
-    Outdated,
-    Drifted,
-    Skipped,
-    Failed,
-}
-
-impl ResourceState {
-    pub(super) const ALL: [Self; 6] = [
-        Self::Unchanged,
-        Self::Unknown,
-        Self::Outdated,
-        Self::Drifted,
-        Self::Skipped,
-        Self::Failed,
-    ];
-
-    pub(super) fn of(resource: &PlannedResource) -> Self {
-        match resource.planned {
-            Planned::NoChange => Self::Unchanged,
-            Planned::Failed(_) => Self::Failed,
-            Planned::Skipped { .. } => Self::Skipped,
-            _ if resource.cause == Some(ChangeCause::Drift) => Self::Drifted,
-            Planned::WouldChange(_)
-            | Planned::Unknown { doubt: Doubt::How, .. }
-            | Planned::Unknown {
-                because: Because::Secret,
-                ..
-            } => Self::Outdated,
-            Planned::Unknown { .. } => Self::Unknown,
-        }
-    }
-
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Unchanged => "unchanged",
-            Self::Unknown => "unknown",
-            Self::Outdated => "outdated",
-            Self::Drifted => "drifted",
-            Self::Skipped => "skipped",
-            Self::Failed => "failed",
-        }
-    }
 }

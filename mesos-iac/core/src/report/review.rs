@@ -1,6 +1,7 @@
 //! Writes the plans of many hosts as one document.
 
 use super::batches::format_remarks;
+use super::changes::{SharedChange, Urgency, group_changes};
 use super::detail::Detail;
 use super::groups::group_hosts;
 use super::markdown::write_review;
@@ -8,13 +9,14 @@ use super::overview::Overview;
 use super::page::{Page, PageEntry, Tone};
 use super::paint::Paint;
 use super::plan::{
-    format_host_names, group_changes, group_orphans, group_package_waits, group_refreshes, group_transactions,
-    write_plans,
+    format_host_names, group_orphans, group_package_waits, group_refreshes, group_transactions, write_plans,
 };
 use super::results::{HostMessage, PROBLEMS, host_states};
+use crate::fleet::verdict::{HostState, Verdicts};
 use crate::model::Catalog;
-use crate::plan::{Plan, PlannedBatch};
+use crate::plan::{Plan, PlannedBatch, Stamp};
 use crate::words::{HostName, visible};
+use std::cmp::Reverse;
 use std::io::{self, Write};
 
 /// The format of a document.
@@ -28,8 +30,20 @@ pub(crate) enum Language {
     Html,
 }
 
-/// Section of the entries that have diffs.
-pub(super) const CHANGES: &str = "Changes";
+const FAILURES: &str = "Failures";
+const TAKEOVERS: &str = "Takeovers";
+const REMOVALS: &str = "Removals";
+const ORPHANS: &str = "Removed from the definition";
+const REFRESHES: &str = "Restarts and reloads";
+pub(super) const BATCHES: &str = "Rolling updates";
+const CHANGES: &str = "Changes";
+const PACKAGES: &str = "Packages";
+
+/// Order of the sections. All others follow by name.
+const SECTIONS: [&str; 9] = [
+    PROBLEMS, FAILURES, TAKEOVERS, REMOVALS, ORPHANS, REFRESHES, BATCHES, CHANGES, PACKAGES,
+];
+pub(super) const SECTIONS_WITH_DIFFS: [&str; 4] = [FAILURES, TAKEOVERS, REMOVALS, CHANGES];
 
 /// The plans of many hosts, with everything else that a reviewer needs. All texts are plain.
 #[derive(Default)]
@@ -37,6 +51,9 @@ pub(crate) struct Review<'r> {
     /// Start of the heading `TITLE for CLUSTER`.
     pub(crate) title: &'r str,
     pub(crate) cluster: &'r str,
+    pub(crate) stamp: Option<&'r Stamp>,
+    /// Source of the takeovers. `None` if no host was asked.
+    pub(crate) verdicts: Option<&'r Verdicts>,
     pub(crate) notes: &'r [String],
     pub(crate) plans: &'r [(HostName, Plan)],
     pub(crate) batches: &'r [PlannedBatch],
@@ -87,7 +104,8 @@ impl<'r> Review<'r> {
 
     pub(super) fn summary(&self) -> String {
         let count = |is_counted: fn(&Plan) -> bool| self.plans.iter().filter(|(_, plan)| is_counted(plan)).count();
-        let hosts = host_states(self.plans, self.messages).len();
+        let states = host_states(self.plans, self.messages);
+        let (hosts, takeovers) = (states.len(), self.verdicts.map_or(0, Verdicts::count_takeovers));
         let mut parts = vec![format!(
             "{} of {hosts} hosts would change",
             count(Plan::changes_anything)
@@ -99,6 +117,11 @@ impl<'r> Review<'r> {
             ),
             (count(Plan::fails), "would fail"),
             (hosts.saturating_sub(self.plans.len()), "could not be checked"),
+            (
+                states.values().filter(|state| **state == HostState::Unhealthy).count(),
+                "unhealthy",
+            ),
+            (takeovers, if takeovers == 1 { "takeover" } else { "takeovers" }),
         ];
         parts.extend(
             others
@@ -113,20 +136,13 @@ impl<'r> Review<'r> {
         let partial =
             (!self.only.is_empty()).then(|| format!("Partial plan: {}", self.overview().describe_selection(visible)));
         let states = host_states(self.plans, self.messages).into_iter();
-        let batches = self.batches.iter().map(|batch| PageEntry {
-            section: "Rolling updates",
-            heading: format!("{}, batch {}", batch.role, batch.batch),
-            tags: vec![Tone::Neutral.label("batch")],
-            hosts: batch.hosts.iter().collect(),
-            lines: format_remarks(batch, visible).lines().map(str::to_owned).collect(),
-            resource: None,
-        });
         Page {
             title: format!("{} for {}", self.title, self.cluster),
             summary: self.summary(),
             notes: self.notes.iter().cloned().chain(partial).collect(),
             hosts: states.map(|(host, state)| (host, state.label())).collect(),
-            entries: self.entries().into_iter().chain(batches).collect(),
+            entries: self.entries(),
+            stamp: self.stamp,
             catalogs: self.catalogs,
             names: Detail::Full,
         }
@@ -136,16 +152,15 @@ impl<'r> Review<'r> {
         group_hosts(self.messages.iter().map(|(host, message)| (host, message)))
     }
 
-    /// Returns all entries except the batches.
+    /// Returns all entries, the most urgent first.
     pub(super) fn entries(&self) -> Vec<PageEntry<'r>> {
-        let (mut entries, mut notes) = (Vec::new(), Vec::<PageEntry<'r>>::new());
-        for (message, hosts) in self.group_messages() {
-            let section = message.section;
-            let list = if section == PROBLEMS { &mut entries } else { &mut notes };
+        let (mut entries, mut messages) = (Vec::new(), self.group_messages());
+        messages.sort_by_key(|(message, _)| Reverse(message.state));
+        for (message, hosts) in messages {
             let tone = message.state.map_or(Tone::Neutral, |state| state.label().tone);
             let mut lines = message.text.lines().map(visible);
-            list.push(PageEntry {
-                section,
+            entries.push(PageEntry {
+                section: message.section,
                 heading: lines.next().unwrap_or_default(),
                 tags: vec![tone.label(message.subject)],
                 hosts,
@@ -155,27 +170,13 @@ impl<'r> Review<'r> {
                 resource: None,
             });
         }
-        for (change, hosts) in group_changes(self.plans, false) {
-            let mut tags = vec![match change.mark {
-                '~' => Tone::Change.label("would change"),
-                '?' => Tone::Unknown.label("unknown"),
-                _ => Tone::Failure.label("cannot be planned"),
-            }];
-            tags.extend(change.has_drifted.then(|| Tone::Warning.label("drifted")));
-            entries.push(PageEntry {
-                section: CHANGES,
-                heading: change.id.to_string(),
-                tags,
-                hosts,
-                lines: change.lines,
-                resource: Some(change.id),
-            });
-        }
+        let changes = group_changes(self.plans, self.verdicts.unwrap_or(&Verdicts::new()), false);
+        entries.extend(changes.into_iter().map(describe_change));
         entries.extend(
             group_package_waits(self.plans)
                 .into_iter()
                 .map(|(waiting, hosts)| PageEntry {
-                    section: "Packages",
+                    section: PACKAGES,
                     heading: "until the packages are installed".to_owned(),
                     tags: vec![Tone::Unknown.label("unknown")],
                     hosts,
@@ -183,23 +184,25 @@ impl<'r> Review<'r> {
                     resource: None,
                 }),
         );
-        entries.extend(
-            group_transactions(self.plans)
-                .into_iter()
-                .map(|(lines, hosts)| PageEntry {
-                    section: "Packages",
-                    heading: "undeclared packages".to_owned(),
-                    tags: vec![Tone::Change.label("would change")],
-                    hosts,
-                    lines,
-                    resource: None,
-                }),
-        );
+        for (section, removes) in [(REMOVALS, true), (PACKAGES, false)] {
+            entries.extend(
+                group_transactions(self.plans, removes)
+                    .into_iter()
+                    .map(|(lines, hosts)| PageEntry {
+                        section,
+                        heading: "undeclared packages".to_owned(),
+                        tags: vec![Tone::Change.label("would change")],
+                        hosts,
+                        lines,
+                        resource: None,
+                    }),
+            );
+        }
         entries.extend(
             group_refreshes(self.plans)
                 .into_iter()
                 .map(|(refresh, hosts)| PageEntry {
-                    section: "Restarts and reloads",
+                    section: REFRESHES,
                     heading: refresh.target.to_string(),
                     tags: vec![Tone::Refresh.label(refresh.action)],
                     hosts,
@@ -211,16 +214,52 @@ impl<'r> Review<'r> {
             group_orphans(self.plans)
                 .into_iter()
                 .map(|((id, effect), hosts)| PageEntry {
-                    section: "Removed from the definition",
+                    section: ORPHANS,
                     heading: id.to_string(),
                     tags: vec![Tone::Change.label("orphaned")],
                     hosts,
-                    lines: vec![effect.to_owned()],
+                    lines: vec![effect],
                     resource: None,
                 }),
         );
-        notes.sort_by_key(|note| note.section);
-        entries.extend(notes);
+        entries.extend(self.batches.iter().map(|batch| PageEntry {
+            section: BATCHES,
+            heading: format!("{}, batch {}", batch.role, batch.batch),
+            tags: vec![Tone::Neutral.label("batch")],
+            hosts: batch.hosts.iter().collect(),
+            lines: format_remarks(batch, visible).lines().map(str::to_owned).collect(),
+            resource: None,
+        }));
+        entries.sort_by_key(|entry| {
+            let position = SECTIONS.iter().position(|section| *section == entry.section);
+            (position.unwrap_or(SECTIONS.len()), entry.section)
+        });
         entries
+    }
+}
+
+fn describe_change(shared: SharedChange<'_>) -> PageEntry<'_> {
+    let SharedChange {
+        urgency, change, hosts, ..
+    } = shared;
+    let mut tags = vec![match change.mark {
+        '~' => Tone::Change.label("would change"),
+        '?' => Tone::Unknown.label("unknown"),
+        _ => Tone::Failure.label("cannot be planned"),
+    }];
+    tags.extend(change.has_drifted.then(|| Tone::Warning.label("drifted")));
+    tags.extend((urgency == Urgency::Takeover).then(|| Tone::Warning.label("takeover")));
+    PageEntry {
+        section: match urgency {
+            Urgency::Failure => FAILURES,
+            Urgency::Takeover => TAKEOVERS,
+            Urgency::Removal => REMOVALS,
+            Urgency::Routine => CHANGES,
+        },
+        heading: change.id.to_string(),
+        tags,
+        hosts,
+        lines: change.lines,
+        resource: Some(change.id),
     }
 }

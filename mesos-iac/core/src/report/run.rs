@@ -2,8 +2,8 @@ use super::live::{LiveLines, print_above_live_lines};
 use super::merge_lines::{Line, LineMerger};
 use super::notes::shorten_note;
 use super::paint::Paint;
-use super::plan::write_plans;
-use super::results::HostMessage;
+use super::plan::{write_inspected_plans, write_reasons};
+use super::results::{HostMessage, list_messages};
 use super::sandbox::{SandboxSummary, Treatment};
 use super::state::{View, write_orphans, write_pending_refreshes};
 use super::status::write_status;
@@ -11,6 +11,7 @@ use super::{Overview, Reporter, Tally};
 use crate::converge::{
     Event, OrphanOutcome, Outcome, RefreshOutcome, RevertedTurn, TurnOutcome, TurnResult, Wait, WaitReason,
 };
+use crate::fleet::verdict::HostState;
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{ChangeCause, Ownership};
 use crate::plan::{Plan, change_text};
@@ -429,7 +430,11 @@ impl<W: Write> RunReporter<W> {
                 self.width = self.width.max(host.as_str().len());
                 self.queue_line(host, &paint.dim("support "), "not selected, but needed by other hosts")
             }
-            Event::RunStarted { .. } | Event::Planned(_) | Event::RunFinished(_) | Event::TurnPlanned(_) => Ok(()),
+            Event::RunStarted { .. }
+            | Event::Inspected(_)
+            | Event::Planned(_)
+            | Event::RunFinished(_)
+            | Event::TurnPlanned(_) => Ok(()),
         }
     }
 
@@ -593,10 +598,28 @@ impl<W: Write> Reporter for RunReporter<W> {
         if let Some(sandbox) = &mut self.sandbox {
             plans.iter_mut().for_each(|(_, plan)| sandbox.take_unknowns(plan));
         }
+        let verdicts = &self.overview.verdicts;
+        self.messages.extend(list_messages(verdicts));
+        let totals = format_summary(
+            tally,
+            !plans.is_empty(),
+            verdicts.count_takeovers(),
+            verdicts.count(HostState::Unhealthy),
+        );
         match self.view {
-            View::Changes => write_plans(&mut self.out, self.paint, &plans, self.verbose)?,
-            View::Status => write_status(&mut self.out, self.paint, &plans, &self.messages, self.verbose)?,
-            View::Pending => write_pending_refreshes(&mut self.out, self.paint, &plans)?,
+            View::Changes => write_inspected_plans(&mut self.out, self.paint, &plans, verdicts, self.verbose)?,
+            View::Status => write_status(
+                &mut self.out,
+                self.paint,
+                &plans,
+                &self.messages,
+                verdicts,
+                self.verbose,
+            )?,
+            View::Pending => {
+                write_pending_refreshes(&mut self.out, self.paint, &plans)?;
+                write_reasons(&mut self.out, self.paint, verdicts)?;
+            }
             View::Orphans => write_orphans(&mut self.out, self.paint, &plans)?,
         }
         if let Some(sandbox) = self.sandbox.take() {
@@ -605,11 +628,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         }
         self.overview.write_text(&mut self.out, self.paint)?;
         let seconds = self.started.elapsed().as_secs_f64();
-        let text = format!(
-            "{}: {}; {seconds:.2} s",
-            self.command,
-            format_summary(tally, !plans.is_empty())
-        );
+        let text = format!("{}: {totals}; {seconds:.2} s", self.command);
         writeln!(self.out, "{}", self.paint.bold(&text))?;
         self.out.flush()
     }
@@ -625,7 +644,7 @@ fn format_duration_suffix(milliseconds: u64) -> String {
 }
 
 /// Summarizes a run or a plan in one line. Zero counts are left out, except those of changed and unchanged resources.
-pub(super) fn format_summary(tally: &Tally, is_plan: bool) -> String {
+pub(super) fn format_summary(tally: &Tally, is_plan: bool, takeovers: usize, unhealthy: usize) -> String {
     let noun = if tally.hosts == 1 { "host" } else { "hosts" };
     let (changed, refreshed) = match is_plan {
         true => ("to change", "to refresh"),
@@ -636,6 +655,7 @@ pub(super) fn format_summary(tally: &Tally, is_plan: bool) -> String {
         tally.hosts, tally.changed, tally.unchanged
     )];
     for (count, state) in [
+        (takeovers, if takeovers == 1 { "takeover" } else { "takeovers" }),
         (tally.out_of_bounds, "not in the plan"),
         (tally.unknown, "unknown"),
         (tally.failed, "failed"),
@@ -651,6 +671,7 @@ pub(super) fn format_summary(tally: &Tally, is_plan: bool) -> String {
         }
     }
     for (count, state) in [
+        (unhealthy, "unhealthy"),
         (tally.hosts_damaged, "with corrupt state"),
         (tally.hosts_failed, "failed"),
         (tally.hosts_stopped, "stopped"),

@@ -3,7 +3,7 @@
 use super::paint::Paint;
 use crate::model::Ownership;
 use crate::plan::{Certainty, Plan, Planned, PlannedOrphan, PlannedRefresh};
-use crate::words::{HostName, join_list};
+use crate::words::{HostName, join_list, visible};
 use std::io::{self, Write};
 
 /// The part of the plans to print.
@@ -61,13 +61,16 @@ pub(super) fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostNam
 }
 
 /// Describes what `apply --prune` does with an orphan.
-pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> &'static str {
-    match (orphan.ownership, &orphan.removal) {
+pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> String {
+    let effect = match (orphan.ownership, &orphan.removal) {
+        (_, Planned::Skipped { because }) => return format!("`apply --prune` keeps it: {because} stays, and needs it"),
+        (_, Planned::Failed(why)) => return format!("cannot be removed: {}", visible(why)),
         (Ownership::Adopted, _) => {
             "existed before mesos-iac managed it: `apply --prune` stops managing it, but keeps it"
         }
         (_, Planned::WouldChange(_)) => "created by an earlier run: `apply --prune` removes it",
         (_, Planned::NoChange) => "already gone or not removable: `apply --prune` stops managing it",
         _ => "created by an earlier run, but cannot be removed",
-    }
+    };
+    effect.to_owned()
 }

@@ -4,8 +4,9 @@ use super::detail::Detail;
 use super::groups::group_hosts;
 use super::paint::Paint;
 use super::plan::format_change;
-use super::results::{HostMessage, HostState, ResourceState, host_states};
+use super::results::{HostMessage, host_states};
 use super::state::pending_refreshes;
+use crate::fleet::verdict::{HostState, ResourceState, Verdicts};
 use crate::model::{Change, Shown};
 use crate::plan::{Plan, Planned, PlannedResource};
 use crate::words::{HostName, fold_names, join_list, visible};
@@ -32,16 +33,27 @@ pub(super) fn write_status(
     paint: Paint,
     plans: &[(HostName, Plan)],
     messages: &[(HostName, HostMessage)],
+    verdicts: &Verdicts,
     verbose: bool,
 ) -> io::Result<()> {
     let plan_of: HashMap<_, _> = plans.iter().map(|(host, plan)| (host, plan)).collect();
-    let errors = messages.iter().filter(|(_, message)| message.state.is_some());
-    let errors: HashMap<_, _> = errors.map(|(host, message)| (host, message.subject)).collect();
+    let (reasons, mut subjects) = (verdicts.reasons(), HashMap::<_, Vec<_>>::new());
+    for (host, message) in messages.iter().filter(|(_, message)| message.state.is_some()) {
+        subjects.entry(host).or_default().push(message.subject);
+    }
     let mut groups = group_hosts(host_states(plans, messages).into_iter().map(|(host, state)| {
         let plan = plan_of.get(host).copied();
-        let error = errors.get(host).map(|error| (*error).to_owned());
+        let error = subjects.remove(host).map(|mut subjects| {
+            subjects.dedup();
+            subjects.join(", ")
+        });
         let summary: Vec<_> = error.into_iter().chain(plan.and_then(count_differences)).collect();
-        let findings = plan.map(|plan| list_findings(plan, verbose)).unwrap_or_default();
+        let mut findings = plan.map(|plan| list_findings(plan, verbose)).unwrap_or_default();
+        findings.extend(reasons.get(host).into_iter().flatten().map(|reason| Finding {
+            label: "reason",
+            text: reason.text.clone(),
+            details: Vec::new(),
+        }));
         (host, (state, summary.join("; "), findings))
     }));
     groups.sort_by_key(|((state, ..), _)| *state);
@@ -60,7 +72,9 @@ pub(super) fn write_status(
             HostState::UpToDate => paint.green("up to date"),
             HostState::Unknown => paint.cyan(summary),
             HostState::Outdated | HostState::Pending => paint.yellow(summary),
-            HostState::Drifted | HostState::Failed | HostState::Unreachable => paint.red(summary),
+            HostState::Drifted | HostState::Unhealthy | HostState::Failed | HostState::Unreachable => {
+                paint.red(summary)
+            }
         };
         writeln!(out, "{names:width$}  {summary}")?;
         write_findings(out, paint, findings, verbose, Detail::Full)?;

@@ -239,6 +239,7 @@ fn print(session: &Session<'_>, mut comparison: Comparison, base: &str, language
     let review = Review {
         title: &format!("Diff against {base}"),
         cluster,
+        stamp: (language != Language::Text).then(crate::cli::run_origin::stamp),
         notes: &notes,
         plans: &comparison.plans,
         batches: &results.batches,

@@ -142,7 +142,7 @@ pub(in crate::cli) fn show_history(
             writeln!(out, "{json:#}")?;
         }
         Format::Human if is_page => {
-            timeline.write_html(&mut out, &errors)?;
+            timeline.write_html(&mut out, &errors, crate::cli::run_origin::stamp())?;
         }
         Format::Human if timeline.runs.is_empty() && problems.is_empty() => {
             let hint = if hides_idle {

@@ -6,6 +6,7 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::host_run::{RunRequest, execute, execute_and_observe};
 use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{self, PlanFileUsage};
+use crate::cli::run_origin::stamp;
 use crate::cli::session::Session;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::report::{FleetResults, Language, Paint, Review, View};
@@ -91,7 +92,7 @@ pub(super) fn run_review(
         }
     });
     let catalogs: Vec<_> = session.compiled.hosts.iter().map(|host| &host.catalog).collect();
-    results.sort(catalogs.iter().map(|catalog| &catalog.host));
+    results.finish(catalogs.iter().map(|catalog| &catalog.host));
     // A plan that cannot be saved is still printed.
     if !is_document || verdict.is_err() && results.plans.is_empty() {
         return verdict;
@@ -100,6 +101,8 @@ pub(super) fn run_review(
     let review = Review {
         title: if is_status { "Status" } else { "Plan" },
         cluster: session.cluster.name(),
+        stamp: Some(stamp()),
+        verdicts: Some(&results.verdicts),
         notes: note.as_slice(),
         plans: &results.plans,
         batches: &results.batches,

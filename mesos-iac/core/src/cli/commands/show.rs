@@ -3,14 +3,13 @@ use crate::cli::error::CliError;
 use crate::cli::plan_file::load_with_json;
 use crate::cli::session::OutputSettings;
 use crate::compile::Compiled;
-use crate::plan::Plan;
-use crate::report::{Language, Overview, Review, write_plans};
-use crate::words::HostName;
+use crate::report::{FleetResults, Language, Overview, Review, write_inspected_plans};
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 const NO_GRAPH_NOTE: &str = "Hosts have no resource graph if their definition differs from the planned one.";
+const NO_STAMP_NOTE: &str = "An earlier release saved this plan, without its time, commit and takeovers.";
 
 /// Arguments of `show`.
 #[derive(Debug, clap::Args)]
@@ -32,11 +31,12 @@ pub(in crate::cli) fn show(
     let (file, language) = (&arguments.plan, arguments.language);
     let (saved, json) = load_with_json(file)?;
     let mut out = std::io::stdout().lock();
-    let plans: Vec<(HostName, Plan)> = saved
-        .hosts
-        .iter()
-        .map(|(host, saved)| (host.clone(), saved.plan.clone()))
-        .collect();
+    let FleetResults {
+        plans,
+        messages,
+        verdicts,
+        ..
+    } = FleetResults::of_saved_plan(&saved);
     match (terminal.format, language) {
         (Format::Json, _) => out.write_all(&json)?,
         (Format::Human, Language::Markdown | Language::Html) => {
@@ -51,21 +51,27 @@ pub(in crate::cli) fn show(
                 planned.is_some_and(|planned| catalog.digest().is_ok_and(|digest| digest == planned.catalog))
             });
             let note = (language == Language::Html && catalogs.len() < plans.len()).then(|| NO_GRAPH_NOTE.to_owned());
+            let notes: Vec<_> = note
+                .into_iter()
+                .chain(saved.stamp.is_none().then(|| NO_STAMP_NOTE.to_owned()))
+                .collect();
             let review = Review {
                 title: "Plan",
                 cluster: &saved.cluster,
-                notes: note.as_slice(),
+                stamp: saved.stamp.as_ref(),
+                verdicts: Some(&verdicts),
+                notes: &notes,
                 plans: &plans,
                 batches: &saved.batches,
                 catalogs: &catalogs,
-                messages: &[],
+                messages: &messages,
                 only: &saved.only,
             };
             review.write(&mut out, language, terminal.stdout_style(), terminal.verbose)?;
         }
         (Format::Human, Language::Text) => {
             let overview = Overview::new(saved.only, None).with_batches(saved.batches);
-            write_plans(&mut out, terminal.stdout_style(), &plans, terminal.verbose)?;
+            write_inspected_plans(&mut out, terminal.stdout_style(), &plans, &verdicts, terminal.verbose)?;
             overview.write_text(&mut out, terminal.stdout_style())?;
         }
     }

@@ -48,13 +48,14 @@ pub(in crate::cli) fn status(session: &Session<'_>, arguments: &StatusArguments)
         metrics_file::check_writable(file)?;
     }
     let mut results = FleetResults::default();
-    let verdict = run_review(
+    let mut verdict = run_review(
         session,
         inspect,
         review,
         read_only_request(inspect, View::Status),
         &mut results,
     )?;
+    verdict.add(Grade::of_status(results.worst_state()));
     if let Some(file) = metrics {
         metrics_file::save(file, session.cluster.name(), &results, None)?;
     }
@@ -120,12 +121,9 @@ pub(in crate::cli) fn status_from_store(
         metrics_file::save(file, cluster.name(), &status.results, Some(&status))?;
     }
     let mut verdict = Verdict::new();
-    if status.tally.hosts_unreachable > 0 {
-        verdict.add(Grade::Unreachable);
-    } else if status.has_failure() || error.is_some() {
+    verdict.add(Grade::of_status(status.results.worst_state()));
+    if status.has_failure() || error.is_some() {
         verdict.add(Grade::Failed);
-    } else if status.tally.hosts_changed + status.tally.hosts_unknown > 0 {
-        verdict.add(Grade::Changed);
     }
     Ok(verdict.exit(inspect.exit_code.detailed_exitcode || *drift_exitcode && status.results.has_drift()))
 }

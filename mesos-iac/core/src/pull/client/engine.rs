@@ -3,15 +3,18 @@
 use super::Result;
 use super::coordinator::SoloCoordinator;
 use super::host::{Connection, REQUEST_LIMIT};
+use super::job::{Findings, cut_message};
 use super::tick::Client;
 use super::watchdog::note_progress;
 use crate::agent::{Confirm, Mode, Recording, RunContext, RunOptions, execute_run};
-use crate::converge::{Control, Event, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status};
+use crate::converge::{
+    Control, Event, HostInspector, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status,
+};
 use crate::model::run::exchange::{CoordinatorMessage, Exchange, HostMessage, Phase, Reading, RunExtras, Uplink};
-use crate::model::run::turns::RoleStatus;
+use crate::model::run::turns::Health;
 use crate::model::run::updates::RoleUpdate;
 use crate::model::{Catalog, Entry, Ledger, Sha256Digest, Step, System, Uploads};
-use crate::plan::Plan;
+use crate::plan::{Inspection, Plan};
 use crate::pull::format::{BundleBody, Digest, ObjectKind, names};
 use crate::pull::store::Store as _;
 use crate::state::history::RunOrigin;
@@ -115,16 +118,30 @@ impl<'c> Engine<'c> {
             .unwrap_or_default()
     }
 
-    pub(super) fn check_roles(&self) -> Result<BTreeMap<String, RoleStatus>> {
+    /// Adds the state of the roles and the drains to `findings`.
+    pub(super) fn check_roles(&self, findings: &mut Findings) -> Result<()> {
         let (system, ledger) = (self.system()?, self.client.read_ledger()?);
         let unfinished = UnfinishedRoles::read(&self.client.directory.state);
-        let check = |update: &RoleUpdate| {
-            (
-                update.role.clone(),
-                current_status(update, &*system, &ledger, &unfinished),
-            )
+        let inspector = HostInspector {
+            system: &*system,
+            ledger: &ledger,
+            unfinished: &unfinished,
+            updates: self.body.extras.turns.as_ref(),
+            hides_answers: true,
+            lacks_secrets: false,
         };
-        Ok(self.roles().iter().map(check).collect())
+        let mut inspection = Inspection::default();
+        for update in self.roles() {
+            let status = current_status(update, &*system, &ledger, &unfinished);
+            if status.health != Health::Healthy {
+                inspector.check_role(update, &mut inspection);
+            }
+            findings.roles.insert(update.role.clone(), status);
+        }
+        let checks = inspection.failed_checks.into_iter();
+        findings.failed_checks = checks.map(|(role, check)| (role, cut_message(check))).collect();
+        findings.drained_hosts = inspector.drains().map(|rule| rule.target.host.clone()).collect();
+        Ok(())
     }
 
     /// Executes a run. After an error, nothing was changed.

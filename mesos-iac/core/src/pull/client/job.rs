@@ -5,9 +5,10 @@ use crate::model::Shown;
 use crate::model::run::turns::RoleStatus;
 use crate::plan::{Plan, Planned};
 use crate::pull::format::{Digest, Progress, Push};
+use crate::words::HostName;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Size limit of the resources of a plan, and of its other lists together. A report has room for both.
 const MAX_LIST_BYTES: usize = 80 << 10;
@@ -47,6 +48,8 @@ pub(super) struct Findings {
     pub(super) roles: BTreeMap<String, RoleStatus>,
     #[serde(deserialize_with = "default_if_unreadable")]
     pub(super) plan: Option<Plan>,
+    pub(super) failed_checks: BTreeMap<String, String>,
+    pub(super) drained_hosts: BTreeSet<HostName>,
     pub(super) unchanged: usize,
     pub(super) omitted: usize,
     /// Push that a repair would undo.

@@ -67,6 +67,22 @@ pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Optio
     })
 }
 
+/// Returns whether a push has failed or was interrupted, and no later `apply` has finished its work.
+pub(super) fn has_failed(state: &Path, push: &Push) -> bool {
+    let runs = HistoryDirectory::new(state, true).eventful_runs().unwrap_or_default();
+    let file = runs.iter().find(|(name, _)| name.contains(&push.id));
+    file.and_then(|(_, path)| HistoryDirectory::read_record(path))
+        .is_some_and(|pushed| {
+            let mut all = runs.values().filter_map(|path| HistoryDirectory::read_record(path));
+            matches!(
+                pushed.result,
+                RunResult::Failed | RunResult::Interrupted | RunResult::PartlyReverted
+            ) && !all.any(|run| {
+                run.started > pushed.started && run.origin.command == "apply" && run.result == RunResult::Succeeded
+            })
+        })
+}
+
 fn may_undo(planned: &Planned) -> bool {
     match planned {
         // No plan ever agrees with such a guard, so the conflict would never end.

@@ -27,10 +27,16 @@ impl Client<'_> {
             bundle: state.bundles.newest.as_ref().map(|attempt| attempt.bundle),
             progress: state.progress(),
             roles: findings.roles,
+            failed_checks: findings.failed_checks,
+            drained_hosts: findings.drained_hosts,
             plan: findings.plan,
             unchanged: findings.unchanged,
             omitted: findings.omitted,
-            problem: state.problem.clone().or(findings.problem),
+            problem: match (findings.problem, &state.problem) {
+                // The start of the text decides whether the host has failed.
+                (Some(failure), Some(problem)) => Some(format!("{failure}; {problem}")),
+                (failure, problem) => failure.or_else(|| problem.clone()),
+            },
             pause: state.pause.clone(),
             runs: state.outbox.runs,
             ..Report::default()

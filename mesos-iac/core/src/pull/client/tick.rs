@@ -8,7 +8,7 @@ use super::state::{Attempt, State};
 use super::trust::Trust;
 use super::{ARGUMENT, Result};
 use crate::model::run::turns::Health;
-use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, Pause, PrivateKey, Progress};
+use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress};
 use crate::state::history::{HistoryDirectory, RunOrigin};
 use crate::state::pushes::{PULL_USER, PushLog};
 use std::time::Duration;
@@ -305,7 +305,7 @@ impl<'h> Client<'h> {
             Ok(JobResult::Ended(progress, mut findings)) => {
                 match progress {
                     Progress::Pushed(push) => findings.push = Some(push),
-                    Progress::Failed(reason) => findings.problem = Some(format!("cannot repair drift: {reason}")),
+                    Progress::Failed(reason) => findings.problem = Some(format!("{NO_REPAIR}: {reason}")),
                     _ => {}
                 }
                 self.keep_findings(*findings);
@@ -320,7 +320,7 @@ impl<'h> Client<'h> {
             .bundles
             .findings
             .problem
-            .replace(format!("cannot check for drift: {problem}"))
+            .replace(format!("{NO_DRIFT_CHECK}: {problem}"))
             .is_some()
         {
             self.note_check();
@@ -351,10 +351,14 @@ impl<'h> Client<'h> {
                 task: Task::Health,
             })
         });
-        let roles = &mut self.state.bundles.findings.roles;
+        let Findings {
+            roles, failed_checks, ..
+        } = &mut self.state.bundles.findings;
         match result {
             None => roles.clear(),
-            Some(Ok(JobResult::Ended(_, findings))) => *roles = findings.roles,
+            Some(Ok(JobResult::Ended(_, findings))) => {
+                (*roles, *failed_checks) = (findings.roles, findings.failed_checks)
+            }
             Some(_) => roles.values_mut().for_each(|role| role.health = Health::Unchecked),
         }
         self.state.bundles.seen = self.state.trust.version();

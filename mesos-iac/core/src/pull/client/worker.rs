@@ -3,14 +3,14 @@
 use super::Result;
 use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
-use super::pushes::{drop_resolved_pushes, find_conflict};
+use super::pushes::{drop_resolved_pushes, find_conflict, has_failed};
 use super::state::Attempt;
 use super::tick::Client;
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
 use crate::converge::is_drain_in_place;
 use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, hex, short_role_name};
 use crate::plan::{Certainty, Plan, Planned};
-use crate::pull::format::{Digest, ObjectKind, Progress, Push};
+use crate::pull::format::{Digest, FAILED_PUSH, NO_DRIFT_CHECK, ObjectKind, Progress, Push};
 use crate::pull::store::StoreError;
 use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
 use crate::state::pushes::{PULL_USER, PushLog, PushRecord};
@@ -57,13 +57,9 @@ pub(super) fn work(client: &Client<'_>, job: &Job) -> JobResult {
 fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     let mut engine = Engine::new(client, client.open_bundle(job.bundle)?.body()?)?;
     if job.task == Task::Health {
-        return Ok((
-            Progress::Applied,
-            Findings {
-                roles: engine.check_roles()?,
-                ..Findings::default()
-            },
-        ));
+        let mut findings = Findings::default();
+        engine.check_roles(&mut findings)?;
+        return Ok((Progress::Applied, findings));
     }
     let attempt = if let Task::Release(attempt) = &job.task {
         Some(&**attempt)
@@ -101,10 +97,16 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
         worker.pushes.remember_declarations(&ledger);
     }
     let mut findings = plan.map(Findings::of_plan).unwrap_or_default();
-    match worker.engine.check_roles() {
-        Ok(roles) => findings.roles = roles,
-        Err(error) => findings.problem = Some(cut_message(error)),
-    }
+    findings.problem = match (worker.engine.check_roles(&mut findings), &progress) {
+        (Err(error), _) => Some(cut_message(format!("{NO_DRIFT_CHECK}: {error}"))),
+        (_, Progress::Pushed(push)) if has_failed(state, push) => Some(format!(
+            "{FAILED_PUSH}; repair it with `apply`, or use `publish --replace-pushed`"
+        )),
+        _ if client.read_ledger().is_ok_and(|ledger| !ledger.damage.is_none()) => {
+            Some(format!("{NO_DRIFT_CHECK}: the stored state is corrupt"))
+        }
+        _ => None,
+    };
     Ok((progress, findings))
 }
 

@@ -7,7 +7,7 @@ use crate::plan::Plan;
 use crate::state::history::RunRecord;
 use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Time after which a host reports although it has no news.
 pub(crate) const REPORT_INTERVAL: u64 = 60 * 60;
@@ -15,6 +15,11 @@ pub(crate) const REPORT_INTERVAL: u64 = 60 * 60;
 /// Age of its report from which a host counts as silent, and a member has left its pool.
 #[cfg(feature = "controller")]
 pub(crate) const SILENCE: u64 = 3 * REPORT_INTERVAL;
+
+// Starts of the problems that count as failures. Agents of all releases write the first two.
+pub(crate) const NO_DRIFT_CHECK: &str = "cannot check for drift";
+pub(crate) const NO_REPAIR: &str = "cannot repair drift";
+pub(crate) const FAILED_PUSH: &str = "the latest push has not succeeded";
 
 /// The latest state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +43,12 @@ pub(crate) struct Report {
     pub(crate) progress: Progress,
     /// State of the roles with rolling updates, by qualified name.
     pub(crate) roles: BTreeMap<String, RoleStatus>,
+    /// Name of the first failed health check, by the short name of its role.
+    #[serde(default)]
+    pub(crate) failed_checks: BTreeMap<String, String>,
+    /// Hosts that this host keeps out of service.
+    #[serde(default)]
+    pub(crate) drained_hosts: BTreeSet<HostName>,
     /// Differences that remained after the latest run, without the unchanged resources.
     pub(crate) plan: Option<Plan>,
     /// Number of resources that `plan` omits because they are unchanged.

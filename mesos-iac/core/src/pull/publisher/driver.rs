@@ -4,7 +4,8 @@ use super::drafts::Definition;
 use super::inquiries::Obstacles;
 use super::manifest::{Manifest, Root, store_index};
 use super::rollout::{Node, Rollout, Status, Step};
-use super::{Event, Frontend, Publisher, abridge_names, timed};
+use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
+use crate::plan::{Plan, Planned, PlannedResource};
 use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report};
 use crate::pull::reader::reports::{Received, Reporter, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
@@ -65,11 +66,21 @@ pub(super) fn condense(mut report: Report) -> Report {
         .flat_map(|pause| [&mut pause.author, &mut pause.reason]);
     for text in pause
         .chain(&mut report.problem)
+        .chain(report.failed_checks.values_mut())
         .chain([&mut report.arch, &mut report.system])
     {
         cut(text, MAX_MESSAGE_CHARACTERS);
     }
-    Report { plan: None, ..report }
+    let mut resources = report.plan.take().into_iter().flat_map(|plan| plan.resources);
+    let failed = resources.find(|resource| matches!(resource.planned, Planned::Failed(_)));
+    report.plan = failed.map(|resource| Plan {
+        resources: vec![PlannedResource {
+            planned: Planned::Failed(String::new()),
+            ..resource
+        }],
+        ..Plan::default()
+    });
+    report
 }
 
 pub(super) fn valid_report(received: Received<Report>) -> Option<Report> {
@@ -268,6 +279,40 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(())
     }
 
+    /// Lists the hosts that are unhealthy or have failed, although no bundle of this release has failed on them.
+    pub(super) fn report_unrepaired<'r>(
+        &mut self,
+        hosts: impl Iterator<Item = (&'r HostName, Option<&'r Report>)>,
+        rules: &Rules,
+    ) {
+        let (now, mut lists) = (crate::pull::now(), BTreeMap::<String, Vec<HostName>>::new());
+        for (host, report) in hosts {
+            if let Some(reason) = report
+                .filter(|report| !report.is_silent(now))
+                .and_then(Report::describe_failure)
+            {
+                lists.entry(reason).or_default().push(host.clone());
+            }
+        }
+        let tolerated = rules
+            .max_failures
+            .unwrap_or(0)
+            .saturating_add(rules.allowed_down.unwrap_or(0));
+        self.summary.unrepaired = lists.values().map(Vec::len).sum::<usize>().saturating_sub(tolerated);
+        for (reason, hosts) in lists {
+            self.frontend.notify(Event::HostsFailed { hosts, reason });
+        }
+    }
+
+    /// Like [`Self::report_unrepaired`], at the end of a rollout. After a halt, this names the checks that block it.
+    pub(super) fn report_unrepaired_nodes(&mut self, rollout: &Rollout) {
+        let nodes = rollout.nodes.iter().filter(|node| rollout.failure(node).is_none());
+        self.report_unrepaired(
+            nodes.map(|node| (&node.name, node.report.as_ref())),
+            &rollout.checkpoint.rules,
+        );
+    }
+
     fn conclude(&mut self, mut stored: Stored, rollout: &Rollout, halted: Option<String>) -> Result<(), SiteError> {
         let mut lists = BTreeMap::<(bool, String), Vec<HostName>>::new();
         for (node, target) in rollout.nodes.iter().zip(&stored.manifest.targets) {
@@ -296,6 +341,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 Event::HostsBehind { hosts, reason }
             });
         }
+        self.report_unrepaired_nodes(rollout);
         (stored.release.is_complete, stored.release.halted) = (halted.is_none(), halted);
         self.save(&mut stored, rollout, false)?;
         (self.summary.complete, self.summary.halted) = (stored.release.is_complete, stored.release.halted);

@@ -20,6 +20,7 @@ pub(crate) struct PlannedHost {
     pub(crate) error: Option<String>,
     /// Roles with rolling updates. Their progress is `Done` if `apply` would not change them.
     pub(crate) roles: BTreeMap<String, RoleStatus>,
+    pub(crate) failed_checks: BTreeMap<String, String>,
     pub(crate) values: BTreeMap<String, Reading>,
 }
 
@@ -175,7 +176,12 @@ impl<F: Frontend> Publisher<'_, F> {
         let mut planned = self.plan_hosts(definition, &rollout.names(&peers), &BTreeSet::new())?;
         for peer in peers {
             let node = &mut rollout.nodes[peer];
-            let PlannedHost { error, roles, .. } = planned.remove(&node.name).unwrap_or_default();
+            let PlannedHost {
+                error,
+                roles,
+                failed_checks,
+                ..
+            } = planned.remove(&node.name).unwrap_or_default();
             for group in node.membership.groups.iter().filter(|group| earlier.contains(*group)) {
                 let role = &rollout.groups[*group].role;
                 if roles
@@ -193,6 +199,8 @@ impl<F: Frontend> Publisher<'_, F> {
             }
             node.report = (!roles.is_empty()).then(|| Report {
                 roles,
+                failed_checks,
+                time: crate::pull::now(),
                 ..Report::default()
             });
             if let Some(error) = error {

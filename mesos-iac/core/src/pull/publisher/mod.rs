@@ -149,6 +149,8 @@ pub(crate) struct Summary {
     pub(crate) changed: usize,
     /// Number of these that report the release as applied and healthy.
     pub(crate) applied: usize,
+    /// Number of unhealthy or failed hosts that the release does not change, beyond those that the options tolerate.
+    pub(crate) unrepaired: usize,
     /// Number of new bundles.
     pub(crate) bundles: usize,
     pub(crate) complete: bool,

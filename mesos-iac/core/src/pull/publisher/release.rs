@@ -8,7 +8,7 @@ use super::rollout::{Node, Rollout, is_healthy};
 use super::waves::{assign_places, forecast};
 use super::{Event, Frontend, Publisher, timed};
 use crate::model::Cluster;
-use crate::pull::format::{Digest, HEAD_LIFETIME, Id, Progress, Release, Report, Row};
+use crate::pull::format::{Digest, HEAD_LIFETIME, Progress, Release, Report, Row};
 use crate::pull::reader::{CurrentHead, reports::Reporter, scope::member_name};
 use crate::pull::store::{StoreError, if_intact};
 use crate::words::HostName;
@@ -39,14 +39,26 @@ impl<F: Frontend> Publisher<'_, F> {
             && let Some(release) = current.head.release.clone().filter(|release| release.halted.is_none())
         {
             let only = (release.is_complete && !self.request.replaces_pushes).then_some(&root.behind);
-            let sightings = self.find_targets(&definition, &last, only)?;
+            let (sightings, settled): (Vec<_>, Vec<_>) =
+                self.find_targets(&definition, &last)?
+                    .into_iter()
+                    .partition(|(target, _)| {
+                        target.pool.is_some() || only.is_none_or(|only| only.contains(&target.key.row_id()))
+                    });
             if !sightings
                 .iter()
                 .any(|sighting| self.needs_new_place(sighting, &last, &release))
                 && self.find_damaged_bundles(&last, &sightings)?.is_empty()
             {
                 return match release.is_complete {
-                    true => self.keep_release(&current, &last, &sightings),
+                    true => {
+                        let hosts = sightings
+                            .iter()
+                            .chain(&settled)
+                            .map(|(target, report)| (&target.name, report.as_ref()));
+                        self.report_unrepaired(hosts, &self.request.rules.clone());
+                        self.keep_release(&current, &last, &sightings)
+                    }
                     false => self.continue_release(
                         &definition,
                         Stored {
@@ -80,13 +92,8 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(loaded)
     }
 
-    /// Reads the reports of the named hosts, or of those in `only`, and finds the members of all pools.
-    fn find_targets(
-        &mut self,
-        definition: &Definition<'_>,
-        last: &Manifest,
-        only: Option<&BTreeSet<Id>>,
-    ) -> Result<Vec<Sighting>, StoreError> {
+    /// Reads the reports of the named hosts, and finds the members of all pools.
+    fn find_targets(&mut self, definition: &Definition<'_>, last: &Manifest) -> Result<Vec<Sighting>, StoreError> {
         let (reader, keys, seconds) = (self.reader, &self.read_keys, &mut self.summary.cpu.reports);
         let (mut named, mut members) = (Vec::<Target>::new(), Vec::new());
         for draft in &definition.drafts {
@@ -99,7 +106,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 is_suspect: false,
             };
             let Some(limit) = draft.pool_limit else {
-                named.extend(only.is_none_or(|only| only.contains(&key.row_id())).then_some(target));
+                named.push(target);
                 continue;
             };
             let pool = &draft.name;
@@ -232,7 +239,7 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let (reader, number) = (self.reader, current.head.version.release.saturating_add(1));
         let written = reader.store.traffic().bytes_written;
-        let sightings = self.find_targets(definition, &last, None)?;
+        let sightings = self.find_targets(definition, &last)?;
         let (mut manifest, attachments) = self.make_records(definition, &current, &last, &sightings)?;
         let reports = self.make_rows(&mut manifest, &current, last, sightings)?;
         let mut nodes = build_nodes(definition, &manifest, reports.into_iter());
@@ -271,6 +278,7 @@ impl<F: Frontend> Publisher<'_, F> {
         (self.summary.release, self.summary.complete) = (number, release.is_complete);
         self.frontend.notify(Event::ReleaseStored { release: number });
         if release.is_complete {
+            self.report_unrepaired_nodes(&rollout);
             return Ok(());
         }
         self.roll_out(

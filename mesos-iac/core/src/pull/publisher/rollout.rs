@@ -291,10 +291,13 @@ impl Rollout {
             (Status::Working, _) if has_waited(self.wave_timeout()) => {
                 format!("no result within {}", HumanDuration(self.wave_timeout()))
             }
-            (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => format!(
-                "{} after the change",
-                if self.answers(node) { "unhealthy" } else { "silent" }
-            ),
+            (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => {
+                match node.report.as_ref().and_then(Report::describe_failure) {
+                    _ if !self.answers(node) => "silent after the change".to_owned(),
+                    Some(failure) => format!("unhealthy after the change: {failure}"),
+                    None => "unhealthy after the change".to_owned(),
+                }
+            }
             (Status::Absent, _) if node.is_suspect && self.phase == Phase::Choice => {
                 "silent or paused after an unfinished release".to_owned()
             }

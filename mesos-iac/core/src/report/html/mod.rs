@@ -4,7 +4,7 @@
 //! permits no other script and no request.
 
 use super::groups::Pool;
-use super::page::{Label, Page};
+use super::page::{Label, Page, unindent_lines};
 use crate::model::{Catalog, Edge};
 use crate::words::visible;
 use base64::Engine as _;
@@ -47,9 +47,7 @@ impl Page<'_> {
                 .collect();
             members.sort_unstable();
             let tags: Vec<_> = entry.tags.iter().map(|tag| tables.add_label(tag)).collect();
-            let lines = entry
-                .unindented_lines()
-                .map(|(line, is_diff)| tables.lines.add((visible(line), is_diff)));
+            let lines = unindent_lines(&entry.lines).map(|(line, is_diff)| tables.lines.add((visible(line), is_diff)));
             let lines = encode_runs(lines);
             let resource = entry.resource.as_ref().map(|id| tables.add_text(&id.to_string()));
             let names = self.names.format_names(entry.hosts.iter().copied());
@@ -71,6 +69,7 @@ impl Page<'_> {
         json!({
             "title": visible(&self.title),
             "summary": visible(&self.summary),
+            "stamp": self.stamp.map(|stamp| visible(&stamp.describe())),
             "notes": self.notes.iter().map(|note| visible(note)).collect::<Vec<_>>(),
             "hosts": hosts,
             "entries": entries,

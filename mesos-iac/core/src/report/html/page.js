@@ -4,6 +4,7 @@
 const SYMBOLS = { good: '✓', neutral: '•', unknown: '?', change: '~', refresh: '↻', warning: '≠', failure: '!', missing: '×' };
 const LINE_CLASSES = { '+': 'added', '-': 'removed', '@': 'hunk', '\\': 'hunk' };
 const ENTRIES_PER_STEP = 100;
+const MAX_LINKED_SECTIONS = 12;
 const MAX_OPEN_LINES = 30;
 const MAX_NAMED_HOSTS = 40;
 const MAX_LARGE_TILES = 300;
@@ -140,9 +141,25 @@ function applyFilters() {
   if (!matches.length) byId('entries').append(html('p', {}, entries.length ? 'No entry matches the filters.' : 'Nothing to report.'));
   shown = 0;
   drawMoreEntries();
+  drawSectionLinks();
 }
 
 // Entries
+
+// Keeps a long section from hiding the others behind "Show more".
+function drawSectionLinks() {
+  const sections = [...Map.groupBy(matches, entry => entry.section)];
+  byId('sections').hidden = shown === matches.length || sections.length > MAX_LINKED_SECTIONS;
+  byId('sections').replaceChildren(...sections.slice(0, MAX_LINKED_SECTIONS).map(([name, members]) => {
+    const button = html('button', {}, [`${name} `, html('b', {}, formatNumber(members.length))]);
+    button.onclick = () => {
+      const index = matches.indexOf(members[0]);
+      while (shown <= index) drawMoreEntries();
+      byId('entries').querySelectorAll('details, .plain')[index].firstChild.focus();
+    };
+    return button;
+  }));
+}
 
 // Returns the new elements.
 function drawMoreEntries() {
@@ -277,6 +294,7 @@ function drawNode(node) {
 }
 
 document.title = byId('title').textContent = data.title;
+byId('stamp').textContent = data.stamp;
 fill(byId('notes'), {}, data.notes.map(note => html('li', {}, note)));
 drawFleet();
 drawToggles(byId('tags'), 'tag', entries.flatMap(entry => entry.tags));

@@ -1,17 +1,18 @@
 //! Derives the state of one host from its report and its row.
 
 use super::{format_age, format_time};
+use crate::fleet::verdict::{HostState, Reason, ResourceState, judge};
 use crate::model::run::turns::Health;
 use crate::model::{Diff, short_role_name};
-use crate::plan::{Plan, Planned};
-use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, SILENCE};
+use crate::plan::{Certainty, Plan, Planned};
+use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row};
 use crate::pull::reader::reports::Received;
 use crate::report::detail::cut_text;
 use crate::report::page::{Label, Tone};
-use crate::report::results::{HostMessage, HostState, NOTES, PROBLEMS, ResourceState};
+use crate::report::results::{HostMessage, NOTES, PROBLEMS};
 use crate::words::{HostName, join_list, visible};
 use serde::Serialize;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Total size of the reports, as JSON, that keep all details. Reports up to `SMALL_REPORT_BYTES` always do.
@@ -30,20 +31,26 @@ const ASK_HOST: &str = "run `mesos-iac-agent status` on the host; if many hosts 
 #[serde(rename_all = "lowercase")]
 pub(super) enum PullState {
     Current,
+    Unknown,
+    Pending,
     Drifted,
     Behind,
     Pushed,
+    Unhealthy,
     Failed,
     Paused,
     Silent,
 }
 
 impl PullState {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Current,
+        Self::Unknown,
+        Self::Pending,
         Self::Drifted,
         Self::Behind,
         Self::Pushed,
+        Self::Unhealthy,
         Self::Failed,
         Self::Paused,
         Self::Silent,
@@ -53,12 +60,28 @@ impl PullState {
     pub(super) const fn describe(self) -> (&'static str, HostState) {
         match self {
             Self::Current => ("current", HostState::UpToDate),
+            Self::Unknown => ("unknown", HostState::Unknown),
+            Self::Pending => ("pending", HostState::Pending),
+            Self::Unhealthy => ("unhealthy", HostState::Unhealthy),
             Self::Drifted => ("drifted", HostState::Drifted),
             Self::Behind => ("behind", HostState::Outdated),
             Self::Pushed => ("pushed", HostState::Outdated),
             Self::Failed => ("failed", HostState::Failed),
             Self::Paused => ("paused", HostState::Unknown),
             Self::Silent => ("silent", HostState::Unreachable),
+        }
+    }
+
+    /// Returns the name that a verdict has for a host that has its bundle. Any difference from the bundle is drift.
+    const fn of(state: HostState) -> Self {
+        match state {
+            HostState::UpToDate => Self::Current,
+            HostState::Unknown => Self::Unknown,
+            HostState::Pending => Self::Pending,
+            HostState::Outdated | HostState::Drifted => Self::Drifted,
+            HostState::Unhealthy => Self::Unhealthy,
+            HostState::Failed => Self::Failed,
+            HostState::Unreachable => Self::Silent,
         }
     }
 
@@ -95,12 +118,24 @@ pub(super) struct PulledHost {
 pub(super) struct Assessment {
     pub(super) host: PulledHost,
     pub(super) plan: Option<Plan>,
+    pub(super) drained_hosts: BTreeSet<HostName>,
     /// The message about the state comes last, because JSON has the last one as the error of the host.
     pub(super) messages: Vec<HostMessage>,
 }
 
 impl Assessment {
+    pub(super) fn add_reason(&mut self, mut reason: Reason) {
+        reason.text = cut_text(&reason.text, MAX_MESSAGE_CHARACTERS);
+        let state = PullState::of(reason.state);
+        if state > self.host.state {
+            let is_title = state.describe().0 == reason.subject;
+            (self.host.state, self.host.reason) = (state, is_title.then(|| reason.text.clone()));
+        }
+        self.messages.insert(0, reason.into());
+    }
+
     fn remark(&mut self, subject: &'static str, text: String, hint: Option<&str>) {
+        self.host.state = self.host.state.max(PullState::Unknown);
         self.messages.insert(
             0,
             HostMessage {
@@ -135,20 +170,8 @@ impl Assessment {
         self.host.unhealthy_roles = unhealthy
             .map(|(name, _)| cut_text(short_role_name(name), SHORT_TEXT_CHARACTERS))
             .collect();
-        if !self.host.unhealthy_roles.is_empty() {
-            self.remark(
-                "unhealthy",
-                format!(
-                    "a health check of {} fails",
-                    visible(&join_list(&self.host.unhealthy_roles))
-                ),
-                None,
-            );
-        }
-        if let Some(problem) = &report.problem {
-            self.host.problem = Some(problem.clone());
-            self.remark("problem", problem.clone(), None);
-        }
+        self.host.problem.clone_from(&report.problem);
+        self.drained_hosts.clone_from(&report.drained_hosts);
         (self.host.unchanged, self.host.omitted) = (report.unchanged, report.omitted);
         if report.omitted > 0 {
             self.remark(
@@ -164,17 +187,11 @@ impl Assessment {
                 None,
             );
         }
-        let states =
-            report
-                .plan
-                .iter()
-                .flat_map(|plan| &plan.resources)
-                .map(|resource| match ResourceState::of(resource) {
-                    ResourceState::Unchanged | ResourceState::Unknown => PullState::Current,
-                    ResourceState::Outdated | ResourceState::Drifted => PullState::Drifted,
-                    ResourceState::Skipped | ResourceState::Failed => PullState::Failed,
-                });
-        self.host.state = states.max().unwrap_or(PullState::Current);
+        let planned = judge(report.plan.as_ref().map(judge_differences), []);
+        self.host.state = self.host.state.max(PullState::of(planned));
+        for reason in report.reasons() {
+            self.add_reason(reason);
+        }
     }
 
     fn add_progress(&mut self, progress: Progress) {
@@ -256,6 +273,7 @@ impl<'h> Assessor<'h> {
         let mut result = Assessment {
             host,
             plan: None,
+            drained_hosts: BTreeSet::new(),
             messages: Vec::new(),
         };
         let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
@@ -275,7 +293,10 @@ impl<'h> Assessor<'h> {
         if result.host.pause.is_none()
             && let Some(pause) = pauses.find(|pause| pause.until > now)
         {
+            // The request of an operator casts no doubt on the report.
+            let state = result.host.state;
             result.remark("pause not confirmed", describe_pause(pause), None);
+            result.host.state = state;
         }
         result
     }
@@ -291,7 +312,7 @@ impl<'h> Assessor<'h> {
                 format_age(lead)
             ),
         };
-        if report.is_farewell || age.max(lead) >= SILENCE {
+        if report.is_silent(now) {
             let text = if report.is_farewell {
                 "the host has stopped pulling".to_owned()
             } else {
@@ -340,6 +361,17 @@ impl<'h> Assessor<'h> {
     }
 }
 
+/// Returns the state by the differences that a pull can end. Orphans and resources that no plan can check stay forever,
+/// so they leave a host `current`. They still count for the metrics and the exit code.
+fn judge_differences(plan: &Plan) -> HostState {
+    let mut plan = plan.clone();
+    plan.orphans.clear();
+    plan.resources
+        .retain(|resource| ResourceState::of(resource) != ResourceState::Unknown);
+    plan.refreshes.retain(|refresh| refresh.certainty == Certainty::Pending);
+    HostState::of(&plan)
+}
+
 /// Separates the normal course of operations from problems.
 fn choose_section(subject: &str) -> &'static str {
     match subject {
@@ -364,6 +396,7 @@ fn describe_pause(pause: &Pause) -> String {
 fn cut_texts(report: &mut Report, max_characters: usize) {
     let mut texts: Vec<&mut String> = vec![&mut report.arch, &mut report.system];
     texts.extend(report.problem.as_mut());
+    texts.extend(report.failed_checks.values_mut());
     if let Some(pause) = &mut report.pause {
         texts.extend([&mut pause.author, &mut pause.reason]);
     }

@@ -5,8 +5,9 @@ mod metrics;
 mod output;
 mod text;
 
-use super::results::{FleetResults, HostState};
+use super::results::FleetResults;
 use super::tally::Tally;
+use crate::fleet::verdict::{HostState, Reason};
 use crate::pull::format::{Head, ObjectKind, PublicKey};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
@@ -16,6 +17,7 @@ use crate::pull::store::{StoreError, Traffic, in_parallel};
 use crate::words::HostName;
 use host::{Assessment, Assessor, PulledHost};
 use serde::Serialize;
+use std::collections::HashMap;
 
 pub(crate) struct PullStatus {
     head: Head,
@@ -65,7 +67,7 @@ impl PullStatus {
             results: FleetResults::default(),
             tally: Tally::default(),
         };
-        let named = in_parallel(&scope.hosts, |(name, key)| {
+        let mut assessed = in_parallel(&scope.hosts, |(name, key)| {
             let received = reader.report(keys, Reporter { key: *key, pool: None })?;
             let received = match received {
                 Received::Valid(key, report) => Received::Valid(key, assessor.condense(report)),
@@ -73,7 +75,6 @@ impl PullStatus {
             };
             Ok::<_, StoreError>(assessor.assess(name.clone(), *key, None, received))
         })?;
-        named.into_iter().for_each(|host| status.add(host));
 
         for (pool, at_most) in &scope.pools {
             let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else {
@@ -102,15 +103,35 @@ impl PullStatus {
             for (key, report) in found.present.into_iter().take(*at_most) {
                 let name = member_name(pool, report.machine_name.as_ref(), key);
                 if scope.includes_member(&name) {
-                    status.add(assessor.assess(name, key, Some((pool, pool_key)), Received::Valid(key, report)));
+                    assessed.push(assessor.assess(name, key, Some((pool, pool_key)), Received::Valid(key, report)));
                 }
             }
+        }
+        let mut drains = HashMap::<HostName, Vec<Reason>>::new();
+        for holder in &assessed {
+            for host in &holder.drained_hosts {
+                drains
+                    .entry(host.clone())
+                    .or_default()
+                    .push(Reason::drained_by(&holder.host.host));
+            }
+        }
+        for mut one in assessed {
+            for reason in drains.remove(&one.host.host).unwrap_or_default() {
+                one.add_reason(reason);
+            }
+            status.add(one);
         }
         status.traffic = reader.store.traffic();
         Ok(status)
     }
 
-    fn add(&mut self, Assessment { host, plan, messages }: Assessment) {
+    fn add(
+        &mut self,
+        Assessment {
+            host, plan, messages, ..
+        }: Assessment,
+    ) {
         let has = |state| messages.iter().any(|message| message.state == Some(state));
         let (before, tally) = (self.tally, &mut self.tally);
         if let Some(plan) = plan {
@@ -130,7 +151,10 @@ impl PullStatus {
         tally.hosts_changed = tally
             .hosts_changed
             .max(before.hosts_changed + usize::from(has(HostState::Outdated)));
-        let is_unknown = has(HostState::Unknown) || tally.hosts_unknown > before.hosts_unknown;
+        let is_unknown = [HostState::Unknown, HostState::Pending, HostState::Unhealthy]
+            .into_iter()
+            .any(has)
+            || tally.hosts_unknown > before.hosts_unknown;
         tally.hosts_unknown =
             before.hosts_unknown + usize::from(is_unknown && tally.hosts_changed == before.hosts_changed);
         self.results
@@ -139,9 +163,9 @@ impl PullStatus {
         self.hosts.push(host);
     }
 
-    /// Returns whether a host has failed, the head has expired, or a pool exceeds its limit.
+    /// Returns whether the head has expired, or a pool exceeds its limit.
     pub(crate) fn has_failure(&self) -> bool {
-        self.tally.hosts_failed > 0 || self.head.expires <= self.now || self.pools.iter().any(|pool| pool.is_overfull)
+        self.head.expires <= self.now || self.pools.iter().any(|pool| pool.is_overfull)
     }
 }
 

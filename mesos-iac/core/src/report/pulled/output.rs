@@ -2,15 +2,18 @@
 
 use super::host::PullState;
 use super::{PullStatus, format_age, format_time};
+use crate::fleet::verdict::HostState;
+use crate::plan::Stamp;
 use crate::pull::format::{DAY, SILENCE};
 use crate::report::history::describe_origin;
 use crate::report::markdown::write_review;
 use crate::report::page::Tone;
+use crate::report::results::host_states;
 use crate::report::run::format_summary;
 use crate::report::{Detail, JsonReporter, Language, Paint, Reporter as _, Review, Tally};
 use crate::words::visible;
 use serde_json::{Value, json};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -31,7 +34,13 @@ impl PullStatus {
     ) -> io::Result<()> {
         let detail = Detail::new(verbose);
         let notes = self.notes(detail);
+        let release = self.head.release.as_ref();
+        let stamp = Stamp {
+            time: self.now,
+            commit: release.and_then(|release| Some(release.origin.commit.as_ref()?.to_string())),
+        };
         let review = Review {
+            stamp: Some(&stamp),
             title: "Status",
             cluster: &self.head.cluster,
             notes: &notes,
@@ -51,7 +60,7 @@ impl PullStatus {
                 };
                 let totals = format!(
                     "status: {}; {:.2} s",
-                    format_summary(&tally, true),
+                    format_summary(&tally, true, 0, 0),
                     elapsed.as_secs_f64()
                 );
                 writeln!(out, "hosts: {}\n{}", self.count_states(), paint.bold(&totals))
@@ -61,9 +70,9 @@ impl PullStatus {
                 let mut page = review.page();
                 page.names = detail;
                 page.summary = self.count_states();
-                let remarked: HashSet<_> = self.results.messages.iter().map(|(host, _)| host).collect();
+                let states = host_states(review.plans, review.messages);
                 let tiles = self.hosts.iter().map(|host| match host.state {
-                    PullState::Current if remarked.contains(&host.host) => {
+                    PullState::Current if states.get(&host.host) != Some(&HostState::UpToDate) => {
                         (&host.host, Tone::Unknown.label("current, with remarks"))
                     }
                     state => (&host.host, state.label()),

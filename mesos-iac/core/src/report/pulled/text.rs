@@ -31,9 +31,9 @@ impl Block<'_> {
     fn color(&self, paint: Paint, text: &str) -> String {
         match self.state {
             PullState::Current if self.remarks.is_empty() && self.findings.is_empty() => paint.green(text),
-            PullState::Current | PullState::Paused => paint.cyan(text),
-            PullState::Behind | PullState::Pushed => paint.yellow(text),
-            PullState::Drifted | PullState::Failed | PullState::Silent => paint.red(text),
+            PullState::Current | PullState::Unknown | PullState::Paused => paint.cyan(text),
+            PullState::Pending | PullState::Behind | PullState::Pushed => paint.yellow(text),
+            PullState::Drifted | PullState::Unhealthy | PullState::Failed | PullState::Silent => paint.red(text),
         }
     }
 
@@ -100,7 +100,7 @@ impl PullStatus {
         let mut groups = group_hosts(self.hosts.iter().map(|host| {
             let plan = plans.get(&host.host).copied();
             let mut remarks = messages.remove(&host.host).unwrap_or_default();
-            remarks.retain(|message| message.subject != host.state.describe().0);
+            remarks.retain(|message| Some(&message.text) != host.reason.as_ref());
             let block = Block {
                 state: host.state,
                 reason: host.reason.as_deref(),

@@ -121,6 +121,14 @@ impl Frontend for CommandFrontend<'_> {
             }
         }
         for event in events {
+            if let FleetEvent::Host {
+                host,
+                event: crate::converge::Event::Inspected(found),
+            } = event
+            {
+                planned.entry(host).or_default().failed_checks = found.failed_checks;
+                continue;
+            }
             let FleetEvent::HostFinished { host, result, .. } = event else {
                 continue;
             };

@@ -200,6 +200,13 @@ pub(in crate::cli) fn publish(
             "see `status --from store`; repair the hosts or the definition, and run `publish` again, which starts with \
              the failed hosts; `--max-failures N` tolerates failed hosts, and `--allow-down N` unavailable ones",
         )),
+        None if summary.unrepaired > 0 && !arguments.plan => Err(CliError::failed(
+            "the release leaves hosts unhealthy or failed",
+        )
+        .with_hint(
+            "see `status --from store`; repair the hosts with `apply` or a new release; `--replace-pushed` undoes a \
+             failed push, and `--max-failures N` tolerates such hosts",
+        )),
         None => written.map(|()| ExitCode::from(code)),
     }
 }

@@ -231,6 +231,7 @@ impl Frontend for FakeFleet {
     fn plan(&mut self, compiled: Compiled, _: &BTreeSet<ValueId>) -> Result<BTreeMap<HostName, PlannedHost>, Failure> {
         let answer = |role: &str| PlannedHost {
             roles: [(role.to_owned(), self.planned)].into(),
+            failed_checks: [("published-app".to_owned(), "unit app".to_owned())].into(),
             ..PlannedHost::default()
         };
         Ok(compiled
@@ -504,6 +505,15 @@ fn unenrolled_peer_counts_against_the_limit() {
             .halted
             .unwrap()
             .ends_with("limit of 1 unavailable with web-3")
+    );
+    let (hosts, reason) = (
+        vec![name("web-3")],
+        "a health check of published-app fails: unit app".to_owned(),
+    );
+    assert!(
+        fleet.events.contains(&Event::HostsFailed { hosts, reason }),
+        "{:?}",
+        fleet.events
     );
 }
 

@@ -1,0 +1,98 @@
+//! Finds the takeovers of a plan: the first changes of things that exist on the host, and that no run has managed.
+
+use crate::kinds::{Command, Package};
+use crate::model::{
+    Catalog, Diff, Effect, Entry, Kind as _, Ledger, OwnedResource, Ownership, PathKind, ReadSystem, Reason, Shown,
+};
+use crate::plan::{Plan, Planned, call_kind_catching_panics};
+use crate::words::ResourceId;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+pub(super) fn find_takeovers(
+    catalog: &Catalog,
+    plan: &Plan,
+    system: &dyn ReadSystem,
+    ledger: &Ledger,
+) -> BTreeSet<ResourceId> {
+    let entries: HashMap<_, _> = catalog.entries.iter().map(|entry| (&entry.id, entry)).collect();
+    let created = ledger.owned.iter();
+    let created = created.filter(|(_, owned)| owned.ownership == Ownership::Created);
+    let mut created: HashSet<&ResourceId> = created.map(|(id, _)| id).collect();
+    let orphans = ledger.owned.iter();
+    let orphans = orphans.filter(|(id, owned)| is_managed(owned) && !entries.contains_key(id));
+    let managed_paths = orphans.map(|(id, _)| id).chain(created.iter().copied());
+    let managed_paths: HashSet<&str> = managed_paths.map(|id| id.key.as_str()).collect();
+    let (replaced, mut takeovers) = (ledger.replaced(catalog), BTreeSet::new());
+    for resource in &plan.resources {
+        let diff = match &resource.planned {
+            Planned::WouldChange(diff) => Some(diff),
+            Planned::Unknown { as_it_stands, .. } => as_it_stands.as_ref(),
+            Planned::NoChange | Planned::Failed(_) | Planned::Skipped { .. } => continue,
+        };
+        let Some(entry) = entries.get(&resource.id) else {
+            continue;
+        };
+        if ledger.owned.get(&entry.id).is_some_and(is_managed)
+            || replaced.iter().any(|id| id.kind == entry.id.kind)
+            || is_action(entry)
+        {
+            continue;
+        }
+        let writes = entry.resource.behavior().effects().writes;
+        // The kind of a path may have changed, or the entry edits a file that a run creates.
+        let is_from_a_run = |effect: &Effect| match effect {
+            Effect::Path(path) => managed_paths.contains(path.as_str()),
+            Effect::FilePart(path, _) => {
+                managed_paths.contains(path.as_str()) || matches!(system.entry(path), Ok(None))
+            }
+            _ => false,
+        };
+        if !writes.is_empty() && writes.iter().all(is_from_a_run) {
+            continue;
+        }
+        let exists = match diff {
+            Some(diff) => alters_existing(entry, diff, system, &created),
+            // The new content is unknown, so any file at the path may be replaced.
+            None => writes.iter().any(|effect| {
+                matches!(effect, Effect::Path(path)
+                    if matches!(system.entry(path), Ok(Some(found)) if found.kind == PathKind::File))
+            }),
+        };
+        if exists {
+            takeovers.insert(entry.id.clone());
+        } else if diff.is_some() {
+            created.insert(&entry.id);
+        }
+    }
+    takeovers
+}
+
+/// Returns `false` if no run has completed the first change of an existing object.
+fn is_managed(owned: &OwnedResource) -> bool {
+    owned.desired.is_some() || owned.ownership == Ownership::Created
+}
+
+/// Returns whether an entry does something, instead of describing an object. These are the only exceptions.
+fn is_action(entry: &Entry) -> bool {
+    let (behavior, kind) = (entry.resource.behavior(), entry.id.kind.as_str());
+    match behavior.pruning().and_then(|rules| rules.ownership(false)) {
+        Some(ownership) => ownership != Ownership::Adopted,
+        // A custom kind may manage an object without declaring any effect.
+        None => {
+            behavior.step().is_some()
+                || kind == Command::KIND
+                || kind.starts_with("core.") && behavior.effects().writes.is_empty()
+        }
+    }
+}
+
+/// Asks the kind as a run does when it records the ownership. An error counts as an existing object.
+fn alters_existing(entry: &Entry, diff: &Diff, system: &dyn ReadSystem, created: &HashSet<&ResourceId>) -> bool {
+    let has_created_provider = entry.after.iter().any(|edge| {
+        (matches!(edge.because, Reason::Provider | Reason::Path) || edge.on.kind.as_str() == Package::KIND)
+            && created.contains(&edge.on)
+    });
+    let creates = || entry.resource.behavior().creates(system, diff, has_created_provider);
+    diff.changes.iter().any(|change| change.from != Shown::Absent)
+        && !call_kind_catching_panics("check", creates).unwrap_or(false)
+}

@@ -1,0 +1,65 @@
+//! Turns the report of a host into the reasons of its verdict, for `status` and `publish` alike.
+
+use crate::fleet::verdict::{HostState, Reason, list_reasons};
+use crate::model::run::turns::Health;
+use crate::model::short_role_name;
+use crate::plan::{Inspection, Planned};
+use crate::pull::format::{FAILED_PUSH, NO_DRIFT_CHECK, NO_REPAIR, Progress, Report, SILENCE};
+
+impl Report {
+    /// Returns the reasons other than the plan, the progress and the age.
+    pub(crate) fn reasons(&self) -> Vec<Reason> {
+        let mut inspection = Inspection {
+            drained_hosts: self.drained_hosts.clone(),
+            ..Inspection::default()
+        };
+        for (role, status) in &self.roles {
+            let name = || short_role_name(role).to_owned();
+            inspection.open_turns.extend(status.is_open.then(name));
+            match status.health {
+                Health::Healthy => {}
+                Health::Unchecked => inspection.unchecked_roles.extend([name()]),
+                Health::Unhealthy | Health::Stopped => {
+                    // Agents of earlier releases do not name the check.
+                    let check = self.failed_checks.get(&name()).cloned().unwrap_or_default();
+                    inspection.failed_checks.insert(name(), check);
+                }
+            }
+        }
+        let mut reasons = list_reasons(&inspection, self.plan.as_ref().map(HostState::of));
+        if let Some(problem) = &self.problem {
+            let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH];
+            reasons.push(match failures.iter().any(|start| problem.starts_with(start)) {
+                true => Reason::new(HostState::Failed, "failed", problem.clone()),
+                false => Reason::new(HostState::Unknown, "problem", problem.clone()),
+            });
+        }
+        // A run or a person is at work, and may stop services on purpose.
+        let is_paused = self
+            .pause
+            .as_ref()
+            .is_some_and(|pause| pause.until > crate::pull::now());
+        if is_paused || self.progress == Progress::Running {
+            for reason in &mut reasons {
+                reason.state = HostState::Unknown;
+            }
+        }
+        reasons
+    }
+
+    /// Returns why the host is unhealthy or has failed, apart from the result of its bundle.
+    pub(crate) fn describe_failure(&self) -> Option<String> {
+        let reasons = self.reasons().into_iter();
+        let failures = reasons.filter(|reason| reason.state.is_failure());
+        let mut texts: Vec<_> = failures.map(|reason| reason.text).collect();
+        let mut resources = self.plan.iter().flat_map(|plan| &plan.resources);
+        let failed = resources.find(|resource| matches!(resource.planned, Planned::Failed(_)));
+        texts.extend(failed.map(|resource| format!("{} cannot be planned", resource.id)));
+        (!texts.is_empty()).then(|| texts.join("; "))
+    }
+
+    /// Returns whether the report no longer tells the state of its host.
+    pub(crate) const fn is_silent(&self, now: u64) -> bool {
+        self.is_farewell || now.abs_diff(self.time) >= SILENCE
+    }
+}
