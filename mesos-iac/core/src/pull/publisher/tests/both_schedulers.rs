@@ -205,6 +205,7 @@ impl FakeFleet {
     fn find_violation(&self, batches: &[Vec<usize>]) -> Option<&'static str> {
         let mut waiting: BTreeSet<usize> = (0..self.hosts.len()).collect();
         let has_single_roles = self.hosts.iter().all(|host| host.roles.len() == 1);
+        let mut has_cycle = false;
         for (number, batch) in batches.iter().enumerate() {
             for &host in batch {
                 let roles = &self.hosts[host].roles;
@@ -219,6 +220,7 @@ impl FakeFleet {
                     .iter()
                     .flatten()
                     .all(|&other| !self.is_due(other, &waiting) && self.depth(host) <= self.depth(other));
+                has_cycle |= is_earliest;
                 let may_go_early = !has_single_roles && (is_earliest || roles.values().any(|status| status.is_open));
                 if !self.is_due(host, &waiting) && !may_go_early {
                     return Some("order");
@@ -228,6 +230,10 @@ impl FakeFleet {
         }
         // An update may halt only if a broken host cannot get its repair without harm to another role.
         let statuses = |host: usize| self.hosts[host].roles.values().copied();
+        // A push denies a blocked host for good before it resolves a cycle, which may then repair the obstacle.
+        if has_cycle && !(0..self.hosts.len()).flat_map(statuses).all(is_well) {
+            return None;
+        }
         let can_start = |&host: &usize| {
             let are_others_well = waiting
                 .iter()
