@@ -129,6 +129,11 @@ fn describe(entry: &Entry, checked: Option<Check>, mut old: Option<Variants>, mu
         }
     }
     properties(entry, &new).add_changes(old.map(|old| properties(entry, &old)).as_ref(), &mut diff);
+    if kind == Edit::KIND && (diff.has("insert_after") || diff.has("insert_before")) {
+        // These options replace the default position.
+        diff.changes
+            .retain(|change| change.property != "position" || ![&change.from, &change.to].contains(&&"end".into()));
+    }
     diff
 }
 
