@@ -89,7 +89,7 @@ fn observed_secret_is_recorded() {
 fn saved_plan_notices_a_change_in_a_hidden_word() {
     let lab = sandbox_with_secrets();
     run(&lab, "plan -o saved", "no-secrets", "new", 0);
-    fs::write(lab.path("hosts/secrets/srv/copy"), "password = oldCOPY\"qzx-edited\n").unwrap();
+    fs::write(lab.path("hosts/secrets/srv/copy"), "password = oldCOPY\"qzx-edited").unwrap();
     assert!(run(&lab, "apply saved", "no-secrets", "new", 4).contains("differs from the plan"));
 }
 
