@@ -29,7 +29,7 @@ fn assert_hidden(ran: &FinishedRun) {
 }
 
 fn rotate_secrets(host: &Host<'_>, script: &str) {
-    host.sh("rm -rf /srv/*");
+    host.sh("rm -f /srv/app.json /srv/url");
     with_secrets(host, "secrets", "old").run(&["apply"], 0);
     assert_eq!(host.sh("find /var/lib/mesos-iac/secrets -perm /077"), "");
     host.sh(script);
