@@ -50,13 +50,19 @@ pub(super) fn find_takeovers(
         if !writes.is_empty() && writes.iter().all(is_from_a_run) {
             continue;
         }
+        let mut files = writes.iter().filter_map(|effect| match effect {
+            Effect::Path(path) if matches!(system.entry(path), Ok(Some(found)) if found.kind == PathKind::File) => {
+                Some(path.as_str())
+            }
+            _ => None,
+        });
         let exists = match diff {
-            Some(diff) => alters_existing(entry, diff, system, &created),
+            // A file can exist although each changed property is absent.
+            Some(diff) => {
+                files.any(|path| path == entry.id.key.as_str()) || alters_existing(entry, diff, system, &created)
+            }
             // The new content is unknown, so any file at the path may be replaced.
-            None => writes.iter().any(|effect| {
-                matches!(effect, Effect::Path(path)
-                    if matches!(system.entry(path), Ok(Some(found)) if found.kind == PathKind::File))
-            }),
+            None => files.next().is_some(),
         };
         if exists {
             takeovers.insert(entry.id.clone());
@@ -94,5 +100,8 @@ fn alters_existing(entry: &Entry, diff: &Diff, system: &dyn ReadSystem, created:
     });
     let creates = || entry.resource.behavior().creates(system, diff, has_created_provider);
     diff.changes.iter().any(|change| change.from != Shown::Absent)
+        && diff
+            .change("exists")
+            .is_none_or(|change| change.from != Shown::from(false))
         && !call_kind_catching_panics("check", creates).unwrap_or(false)
 }

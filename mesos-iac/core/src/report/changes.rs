@@ -80,7 +80,10 @@ fn removes(planned: &Planned) -> bool {
         return false;
     };
     let mut changes = diff.changes.iter();
-    changes.any(|change| change.to == Shown::Absent && !change.property.starts_with("line "))
+    changes.any(|change| match change.property.as_str() {
+        property if property.ends_with("exists") && change.to == Shown::from(false) => true,
+        property => change.to == Shown::Absent && !property.starts_with("line "),
+    })
 }
 
 fn without_context(lines: &[String]) -> Vec<String> {
