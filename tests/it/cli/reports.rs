@@ -91,7 +91,7 @@ fn unreachable_hosts_are_in_every_report() {
     let markdown = fleet.run_unreachable("plan web-1 --as markdown").expect(5);
     assert_contains(
         &markdown.stdout,
-        "1 could not be checked\n\n### Problems\n\n- unreachable: ",
+        "1 could not be checked\n\nAs of {time}, commit unknown\n\n### Problems\n\n- unreachable: ",
     );
     assert_contains(&markdown.stderr, "errors on web-1");
     let status = fleet.run_unreachable("status web-* --metrics m.prom").expect(5);

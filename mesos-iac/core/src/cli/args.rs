@@ -36,8 +36,10 @@ const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in thi
   6  a host is locked by another run, or the machine directory is locked
      with a store: another publisher has written to the store
   4  a resource, a rolling update or a tool failed, a host rejected the run,
+     `status` found an unhealthy host,
      `diff --fail-on` rejected the change, or `history` found a damaged record
-     with a store: `publish` halted, the store is invalid or refuses the login,
+     with a store: `publish` halted or left a host unhealthy,
+     the store is invalid or refuses the login,
      or `status` found a failed host, an expired release or an overfull pool
   5  a host is unreachable, the connection was lost, or the agent did not start
      with a store: the store is unreachable, or `status` found a silent host
