@@ -283,8 +283,7 @@ impl<'c> Run<'c, '_> {
         if refresh.action == RefreshAction::Rerun {
             self.flush_output_of_commands();
         }
-        let target = entry.id.clone();
-        self.record_in_journal(vec![LedgerRecord::Cleared { target }]);
+        self.clear_refresh(entry, refresh);
         let is_recovered = self.recovered.remove(&entry.id);
         self.emit(refresh_finished_event(&entry.id, refresh, is_recovered, outcome));
     }

@@ -60,7 +60,7 @@ fn find_predecessors<'c>(
 }
 
 /// Calls `work` for all items at the same time, and returns each item with its result.
-fn run_together<T: Send, R: Send>(
+pub(super) fn run_together<T: Send, R: Send>(
     system: &dyn System,
     mut items: Vec<T>,
     work: impl Fn(&mut T) -> R + Sync,

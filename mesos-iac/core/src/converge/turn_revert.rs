@@ -205,6 +205,9 @@ impl<'c> Run<'c, '_> {
     /// Treats the reverted resources as failed, so that the rest of the run does not rely on them.
     fn block_dependents(&mut self, work: &RevertWork, catalog: &'c Catalog) {
         self.is_complete = self.is_complete.map(|_| false);
+        work.managed.keys().for_each(|id| self.liveness.remove(id));
+        self.unchecked_refreshes
+            .retain(|refresh| !work.changed.contains(&refresh.target));
         self.to_verify.retain(|entry| !work.managed.contains_key(&entry.id));
         for (index, entry) in catalog.entries.iter().enumerate() {
             if work.managed.contains_key(&entry.id) {

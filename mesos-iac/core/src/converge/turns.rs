@@ -6,7 +6,7 @@
 
 use super::coordination::{Turn, TurnOutcome, TurnResult, Wait, WaitReason};
 use super::event::{Event, Outcome};
-use super::executor::Run;
+use super::executor::{Run, check};
 use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
 use crate::model::run::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
@@ -24,6 +24,9 @@ use std::time::{Duration, Instant};
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const LONGEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time between the two passes of the health checks that end a turn.
+const HEALTHY_PERIOD: Duration = Duration::from_secs(1);
+
 /// The state of the rolling updates on a host. The default value has no updates.
 #[derive(Default)]
 pub(super) struct Turns<'c> {
@@ -37,6 +40,8 @@ pub(super) struct Turns<'c> {
     refreshable: HashMap<&'c ResourceId, &'c Entry>,
     /// Indices of the roles that this run applies only in part, for example because of `--only`.
     partial_roles: BTreeSet<usize>,
+    /// Roles whose turn an earlier run left open.
+    continued_roles: BTreeSet<usize>,
     /// Roles whose preconditions have been checked.
     inspected: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
@@ -125,6 +130,7 @@ impl<'c> Run<'c, '_> {
             updates: &updates.roles,
             drain_rules: &updates.drains,
             gate: TurnGate::new(&updates.roles, &roles),
+            continued_roles: all.clone().filter(|role| roles[*role].is_open).collect(),
             status: TurnStatus {
                 roles,
                 ..TurnStatus::default()
@@ -319,6 +325,7 @@ impl<'c> Run<'c, '_> {
             self.fail_turn(&roles, &error);
             return self.revert_turn(&roles, catalog);
         }
+        self.pause_stopped_services();
         self.turns.gate.granted = roles.into_iter().collect();
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
@@ -351,16 +358,18 @@ impl<'c> Run<'c, '_> {
         if let Some(root) = roles.iter().find_map(|role| self.find_failure_in_role(*role)) {
             return Err(Error::message(format!("{root} failed")));
         }
+        if let Some(omitted) = roles.iter().find_map(|role| self.find_omitted_change(*role, catalog)) {
+            return Err(Error::message(format!(
+                "{} is not up to date, so the turn of an earlier run cannot end: run `apply` without `--only`",
+                omitted.id
+            )));
+        }
         self.close_turn_if_healthy(roles, catalog)
     }
 
     pub(super) fn close_turn_if_healthy(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
         let updates = self.turns.updates;
-        for &role in roles {
-            let timeout = updates[role].rules.timeout;
-            self.check_health(role, true)
-                .map_err(|error| Error::message(format!("the health check did not pass within {timeout}: {error}")))?;
-        }
+        self.await_lasting_health(roles)?;
         if roles.iter().any(|role| !updates[*role].rules.after_turn.is_empty()) {
             self.test_store_before_return()?;
         }
@@ -370,7 +379,55 @@ impl<'c> Run<'c, '_> {
         self.confirm_turn(catalog)?;
         self.set_turn_open(roles, false)?;
         self.end_turn_log(roles);
+        self.liveness.end_pause();
         Ok(())
+    }
+
+    /// Waits until the health checks pass at the start and the end of a period in which all services keep running. One
+    /// pass can come from a process that is about to exit.
+    fn await_lasting_health(&mut self, roles: &[usize]) -> Result<()> {
+        let (updates, began) = (self.turns.updates, Instant::now());
+        loop {
+            for &role in roles {
+                if let Err(error) = self.check_health(role, true) {
+                    let cause = self.require_running_services().err().map(|cause| format!("\n{cause}"));
+                    return Err(Error::message(format!(
+                        "the health check did not pass within {}: {error}{}",
+                        updates[role].rules.timeout,
+                        cause.unwrap_or_default()
+                    )));
+                }
+            }
+            self.sleep(HEALTHY_PERIOD);
+            self.require_running_services()?;
+            if self.options.control.is_stopped() {
+                return Err(Error::message("the run was stopped"));
+            }
+            let relapse = roles
+                .iter()
+                .find_map(|&role| Some((role, self.check_health(role, false).err()?)));
+            let Some((role, error)) = relapse else { return Ok(()) };
+            if began.elapsed() >= updates[role].rules.timeout.0 || self.system.is_simulated() {
+                return Err(Error::message(format!(
+                    "the health check passed, and then failed again: {error}"
+                )));
+            }
+        }
+    }
+
+    /// Returns a resource that an earlier turn of the role may have left unfinished, and that `--only` omits.
+    fn find_omitted_change<'e>(&self, role: usize, catalog: &'e Catalog) -> Option<&'e Entry> {
+        let differs = |entry: &Entry| {
+            let checked = check(entry, &PlanningSystem(self.system), &self.context(entry), false);
+            matches!(checked.result, Ok(Check::Change(_)))
+        };
+        catalog.resources().find(|entry| {
+            let has_state = entry.resource.behavior().step().is_none() && !entry.depends_on_observed_values();
+            self.turns.continued_roles.contains(&role)
+                && self.turns.updates[role].resources.contains(&entry.id)
+                && !self.part.contains(&entry.id)
+                && (self.store.ledger().owed.contains_key(&entry.id) || has_state && differs(entry))
+        })
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {

@@ -48,7 +48,7 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                     let state = system.unit(&name)?;
                     steps.push(UndoStep::Unit {
                         name,
-                        was_running: is_running(&state.active),
+                        was_running: state.is_running(),
                         file_state: state.file_state,
                     });
                 }
@@ -414,7 +414,7 @@ impl Rollback<'_> {
 fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;
     // During boot, stop even an inactive unit, because its start may already be queued.
-    let is_due = state.exists && (is_boot || is_running(&state.active));
+    let is_due = state.exists && (is_boot || state.is_running());
     if is_due {
         let action = if is_boot {
             UnitAction::QueueStop
@@ -427,7 +427,7 @@ fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result
 }
 
 fn ensure_unit_started(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
-    let is_due = !is_running(&system.unit(name)?.active);
+    let is_due = !system.unit(name)?.is_running();
     if is_due {
         let action = if is_boot {
             UnitAction::QueueStart
@@ -503,8 +503,4 @@ fn restore_path(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Res
         PathBefore::Symlink(target) => system.write_symlink(path, target)?,
     }
     Ok(true)
-}
-
-fn is_running(active: &str) -> bool {
-    matches!(active, "active" | "activating" | "reloading")
 }

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 /// The observed values of a run.
 pub(super) struct RunValues<'c> {
-    catalog: &'c Catalog,
+    pub(super) catalog: &'c Catalog,
     pub(super) readings: Readings<'c>,
     /// Copies of catalog entries with their observed values filled in, by catalog index.
     storage: &'c [OnceCell<Box<Entry>>],

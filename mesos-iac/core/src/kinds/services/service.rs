@@ -43,13 +43,13 @@ pub struct Service {
     #[param(skip)]
     #[serde(default)]
     ports: Vec<u16>,
-    /// Sets how long `apply` watches the service after a start or restart. If the service fails in that time, the
-    /// resource fails. `time` can be at most ten minutes.
+    /// Sets how long `apply` watches the service after a start, restart or reload. If the service fails in that time,
+    /// the resource fails. `time` can be at most ten minutes.
     ///
-    /// By default, `apply` watches for half a second, and stops sooner if the service is idle. Idle means that its only
-    /// process sleeps, listens on a TCP port and has no other socket. For a service that tells systemd when it is
-    /// ready, the default is not to watch. For any service that was in a failed state before the start, the default is
-    /// three seconds. Set a longer time for a program that takes longer to fail.
+    /// The default is half a second, or three seconds for a service that had failed before its start. The watch lasts
+    /// up to five seconds longer while the main process is busy. After a start, the default watch ends sooner if the
+    /// service is idle: its only process sleeps, listens on a TCP port and has no other socket. Set a longer time for a
+    /// program that takes longer to fail.
     // Earlier releases lack this field. Omit it when it is unset, so that the catalog and its digest stay the same.
     #[param(method = watch_for(time))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -154,6 +154,10 @@ impl Service {
     #[must_use]
     pub const fn is_running(&self) -> Option<bool> {
         self.running
+    }
+
+    pub(crate) const fn watch_time(&self) -> Option<Duration> {
+        self.watch
     }
 
     /// Returns whether a change stops and masks nothing, so that it cannot free a port for another service.
@@ -383,7 +387,7 @@ impl CurrentUnit<'_> {
     }
 
     fn compare_running(&self, diff: &mut Diff) -> Result<()> {
-        if counts_as_running(&self.state) {
+        if self.state.is_running() {
             return Ok(());
         }
         let unit = &self.unit;
@@ -408,7 +412,7 @@ impl CurrentUnit<'_> {
     /// stops them too, unless another resource manages them. If `is_disabled` is set, the same applies to timers.
     fn compare_stopped(&self, is_disabled: bool, diff: &mut Diff) -> Result<()> {
         let details = self.details.as_ref();
-        if counts_as_running(&self.state) {
+        if self.state.is_running() {
             if details.is_some_and(|details| !details.can_stop) {
                 let reason = "its unit file sets `RefuseManualStop=yes`";
                 return Err(unit_error("stop", &self.unit, reason));
@@ -427,7 +431,7 @@ impl CurrentUnit<'_> {
             if is_disabled && state.file_state == "enabled" {
                 diff.push(&format!("{trigger}{ENABLED_SUFFIX}"), true, false);
             }
-            if counts_as_running(&state) {
+            if state.is_running() {
                 diff.push(&format!("{trigger}{RUNNING_SUFFIX}"), true, false);
             }
         }
@@ -440,7 +444,7 @@ impl CurrentUnit<'_> {
         let (Some(action), Some(details)) = (action, &self.details) else {
             return Ok(());
         };
-        if !counts_as_running(&self.state) {
+        if !self.state.is_running() {
             return Ok(());
         }
         let unit = &self.unit;
@@ -466,7 +470,7 @@ const RUNNING_SUFFIX: &str = " running";
 
 /// Returns an error if the unit is not active after an action that systemd reported as successful.
 fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
-    if counts_as_running(&system.unit(unit)?) {
+    if system.unit(unit)?.is_running() {
         return Ok(());
     }
     let details = system.unit_details(unit)?;
@@ -506,7 +510,7 @@ fn restart_changed_sockets(system: &dyn System, unit: &str) -> Result<bool> {
         let has_ports = system
             .unit_details(&socket)?
             .is_some_and(|details| !details.ports.is_empty());
-        if has_ports && counts_as_running(&system.unit(&socket)?) {
+        if has_ports && system.unit(&socket)?.is_running() {
             sockets.push(socket);
         }
     }
@@ -533,7 +537,7 @@ fn running_service_of_socket(system: &dyn System, unit: &str) -> Result<Option<S
     };
     let details = system.unit_details(&service)?;
     let is_triggered = details.is_some_and(|details| details.triggers.iter().any(|trigger| trigger == unit));
-    Ok((is_triggered && counts_as_running(&system.unit(&service)?)).then_some(service))
+    Ok((is_triggered && system.unit(&service)?.is_running()).then_some(service))
 }
 
 /// Stops a service and restarts its socket. systemd refuses to start a socket while its service is running.
@@ -555,13 +559,6 @@ fn restart_socket(system: &dyn System, socket: &str, service: &str) -> Result<()
 /// Returns the suffix of a unit name, such as `service`.
 fn unit_type(unit: &str) -> &str {
     unit.rsplit_once('.').map_or("", |(_, suffix)| suffix)
-}
-
-fn counts_as_running(state: &UnitState) -> bool {
-    matches!(
-        state.active.as_str(),
-        "active" | "reloading" | "activating" | "refreshing"
-    )
 }
 
 impl Converge for Service {
@@ -621,7 +618,7 @@ impl Converge for Service {
         }
         system.reload_changed_units()?;
         let unit = self.real_name(system)?;
-        let is_running = counts_as_running(&system.unit(&unit)?);
+        let is_running = system.unit(&unit)?.is_running();
         let has_moved = restart_changed_sockets(system, &unit)?;
         // A stopped unit will read its new files at its next start anyway, so start it now only if it is declared as
         // running.
@@ -635,7 +632,7 @@ impl Converge for Service {
         let action = match action {
             // Restart a socket-activated sshd instead of reloading it. On a reload, sshd closes the socket that systemd
             // passed to it, fails to bind the port, and exits. A restart does not drop open connections.
-            RefreshAction::Reload if unit == "ssh.service" && counts_as_running(&system.unit("ssh.socket")?) => {
+            RefreshAction::Reload if unit == "ssh.service" && system.unit("ssh.socket")?.is_running() => {
                 UnitAction::Restart
             }
             RefreshAction::Reload if is_running && !has_moved => UnitAction::Reload,
@@ -665,7 +662,7 @@ impl Converge for Service {
             return Some(false);
         }
         let state = system.unit(&self.unit()).ok().filter(|state| state.exists)?;
-        if counts_as_running(&state) {
+        if state.is_running() {
             return Some(true);
         }
         // The service is stopped, but a socket unit may listen on its behalf. A refresh restarts that socket if its
@@ -686,7 +683,7 @@ impl Converge for Service {
         }
         let state = system.unit(&self.unit())?;
         let was_enabled = matches!(state.file_state.as_str(), "enabled" | "enabled-runtime");
-        Ok(!counts_as_running(&state) && (is_provider_created || !was_enabled))
+        Ok(!state.is_running() && (is_provider_created || !was_enabled))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

@@ -53,7 +53,7 @@ pub enum SystemError {
         why: String,
     },
     /// A command that failed.
-    #[error("`{command}` failed: {ended}{}", .stderr.trim_end().lines().last().map(|line| format!(": {line}")).unwrap_or_default())]
+    #[error("`{command}` failed: {ended}{}", quote_stderr(.command, .stderr))]
     Tool {
         /// The command with its arguments.
         command: CommandLine,
@@ -147,6 +147,16 @@ impl fmt::Display for Ended {
             Self::Exit(code) => write!(f, "exit status {code}"),
             Self::Signal(signal) => write!(f, "killed by signal {signal}"),
         }
+    }
+}
+
+/// Returns the last line of a program's errors. Those of `systemctl` end with lines of the unit's journal, any of which
+/// can state the cause.
+fn quote_stderr(command: &CommandLine, stderr: &str) -> String {
+    match stderr.trim_end().lines().collect::<Vec<_>>()[..] {
+        [] => String::new(),
+        [_, _, ..] if command.program() == "systemctl" => format!(":\n{}", stderr.trim()),
+        [.., last] => format!(": {last}"),
     }
 }
 

@@ -855,12 +855,29 @@ pub trait System: ReadSystem {
     /// The service manager rejects the action, or the unit fails.
     fn control_unit(&self, name: &str, action: UnitAction) -> Result<()>;
 
-    /// Like [`System::control_unit`], but sets how long a service is watched for failures after a start or restart.
+    /// Like [`System::control_unit`], but sets how long a service is watched for failures after a start, restart or
+    /// reload.
     ///
     /// # Errors
     /// The service manager rejects the action, or the unit fails while it is being watched.
     fn control_and_watch_unit(&self, name: &str, action: UnitAction, _time: Duration) -> Result<()> {
         self.control_unit(name, action)
+    }
+
+    /// Watches a running unit that other changes may have disturbed. They began at `since`, and the last one was made
+    /// `ago`. `time` is the declared time of the unit's watches.
+    #[doc(hidden)]
+    fn watch_unit(
+        &self,
+        name: &str,
+        _since: std::time::SystemTime,
+        _ago: Duration,
+        _time: Option<Duration>,
+    ) -> Result<()> {
+        match self.unit(name)?.is_running() {
+            true => Ok(()),
+            false => Err(SystemError::Other(format!("{name} ended during the run"))),
+        }
     }
 
     /// Returns the pairs of indices of the units that must not start at the same time, with the lower index first.

@@ -18,6 +18,16 @@ pub struct UnitState {
     pub needs_reload: bool,
 }
 
+impl UnitState {
+    /// Returns whether the unit is active, or is starting or reloading.
+    pub(crate) fn is_running(&self) -> bool {
+        matches!(
+            self.active.as_str(),
+            "active" | "reloading" | "activating" | "refreshing"
+        )
+    }
+}
+
 /// Further properties of a unit, in addition to those in `UnitState`. They are reported by a running service manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]

@@ -20,6 +20,7 @@ use super::socket::send_to_socket;
 use super::systemd::{self, Systemd};
 use super::trace::{self, Activity};
 use super::unit_files;
+use super::unit_watch::{Disturbance, Watch};
 use super::verification_error::verification_error;
 use crate::model::KnownSecrets;
 use crate::model::{
@@ -654,6 +655,17 @@ impl System for LocalSystem {
     fn control_and_watch_unit(&self, name: &str, action: UnitAction, time: Duration) -> Result<()> {
         self.require_running(&format!("{} {name}", action.verb()))?;
         self.systemd.control(self.root(), name, action, Some(time))
+    }
+
+    fn watch_unit(
+        &self,
+        name: &str,
+        since: std::time::SystemTime,
+        ago: Duration,
+        time: Option<Duration>,
+    ) -> Result<()> {
+        self.require_running(&format!("watch {name}"))?;
+        Watch::prepare(&self.systemd, name, Disturbance::OtherChanges(ago), since, time)?.run()
     }
 
     fn related_units(&self, units: &[String]) -> Option<Vec<(usize, usize)>> {

@@ -60,6 +60,7 @@ mod unit_files;
 mod unit_jobs;
 mod unit_order;
 mod unit_sources;
+mod unit_watch;
 mod verification_error;
 mod walk;
 mod write;

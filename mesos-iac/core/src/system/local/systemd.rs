@@ -6,20 +6,19 @@ use super::bus_message::{Argument, MethodCall, Value};
 use super::convert::command;
 use super::errors::reason;
 use super::freshness::RecentAnswers;
-use super::idle::ContextSwitchSnapshot;
 use super::process::Call;
 use super::root::Root;
 use super::trace::{self, Activity};
 use super::unit_files::sysv_is_enabled;
 use super::unit_jobs::UnitJobs;
 use super::unit_sources::UnitFilesDigest;
+use super::unit_watch::{Disturbance, Watch, into_text};
 use crate::model::{Ended, Output, SystemError, UnitAction, UnitDetails, UnitState};
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 type Result<T> = std::result::Result<T, SystemError>;
 type Replies = Vec<std::result::Result<Value, (String, String)>>;
@@ -31,28 +30,14 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const CONTROL_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Number of lines from a unit's journal to include in an error message.
-const JOURNAL_LINES: u8 = 10;
-
-/// Time to watch a newly started service for failures. For most services, systemd reports a successful start even if
-/// the program exits at once. Watching ends early if the service becomes idle.
-const WATCH_TIME: Duration = Duration::from_millis(500);
-
-/// Time to watch a service after starting it, if the service had failed before.
-const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
-
-/// Interval between checks while watching a newly started service. If its processes sleep from one check to the next,
-/// the service counts as idle, which can end the watch early.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Interval at which a watch asks systemd, which counts the failures in between.
-const QUERY_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const JOURNAL_LINES: u8 = 10;
 
 /// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
 /// these lines.
 pub(super) const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status"];
 
 /// State of a failed service that systemd will start again.
-const AUTO_RESTART_STATE: &str = "auto-restart";
+pub(super) const AUTO_RESTART_STATE: &str = "auto-restart";
 
 pub(super) const SYSTEMD_BUS_NAME: &str = "org.freedesktop.systemd1";
 const PROPERTIES_INTERFACE: &str = "org.freedesktop.DBus.Properties";
@@ -85,17 +70,10 @@ impl Systemd {
             "SourcePath",
         ];
         let [load, active, sub_state, file_state, needs_reload, source] = self.required_properties(name, names)?;
-        let text = |value: Value| {
-            if let Value::Text(text) = value {
-                text
-            } else {
-                String::new()
-            }
-        };
-        let (load, mut active) = (text(load), text(active));
+        let (load, mut active) = (into_text(load), into_text(active));
         // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
         // normally. Report `AUTO_RESTART_STATE` instead, so that callers can tell the difference.
-        if text(sub_state).starts_with(AUTO_RESTART_STATE) {
+        if into_text(sub_state).starts_with(AUTO_RESTART_STATE) {
             AUTO_RESTART_STATE.clone_into(&mut active);
         }
         // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not
@@ -103,7 +81,7 @@ impl Systemd {
         if load == "not-found" && matches!(active.as_str(), "inactive" | "failed" | "") {
             return Ok(UnitState::default());
         }
-        let (source, mut file_state) = (text(source), text(file_state));
+        let (source, mut file_state) = (into_text(source), into_text(file_state));
         if file_state.is_empty() {
             file_state = self.unit_file_state(name)?;
         }
@@ -125,7 +103,7 @@ impl Systemd {
         })
     }
 
-    /// Performs an action on a unit and waits for the action to finish. After a start or restart, briefly watches
+    /// Performs an action on a unit and waits for the action to finish. After a start, restart or reload, watches
     /// whether the service fails. If `watch` is set, it determines how long to watch.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit_state(root, name)?;
@@ -143,6 +121,14 @@ impl Systemd {
         }
         let changes_links = changes_links(action);
         let since = SystemTime::now();
+        let disturbance = match state.active.as_str() {
+            "failed" | AUTO_RESTART_STATE if is_start => Some(Disturbance::StartAfterFailure),
+            _ if is_start => Some(Disturbance::Start),
+            _ => (action == UnitAction::Reload).then_some(Disturbance::Reload),
+        };
+        let watch = disturbance
+            .map(|disturbance| Watch::prepare(self, name, disturbance, since, watch))
+            .transpose()?;
         let verb = match action {
             // The service has failed, and systemd will restart it after a delay. `start` would wait for that delay, so
             // use `restart`.
@@ -162,7 +148,7 @@ impl Systemd {
         }
         words.extend(["--", name]);
         let command = command(words)?;
-        let output = if (is_start || action == UnitAction::Reload) && self.jobs.has_tasks() {
+        let output = if watch.is_some() && self.jobs.has_tasks() {
             self.jobs.submit(verb, name, || self.disconnect())?
         } else {
             self.disconnect();
@@ -172,14 +158,8 @@ impl Systemd {
             if changes_links {
                 self.reload()?;
             }
-            if is_start {
-                let has_failed = matches!(state.active.as_str(), "failed" | AUTO_RESTART_STATE);
-                return self.watch_for_failure(name, has_failed, since, watch);
-            }
-            return Ok(());
+            return watch.map_or(Ok(()), Watch::run);
         }
-        // The command failed. Build the error from the output of `systemctl` and the unit's log. Put the log last,
-        // because an error that is shortened to one line shows only its last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| SEE_LOGS_PREFIXES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -195,63 +175,6 @@ impl Systemd {
             ended: output.ended,
             stderr,
         })
-    }
-
-    /// Briefly watches a service that was just started, and returns an error if it fails.
-    fn watch_for_failure(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
-        let properties = [
-            (UNIT_INTERFACE, "ActiveState"),
-            (UNIT_INTERFACE, "SubState"),
-            (SERVICE_INTERFACE, "NRestarts"),
-        ];
-        let [service_type, cgroup, first_count] = self.optional_properties(
-            name,
-            ["Type", "ControlGroup", "NRestarts"].map(|name| (SERVICE_INTERFACE, name)),
-        )?;
-        let default = match service_type {
-            Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
-            Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // By default, do not watch other units. Either they have no process, or systemd waits until they are ready
-            // and notices a failed start itself.
-            _ => Duration::ZERO,
-        };
-        let limit = time.unwrap_or(default);
-        let started = Instant::now();
-        // Stop watching early once the processes in the service's cgroup are idle. If the caller passed a `time` or the
-        // service had failed before, set `cgroup` to `None`, so that the watch lasts the full time.
-        let cgroup = match cgroup {
-            Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
-            _ => None,
-        };
-        // A service can fail and restart while the job of another service still runs. Its start has reset the count.
-        let first_count = match first_count {
-            Value::Number(_) if self.jobs.has_tasks() => Value::Number(0),
-            count => count,
-        };
-        // Before version 235, systemd counts no restarts. A failure then shows only for a moment.
-        let interval = if matches!(first_count, Value::Number(_)) {
-            QUERY_INTERVAL
-        } else {
-            POLL_INTERVAL
-        };
-        let mut is_idle = false;
-        loop {
-            let is_over = is_idle || started.elapsed() >= limit;
-            let [active, sub_state, count] = self.optional_properties(name, properties)?;
-            let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART_STATE));
-            if active == Value::Text("failed".to_owned()) || is_waiting || count != first_count {
-                let journal = journal_entries(name, Some(since), 3);
-                let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
-                return Err(SystemError::Other(format!(
-                    "{name} failed right after its start:\n{reason}"
-                )));
-            }
-            if active != Value::Text("active".to_owned()) || is_over {
-                return Ok(());
-            }
-            let pause = interval.min(limit.saturating_sub(started.elapsed()));
-            is_idle = trace::measure(Activity::Watch, || sleep_until_idle(cgroup.as_deref(), pause));
-        }
     }
 
     /// Reloads systemd if any unit file has changed since the last reload. The caller sets `is_outdated` if systemd
@@ -429,24 +352,6 @@ pub(super) const fn changes_links(action: UnitAction) -> bool {
         action,
         UnitAction::Enable | UnitAction::Reenable | UnitAction::Disable | UnitAction::Mask | UnitAction::Unmask
     )
-}
-
-/// Sleeps for `time`. Returns `true` earlier if the service in `cgroup` has become idle.
-fn sleep_until_idle(cgroup: Option<&str>, time: Duration) -> bool {
-    let Some(cgroup) = cgroup else {
-        sleep(time);
-        return false;
-    };
-    let (started, mut previous) = (Instant::now(), ContextSwitchSnapshot::of_cgroup(cgroup));
-    while started.elapsed() < time {
-        sleep(POLL_INTERVAL);
-        let snapshot = ContextSwitchSnapshot::of_cgroup(cgroup);
-        if snapshot.is_some() && snapshot == previous {
-            return true;
-        }
-        previous = snapshot;
-    }
-    false
 }
 
 fn was_closed(error: &io::Error) -> bool {

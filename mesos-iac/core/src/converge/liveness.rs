@@ -1,0 +1,127 @@
+//! Verifies that the declared services still run before a turn or a run counts as successful. Any change can stop a
+//! service that was checked earlier: a command, a package, a custom kind, a removal, or the restart of another unit.
+
+use super::event::{Event, OrphanOutcome, Outcome, RefreshOutcome};
+use super::executor::Run;
+use super::services::run_together;
+use crate::kinds::{Directory, Edit, File, Service, Symlink};
+use crate::model::{Entry, Error, Kind as _, Result};
+use crate::words::ResourceId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant, SystemTime};
+
+/// Kinds after whose changes the run looks at the services without waiting. They run no program, or have just been
+/// watched.
+const QUIET_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND, Service::KIND];
+
+/// The services that must run, and the changes that may have disturbed them.
+pub(super) struct Liveness<'c> {
+    /// Services that this run has started or found running.
+    running: BTreeMap<&'c ResourceId, &'c Entry>,
+    /// Services that were down when the open turn began, for example because `before_turn` stops them.
+    paused: BTreeSet<&'c ResourceId>,
+    began: SystemTime,
+    last_disturbance: Option<Instant>,
+}
+
+impl<'c> Liveness<'c> {
+    pub(super) fn new() -> Self {
+        Self {
+            running: BTreeMap::new(),
+            paused: BTreeSet::new(),
+            began: SystemTime::now(),
+            last_disturbance: None,
+        }
+    }
+
+    pub(super) fn record_outcome(&mut self, entry: &'c Entry, outcome: &Outcome) {
+        let must_run = entry.as_kind().and_then(Service::is_running) == Some(true);
+        if must_run && matches!(outcome, Outcome::NoChange | Outcome::Changed(_)) {
+            self.running.insert(&entry.id, entry);
+        }
+    }
+
+    pub(super) fn record_event(&mut self, event: &Event) {
+        if let Event::ResourceFinished {
+            id,
+            outcome: Outcome::Changed(_),
+            ..
+        }
+        | Event::RefreshFinished {
+            target: id,
+            outcome: RefreshOutcome::Done,
+            ..
+        }
+        | Event::OrphanFinished {
+            id,
+            outcome: OrphanOutcome::Removed(_),
+            ..
+        } = event
+            && !QUIET_KINDS.contains(&id.kind.as_str())
+        {
+            self.last_disturbance = Some(Instant::now());
+        }
+    }
+
+    /// Stops expecting a service to run, because a revert restores its previous state.
+    pub(super) fn remove(&mut self, id: &ResourceId) {
+        self.running.remove(id);
+    }
+
+    /// Expects the paused services to run again.
+    pub(super) fn end_pause(&mut self) {
+        self.paused.clear();
+    }
+}
+
+impl<'c> Run<'c, '_> {
+    /// Exempts the services that are down now from the checks of the turn that begins.
+    pub(super) fn pause_stopped_services(&mut self) {
+        let is_down = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| !state.is_running());
+        for (id, entry) in &self.liveness.running {
+            if entry.as_kind().is_some_and(is_down) {
+                self.liveness.paused.insert(*id);
+            }
+        }
+    }
+
+    /// Returns an error for the first service that has stopped during the turn.
+    pub(super) fn require_running_services(&self) -> Result<()> {
+        let first = self.find_stopped_services(|_| true).into_iter().next();
+        first.map_or(Ok(()), |(_, reason)| Err(Error::message(reason)))
+    }
+
+    /// Reports each service that has stopped during the run as failed, unless the run has left the host alone.
+    pub(super) fn report_stopped_services(&mut self) {
+        if !self.has_changes && !self.summary.changed_anything() {
+            return;
+        }
+        for (id, reason) in self.find_stopped_services(|id| !self.failed.contains_key(id)) {
+            self.failed.insert(id, id);
+            self.is_complete = Some(false);
+            self.emit(Event::ResourceFinished {
+                id: id.clone(),
+                outcome: Outcome::Failed(reason),
+                cause: None,
+                milliseconds: 0,
+            });
+        }
+    }
+
+    fn find_stopped_services(&self, is_selected: impl Fn(&ResourceId) -> bool) -> Vec<(&'c ResourceId, String)> {
+        let (system, liveness) = (self.system, &self.liveness);
+        let ago = liveness.last_disturbance.map_or(Duration::MAX, |time| time.elapsed());
+        let services = liveness
+            .running
+            .iter()
+            .filter(|&(&id, entry)| is_selected(id) && !liveness.paused.contains(id) && !self.is_drained(entry))
+            .filter_map(|(id, entry)| Some((*id, entry.as_kind::<Service>()?)));
+        let results = run_together(system, services.collect(), |(_, service)| {
+            system.watch_unit(&service.unit(), liveness.began, ago, service.watch_time())
+        });
+        results
+            .into_iter()
+            .filter_map(|((id, _), result)| Some((id, result.err()?.to_string())))
+            .collect()
+    }
+}

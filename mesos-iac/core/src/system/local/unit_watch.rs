@@ -1,0 +1,232 @@
+//! Watches a service after anything that may have disturbed it. systemd reports most starts and reloads as successful
+//! before the program has read its configuration.
+
+use super::bus_message::Value;
+use super::idle::ContextSwitchSnapshot;
+use super::systemd::{AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
+use super::trace::{self, Activity};
+use crate::model::SystemError;
+use std::time::{Duration, Instant, SystemTime};
+
+type Result<T> = std::result::Result<T, SystemError>;
+
+/// Time for which a service must stay active. It passes only while the main process sleeps, so that a busy machine
+/// does not shorten the watch.
+const WATCH_TIME: Duration = Duration::from_millis(500);
+
+/// Time for which a service must stay active if it has failed before.
+const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
+
+/// Limit on the time that a watch adds for a service that is busy or between two states.
+const MAX_EXTRA_TIME: Duration = Duration::from_secs(5);
+
+/// Time in which systemd must bring back a service that the run did not touch. Some daemons exit on purpose when a
+/// server of theirs restarts, and their units wait up to a minute.
+const MAX_RETURN_TIME: Duration = Duration::from_secs(90);
+
+/// Interval between two looks at the processes of a service.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Interval at which a watch asks systemd, which counts the failures in between.
+const QUERY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The reason for a watch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Disturbance {
+    Start,
+    StartAfterFailure,
+    Reload,
+    /// Other changes on the host, such as a command. Holds the time since the last of them.
+    OtherChanges(Duration),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Active,
+    /// The service is starting or reloading.
+    Loading,
+    Stopping,
+    /// The service has ended, and systemd will start it again.
+    AwaitsRestart,
+    Ended,
+    Failed,
+}
+
+/// The state of a service at one moment.
+struct Sample {
+    phase: Phase,
+    /// Number of automatic restarts. systemd counts them since version 235.
+    restarts: Option<u32>,
+    main_process: Option<u32>,
+    cgroup: String,
+}
+
+pub(super) struct Watch<'w> {
+    systemd: &'w Systemd,
+    unit: &'w str,
+    disturbance: Disturbance,
+    /// Start of the part of the journal that an error shows.
+    since: SystemTime,
+    time: Duration,
+    ends_when_idle: bool,
+    restarts_before: Option<u32>,
+}
+
+impl<'w> Watch<'w> {
+    /// Prepares a watch. Call this before the action, during which the service may already fail and return.
+    pub(super) fn prepare(
+        systemd: &'w Systemd,
+        unit: &'w str,
+        disturbance: Disturbance,
+        since: SystemTime,
+        declared_time: Option<Duration>,
+    ) -> Result<Self> {
+        let names = ["Type", "NRestarts"].map(|name| (SERVICE_INTERFACE, name));
+        let [service_type, restarts] = systemd.optional_properties(unit, names)?;
+        let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
+        let time = match disturbance {
+            Disturbance::OtherChanges(ago) if has_process => {
+                declared_time.unwrap_or(WATCH_TIME).min(WATCH_TIME).saturating_sub(ago)
+            }
+            Disturbance::OtherChanges(_) => Duration::ZERO,
+            _ if !has_process => declared_time.unwrap_or_default(),
+            Disturbance::StartAfterFailure => declared_time.unwrap_or(WATCH_TIME_AFTER_FAILURE),
+            Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
+        };
+        Ok(Self {
+            systemd,
+            unit,
+            disturbance,
+            since,
+            time,
+            // Only a new listener shows that a program has read its configuration.
+            ends_when_idle: declared_time.is_none() && disturbance == Disturbance::Start,
+            restarts_before: into_number(restarts),
+        })
+    }
+
+    /// Watches the service, and returns an error with the end of its journal if it does not keep running. Except after
+    /// a start, the service may end once if systemd brings it back: some programs reload in that way.
+    pub(super) fn run(mut self) -> Result<()> {
+        let is_start = matches!(self.disturbance, Disturbance::Start | Disturbance::StartAfterFailure);
+        let (mut remaining, mut deadline) = (self.time, Instant::now() + self.time + MAX_EXTRA_TIME);
+        let (mut has_ended, mut has_returned) = (false, false);
+        loop {
+            let sample = self.sample()?;
+            // A restart by hand resets the count.
+            self.restarts_before = self.restarts_before.min(sample.restarts);
+            let restarts = sample.restarts.unwrap_or(0) - self.restarts_before.unwrap_or(0);
+            let awaits_restart = sample.phase == Phase::AwaitsRestart;
+            let is_looping = restarts > u32::from(!is_start) || awaits_restart && (is_start || has_returned);
+            if is_looping || sample.phase == Phase::Failed {
+                return Err(self.error("failed"));
+            }
+            if !has_ended && (awaits_restart || restarts > 0) {
+                has_ended = true;
+                remaining = self.time.max(WATCH_TIME_AFTER_FAILURE);
+                if matches!(self.disturbance, Disturbance::OtherChanges(_)) {
+                    deadline = Instant::now() + MAX_RETURN_TIME;
+                }
+            }
+            if has_ended && !has_returned && !awaits_restart {
+                has_returned = true;
+                deadline = Instant::now() + remaining + MAX_EXTRA_TIME;
+            }
+            let is_late = Instant::now() >= deadline;
+            match sample.phase {
+                // Only the caller knows whether the started unit is meant to keep running.
+                Phase::Ended if is_start => return Ok(()),
+                Phase::Ended => return Err(self.error("ended")),
+                Phase::Stopping | Phase::AwaitsRestart if is_late => return Err(self.error("ended")),
+                Phase::Active | Phase::Loading if is_late || remaining.is_zero() => return Ok(()),
+                _ => remaining = trace::measure(Activity::Watch, || self.pause(&sample, remaining)),
+            }
+        }
+    }
+
+    /// Sleeps until systemd should be asked again. Returns the time that then remains.
+    fn pause(&self, sample: &Sample, mut remaining: Duration) -> Duration {
+        let is_active = sample.phase == Phase::Active;
+        // Without a count of restarts, a failure shows only for a moment.
+        let interval = match is_active && sample.restarts.is_some() {
+            true => QUERY_INTERVAL,
+            false => POLL_INTERVAL,
+        };
+        let snapshot = || {
+            (self.ends_when_idle && is_active && !sample.cgroup.is_empty())
+                .then(|| ContextSwitchSnapshot::of_cgroup(&sample.cgroup))?
+        };
+        let (started, mut previous) = (Instant::now(), snapshot());
+        loop {
+            std::thread::sleep(POLL_INTERVAL);
+            if is_active && sample.main_process.is_none_or(is_sleeping) {
+                remaining = remaining.saturating_sub(POLL_INTERVAL);
+            }
+            let current = snapshot();
+            if current.is_some() && current == previous {
+                return Duration::ZERO;
+            }
+            if remaining.is_zero() || started.elapsed() >= interval {
+                return remaining;
+            }
+            previous = current;
+        }
+    }
+
+    fn sample(&self) -> Result<Sample> {
+        let names = [
+            (UNIT_INTERFACE, "ActiveState"),
+            (UNIT_INTERFACE, "SubState"),
+            (SERVICE_INTERFACE, "NRestarts"),
+            (SERVICE_INTERFACE, "MainPID"),
+            (SERVICE_INTERFACE, "ControlGroup"),
+        ];
+        let [active, sub_state, restarts, process, cgroup] = self.systemd.optional_properties(self.unit, names)?;
+        let awaits_restart = into_text(sub_state).contains(AUTO_RESTART_STATE);
+        let phase = match into_text(active).as_str() {
+            _ if awaits_restart => Phase::AwaitsRestart,
+            "active" => Phase::Active,
+            "activating" | "reloading" | "refreshing" => Phase::Loading,
+            "deactivating" => Phase::Stopping,
+            "inactive" => Phase::Ended,
+            _ => Phase::Failed,
+        };
+        Ok(Sample {
+            phase,
+            restarts: into_number(restarts),
+            main_process: into_number(process).filter(|id| *id != 0),
+            cgroup: into_text(cgroup),
+        })
+    }
+
+    fn error(&self, verb: &str) -> SystemError {
+        let moment = match self.disturbance {
+            Disturbance::Start | Disturbance::StartAfterFailure => "right after its start",
+            Disturbance::Reload => "right after its reload",
+            Disturbance::OtherChanges(_) => "during the run",
+        };
+        let journal = journal_entries(self.unit, Some(self.since), JOURNAL_LINES);
+        let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
+        SystemError::Other(format!("{} {verb} {moment}:\n{reason}", self.unit))
+    }
+}
+
+/// Returns `false` for a process that works, waits for a processor or a disk, or has ended.
+fn is_sleeping(process: u32) -> bool {
+    let status = std::fs::read(format!("/proc/{process}/status")).unwrap_or_default();
+    String::from_utf8_lossy(&status).contains("\nState:\tS")
+}
+
+fn into_number(value: Value) -> Option<u32> {
+    match value {
+        Value::Number(number) => Some(number),
+        _ => None,
+    }
+}
+
+pub(super) fn into_text(value: Value) -> String {
+    match value {
+        Value::Text(text) => text,
+        _ => String::new(),
+    }
+}
