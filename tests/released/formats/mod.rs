@@ -17,6 +17,7 @@ const FORMATS: &[(&str, &str, &str)] = &[
     ("identity", "state/owner.rs", "IdentityFile"),
     ("lock", "state/lock.rs", "Holder"),
     ("open-turns", "state/turns.rs", "TurnsFile"),
+    ("relations", "run/relations.rs", "Related"),
     ("turn-log", "state/turn_log.rs", "TurnRecord"),
     ("revert", "state/undo.rs", "Armed"),
     ("undo-step", "state/undo.rs", "UndoStep"),

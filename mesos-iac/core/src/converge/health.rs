@@ -120,7 +120,7 @@ pub(crate) fn planned_status(
     unfinished: &UnfinishedRoles,
     emit: &mut dyn FnMut(Event),
 ) -> TurnStatus {
-    let removes = |orphan: &PlannedOrphan| !matches!(orphan.removal, Planned::NoChange);
+    let removes = |orphan: &PlannedOrphan| !matches!(orphan.removal, Planned::NoChange | Planned::Skipped { .. });
     let mut status = TurnStatus::default();
     for (index, update) in updates.roles.iter().enumerate() {
         let inspector = RoleInspector { update, system, ledger };

@@ -19,6 +19,7 @@ impl<'c> Run<'c, '_> {
             return result.clone();
         }
         self.system.enclose();
+        self.record_relations();
         let result = self.start_revert_guard();
         self.preparation = Some(result.clone());
         result
@@ -97,15 +98,27 @@ impl<'c> Run<'c, '_> {
     /// With `--confirm`, saves the steps that undo a refresh of `target`, if `target` uses observed values. Such steps
     /// are normally saved with the change that triggers the refresh, but the values are not yet known at that time.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
-        match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
-            Some(log) if target.depends_on_observed_values() => log
-                .remember(&self.collect_refresh_undo_steps(target, action)?)
-                .map_err(|error| error.to_string()),
-            _ => Ok(()),
+        match target.depends_on_observed_values() {
+            true => self.record_refresh_undo_steps(target, action),
+            false => Ok(()),
         }
     }
 
-    fn collect_refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
+    /// With `--confirm`, saves the steps that undo a refresh of `target`.
+    pub(super) fn record_refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
+        match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
+            Some(log) => log
+                .remember(&self.collect_refresh_undo_steps(target, action)?)
+                .map_err(|error| error.to_string()),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn collect_refresh_undo_steps(
+        &mut self,
+        target: &Entry,
+        action: RefreshAction,
+    ) -> Result<Vec<UndoStep>, String> {
         // A failed restart may leave the unit of `target` stopped. Save the unit's current state, so that a revert can
         // restore it.
         let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;

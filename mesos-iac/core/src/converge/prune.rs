@@ -2,13 +2,15 @@
 
 use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
+use super::removal_refreshes::UnmanagedRefreshes;
 use crate::kinds::Edit;
 use crate::model::{
     Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Resource, Result, System,
     SystemError,
 };
-use crate::plan::{Bounds, call_kind_catching_panics, share_edited_file};
+use crate::plan::{Bounds, Planned, Removals, call_kind_catching_panics, plan_orphan, share_edited_file};
 use crate::state::Store;
+use crate::system::PlanningSystem;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +24,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
         summary.count(&event);
         on_event(event);
     }
+    let orphans = store.ledger().orphans(catalog);
     for id in ids {
         let Some(ownership) = store.ledger().owned.get(id).map(|owned| owned.ownership) else {
             continue;
@@ -30,7 +33,8 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
         if catalog.entry(id).is_some() {
             continue;
         }
-        let outcome = match store.promise(vec![LedgerRecord::Forgotten { id: id.clone() }]) {
+        let marked = store.set_relations(store.relations().with_left(id, &orphans));
+        let outcome = match marked.and_then(|()| store.promise(vec![LedgerRecord::Forgotten { id: id.clone() }])) {
             Ok(()) => OrphanOutcome::Released("as requested".to_owned()),
             Err(error) => OrphanOutcome::Failed(error.to_string()),
         };
@@ -53,6 +57,8 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
 
 /// Message for an orphan that is kept because the saved plan does not include its removal.
 const NOT_PLANNED_MESSAGE: &str = "its removal is not part of the plan";
+
+const STOPPED_MESSAGE: &str = "the run was stopped";
 
 /// Removes an orphan, or only stops managing it if the orphan is already gone or must stay on the host.
 fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
@@ -147,10 +153,7 @@ impl RemainingPaths {
 }
 
 pub(super) fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
-    let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
-    inverse
-        .map(|inverse| inverse.behavior().effects().writes)
-        .unwrap_or_default()
+    orphan.effects_of_removal().unwrap_or_default().writes
 }
 
 /// Returns a path that stays after a removal: one that the kind names, or an edited file that is now empty.
@@ -265,60 +268,189 @@ impl Run<'_, '_> {
         for id in self.store.ledger().replaced(catalog) {
             self.record_in_journal(vec![LedgerRecord::Forgotten { id }]);
         }
-        let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
-        let mut remaining = RemainingPaths::default();
-        let bounds = self.options.bounds.as_ref();
+        let mut orphans = Vec::new();
         for orphan in self.store.ledger().orphans(catalog) {
-            let is_allowed = |select: fn(&Bounds) -> &BTreeSet<ResourceId>| {
-                bounds.is_none_or(|bounds| select(bounds).contains(&orphan.id))
-            };
-            let may_be_removed = is_allowed(|bounds| &bounds.removed);
-            let is_planned = may_be_removed || is_allowed(|bounds| &bounds.released);
-            let outcome = if self.was_never_created(&orphan) {
-                OrphanOutcome::Released("the run that should create it was interrupted".to_owned())
-            } else if !self.options.prune {
-                OrphanOutcome::Kept("it is no longer in the definition".to_owned())
-            } else if !is_planned {
-                OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned())
-            } else if !self.store.ledger().damage.is_none() {
-                OrphanOutcome::Kept("nothing is removed while the stored state is damaged".to_owned())
-            } else if self.options.control.is_stopped() {
-                OrphanOutcome::Kept("the run was stopped".to_owned())
-            } else if lacks_turn {
-                OrphanOutcome::Kept("the host got no turn in the rolling update".to_owned())
-            } else if let Some(failed) = self.failed.values().min() {
-                OrphanOutcome::Kept(format!(
-                    "{failed} failed, so the replacement of this resource may be missing"
-                ))
-            } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
-                OrphanOutcome::Kept(reason)
-            } else if let Some(successor) = crate::plan::find_resource_needing_orphan(&orphan, catalog, self.system) {
-                let pruning = successor.resource.behavior().pruning();
-                let reason = pruning.and_then(|rules| rules.reason_to_keep(&successor.id, &orphan.id));
-                OrphanOutcome::Released(reason.unwrap_or_else(|| format!("{} manages it now", successor.id)))
+            if self.was_never_created(&orphan) {
+                let reason = "the run that should create it was interrupted".to_owned();
+                self.finish_orphan(&orphan, OrphanOutcome::Released(reason));
             } else {
-                self.set_phase(&format!("removing {}", orphan.id));
-                let recorded = self.store.record_push([&orphan.id]).map_err(|error| error.to_string());
-                match recorded
-                    .and_then(|()| self.prepare())
-                    .and_then(|()| self.record_orphan_undo_steps(&orphan))
-                {
-                    Ok(()) => self.prune_and_restore(catalog, &orphan, may_be_removed),
-                    Err(reason) => OrphanOutcome::Failed(reason),
+                orphans.push(orphan);
+            }
+        }
+        match self.find_reason_not_to_prune(catalog) {
+            Some(reason) => {
+                for orphan in &orphans {
+                    self.finish_orphan(orphan, OrphanOutcome::Kept(reason.clone()));
                 }
-            };
-            if matches!(outcome, OrphanOutcome::Failed(_)) {
-                remaining.add_paths_of(&orphan, self.system);
             }
-            if matches!(outcome, OrphanOutcome::Removed(_) | OrphanOutcome::Released(_)) {
-                self.has_changes = true;
-                self.record_in_journal(vec![LedgerRecord::Forgotten { id: orphan.id.clone() }]);
-            }
-            self.emit(Event::OrphanFinished {
-                id: orphan.id,
-                ownership: orphan.ownership,
-                outcome,
-            });
+            None if orphans.is_empty() => {}
+            None => self.prune_orphans(catalog, &orphans),
         }
     }
+
+    fn find_reason_not_to_prune(&self, catalog: &Catalog) -> Option<String> {
+        Some(if !self.options.prune {
+            "it is no longer in the definition".to_owned()
+        } else if !self.store.ledger().damage.is_none() {
+            "nothing is removed while the stored state is damaged".to_owned()
+        } else if self.options.control.is_stopped() {
+            STOPPED_MESSAGE.to_owned()
+        } else if !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog)) {
+            "the host got no turn in the rolling update".to_owned()
+        } else {
+            let failed = self.failed.values().min()?;
+            format!("{failed} failed, so the replacement of this resource may be missing")
+        })
+    }
+
+    /// Removes the orphans that nothing needs. Checks all removals first, because the timer that backs up a database
+    /// comes before the database that cannot be dropped.
+    fn prune_orphans(&mut self, catalog: &Catalog, orphans: &[Orphan]) {
+        let (system, relations) = (self.system, self.store.relations().clone());
+        let removals = Removals::new(catalog, orphans, &relations, system);
+        if let Some((id, reason)) = removals.find_veto() {
+            for orphan in orphans {
+                let outcome = match orphan.id == *id {
+                    true => OrphanOutcome::Failed(reason.clone()),
+                    false => OrphanOutcome::Kept(describe_hold(id)),
+                };
+                self.finish_orphan(orphan, outcome);
+            }
+            return;
+        }
+        let predict = |orphan: &Orphan| plan_orphan(orphan.clone(), catalog, &PlanningSystem(system)).removal;
+        let mut waiting: Vec<_> = orphans.iter().map(|orphan| (orphan, predict(orphan))).collect();
+        let refused = waiting
+            .iter()
+            .filter(|(_, removal)| matches!(removal, Planned::Failed(_)));
+        let mut refused: BTreeSet<_> = refused.map(|(orphan, _)| orphan.id.clone()).collect();
+        let mut holds = removals.find_holds(&refused);
+        let (mut remaining, mut unmanaged) = (RemainingPaths::default(), UnmanagedRefreshes::new());
+        while let Some(next) = waiting
+            .iter()
+            .position(|(orphan, removal)| *removal == Planned::NoChange || !holds.contains_key(&orphan.id))
+        {
+            let (orphan, _) = waiting.remove(next);
+            let outcome = self
+                .decide_without_removal(catalog, orphan, &remaining)
+                .unwrap_or_else(|| {
+                    let outcome = self.remove_orphan(catalog, orphan, &removals, &mut unmanaged);
+                    outcome.unwrap_or_else(OrphanOutcome::Failed)
+                });
+            // An earlier removal can end a refusal, and a removal can fail although its check has passed.
+            let is_unexpected = match outcome {
+                OrphanOutcome::Failed(_) => {
+                    remaining.add_paths_of(orphan, system);
+                    refused.insert(orphan.id.clone())
+                }
+                OrphanOutcome::Kept(_) => false,
+                OrphanOutcome::Removed(_) | OrphanOutcome::Released(_) => refused.remove(&orphan.id),
+            };
+            if is_unexpected {
+                holds = removals.find_holds(&refused);
+            }
+            self.finish_orphan(orphan, outcome);
+        }
+        for (orphan, removal) in waiting {
+            let outcome = match removal {
+                Planned::Failed(reason) => OrphanOutcome::Failed(reason),
+                _ => OrphanOutcome::Kept(holds.get(&orphan.id).map(describe_hold).unwrap_or_default()),
+            };
+            self.finish_orphan(orphan, outcome);
+        }
+        self.refresh_unmanaged_services(unmanaged);
+    }
+
+    fn is_allowed_by_plan(&self, orphan: &Orphan, select: fn(&Bounds) -> &BTreeSet<ResourceId>) -> bool {
+        self.options
+            .bounds
+            .as_ref()
+            .is_none_or(|bounds| select(bounds).contains(&orphan.id))
+    }
+
+    /// Returns the outcome of an orphan that must not be touched.
+    fn decide_without_removal(
+        &self,
+        catalog: &Catalog,
+        orphan: &Orphan,
+        remaining: &RemainingPaths,
+    ) -> Option<OrphanOutcome> {
+        let is_planned = self.is_allowed_by_plan(orphan, |bounds| &bounds.removed)
+            || self.is_allowed_by_plan(orphan, |bounds| &bounds.released);
+        Some(if !is_planned {
+            OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned())
+        } else if self.options.control.is_stopped() {
+            OrphanOutcome::Kept(STOPPED_MESSAGE.to_owned())
+        } else if let Some(reason) = remaining.reason_to_keep(orphan, self.system) {
+            OrphanOutcome::Kept(reason)
+        } else {
+            let successor = crate::plan::find_resource_needing_orphan(orphan, catalog, self.system)?;
+            let pruning = successor.resource.behavior().pruning();
+            let reason = pruning.and_then(|rules| rules.reason_to_keep(&successor.id, &orphan.id));
+            OrphanOutcome::Released(reason.unwrap_or_else(|| format!("{} manages it now", successor.id)))
+        })
+    }
+
+    fn remove_orphan(
+        &mut self,
+        catalog: &Catalog,
+        orphan: &Orphan,
+        removals: &Removals<'_>,
+        unmanaged: &mut UnmanagedRefreshes,
+    ) -> Result<OrphanOutcome, String> {
+        let id = &orphan.id;
+        self.set_phase(&format!("removing {id}"));
+        self.store.record_push([id]).map_err(|error| error.to_string())?;
+        self.prepare()?;
+        if removals.stays_in_server(id) {
+            let relations = self.store.relations().with_left(id, &[]);
+            self.store.set_relations(relations).map_err(|error| error.to_string())?;
+        }
+        let watchers = orphan.inverse.as_ref().map(|_| removals.watchers_of(id));
+        let undeclared = self.subscribe_watchers(id, watchers.unwrap_or_default());
+        self.record_orphan_undo_steps(orphan)?;
+        let pending = self.journal_refreshes_of_removal(id)?;
+        let outcome = self.prune_and_restore(
+            catalog,
+            orphan,
+            self.is_allowed_by_plan(orphan, |bounds| &bounds.removed),
+        );
+        if matches!(outcome, OrphanOutcome::Removed(_)) {
+            for (target, action) in undeclared {
+                unmanaged.entry(target).or_default().push((id.clone(), action));
+            }
+        } else {
+            self.cancel_refreshes(id, &pending);
+        }
+        Ok(outcome)
+    }
+
+    fn finish_orphan(&mut self, orphan: &Orphan, outcome: OrphanOutcome) {
+        if matches!(outcome, OrphanOutcome::Removed(_) | OrphanOutcome::Released(_)) {
+            self.has_changes = true;
+            self.record_in_journal(vec![LedgerRecord::Forgotten { id: orphan.id.clone() }]);
+        }
+        self.emit(Event::OrphanFinished {
+            id: orphan.id.clone(),
+            ownership: orphan.ownership,
+            outcome,
+        });
+    }
+
+    /// Stores the relations of the catalog, which a later run needs for pruning.
+    pub(super) fn record_relations(&mut self) {
+        if self.exchange.extras().is_supporting {
+            return;
+        }
+        let relations = self.store.relations().updated(self.values.catalog, self.store.ledger());
+        if let Err(error) = self.store.set_relations(relations) {
+            self.emit(Event::Noted(format!(
+                "{error}; a later `--prune` may omit restarts and reloads"
+            )));
+        }
+    }
+}
+
+fn describe_hold(user: &ResourceId) -> String {
+    format!("{user} stays, and needs it")
 }

@@ -12,18 +12,24 @@ use std::collections::HashMap;
 
 /// Map from a resource's ID to the resources that must be refreshed when it changes. Pending refreshes are stored in
 /// the ledger, not here.
-pub(super) struct Subscribers<'c>(HashMap<&'c ResourceId, Vec<(&'c Entry, &'c Subscription)>>);
+pub(super) struct Subscribers<'c>(HashMap<ResourceId, Vec<(&'c Entry, Subscription)>>);
 
 impl<'c> Subscribers<'c> {
     pub(super) fn new(catalog: &'c Catalog) -> Self {
-        let mut subscribers = HashMap::<_, Vec<_>>::new();
+        let mut subscribers = Self(HashMap::new());
         for entry in &catalog.entries {
             for subscription in &entry.refresh_on {
-                let targets = subscribers.entry(&subscription.on).or_default();
-                targets.push((entry, subscription));
+                subscribers.add(entry, subscription.clone());
             }
         }
-        Self(subscribers)
+        subscribers
+    }
+
+    pub(super) fn add(&mut self, target: &'c Entry, subscription: Subscription) {
+        self.0
+            .entry(subscription.on.clone())
+            .or_default()
+            .push((target, subscription));
     }
 
     /// Returns whether any resource must be refreshed when `cause` changes.

@@ -121,6 +121,23 @@ impl<'c> Run<'c, '_> {
         self.store.turn_log.push(record).map_err(|error| error.to_string())
     }
 
+    /// Saves the step that repeats the refresh of an undeclared service, if the current turn can be reverted.
+    pub(super) fn log_unmanaged_refresh(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
+        let Some(roles) = self.revertible_turn() else {
+            return Ok(());
+        };
+        let record = TurnRecord {
+            roles,
+            action: TurnAction::Refresh {
+                target: target.id.clone(),
+                action,
+                because: Vec::new(),
+            },
+            steps: self.collect_refresh_undo_steps(target, action)?,
+        };
+        self.store.turn_log.push(record).map_err(|error| error.to_string())
+    }
+
     /// Reverts a failed turn whose steps are saved. Closes the turn if the host is healthy again, so that the scheduler
     /// ends its drains.
     pub(super) fn revert_turn(&mut self, roles: &[usize], catalog: &'c Catalog) {

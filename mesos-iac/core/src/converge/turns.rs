@@ -12,7 +12,7 @@ use super::health::RoleInspector;
 use crate::model::run::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, short_role_name};
-use crate::plan::{Planned, call_kind_catching_panics, plan_orphan};
+use crate::plan::{Planned, call_kind_catching_panics, plan_orphans};
 use crate::state::UnfinishedRoles;
 use crate::system::PlanningSystem;
 use crate::words::ResourceId;
@@ -184,13 +184,17 @@ impl<'c> Run<'c, '_> {
     /// removes orphans only during a turn that covers all installed roles.
     pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
         let (ledger, bounds) = (self.store.ledger(), self.options.bounds.as_ref());
-        self.options.prune
-            && ledger.damage.is_none()
-            && !self.turns.installed_roles().is_subset(&self.turns.gate.granted)
-            && ledger.orphans(catalog).into_iter().any(|orphan| {
-                bounds.is_none_or(|bounds| bounds.removed.contains(&orphan.id))
-                    && plan_orphan(orphan, catalog, &PlanningSystem(self.system)).removal != Planned::NoChange
-            })
+        let has_turn = self.turns.installed_roles().is_subset(&self.turns.gate.granted);
+        if !self.options.prune || !ledger.damage.is_none() || has_turn {
+            return false;
+        }
+        let system = PlanningSystem(self.system);
+        let mut plan = plan_orphans(catalog, &system, ledger);
+        plan.relate_orphans(catalog, &system, ledger, self.store.relations());
+        plan.orphans.iter().any(|orphan| {
+            bounds.is_none_or(|bounds| bounds.removed.contains(&orphan.id))
+                && !matches!(orphan.removal, Planned::NoChange | Planned::Skipped { .. })
+        })
     }
 
     /// Advances the rolling updates by one step, and returns whether a step was possible. If no step was possible and

@@ -1,7 +1,7 @@
 //! Restricts a run to the changes in a saved plan.
 
 use super::diff_text::change_text;
-use super::types::{Because, Plan, Planned, PlannedRefresh, PlannedResource};
+use super::types::{Because, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource};
 use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown, ValueReader};
 use crate::words::{ResourceId, check_package_version, check_rpm_version};
 use serde::{Deserialize, Serialize};
@@ -94,6 +94,16 @@ impl Plan {
         for refresh in self.refreshes.iter().filter(|refresh| is_selected(refresh)) {
             let strongest = allowed.entry(refresh.target.clone()).or_insert(refresh.action);
             *strongest = (*strongest).max(refresh.action);
+        }
+        for (action, target) in self.orphans.iter().flat_map(PlannedOrphan::refreshes) {
+            // The text of an ID has only the short name of its kind. An undeclared target is always a service.
+            let declared = entries
+                .keys()
+                .find(|id| target.contains(&id.key) && id.to_string() == target);
+            if let Some(id) = declared.map(|id| (*id).clone()).or_else(|| target.parse().ok()) {
+                let strongest = allowed.entry(id).or_insert(action);
+                *strongest = (*strongest).max(action);
+            }
         }
         allowed
     }

@@ -15,6 +15,7 @@ mod lock;
 mod masked_files;
 mod owner;
 pub(crate) mod pushes;
+mod relations;
 mod reports;
 mod secret_digests;
 mod store;

@@ -10,12 +10,13 @@ use super::pushes::{PushLog, PushRecord};
 use super::turn_log::TurnLog;
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
+use crate::model::run::relations::Relations;
 use crate::model::{Ledger, LedgerRecord, OwnedResource};
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Default state directory of a host.
 pub const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
@@ -36,6 +37,8 @@ pub struct Store {
     was_interrupted: bool,
     unconfirmed: Option<Armed>,
     unfinished_roles: UnfinishedRoles,
+    /// Read on first use, because a run with nothing to do does not need them.
+    relations: OnceLock<Relations>,
     run_log: Option<Arc<RunLog>>,
     /// Set if this run is a push to a host that pulls.
     push: Option<(PushLog, RunOrigin)>,
@@ -62,6 +65,7 @@ impl Store {
             was_interrupted: false,
             unconfirmed: None,
             unfinished_roles: UnfinishedRoles::default(),
+            relations: OnceLock::new(),
             run_log: None,
             push: None,
             turn_log: TurnLog::default(),
@@ -133,6 +137,7 @@ impl Store {
             key: None,
             unconfirmed,
             unfinished_roles: UnfinishedRoles::read(directory),
+            relations: OnceLock::new(),
             run_log: None,
             push: None,
             turn_log: TurnLog::of(directory),
@@ -143,6 +148,7 @@ impl Store {
                 ..Ledger::default()
             };
             store.set_unfinished_roles(UnfinishedRoles::default())?;
+            store.set_relations(Relations::default())?;
             store.merge_journal()?;
         }
         // Write the host's new identity only after the old state was discarded above. In the opposite order, a crash
@@ -182,6 +188,30 @@ impl Store {
             roles.write(&disk.directory)?;
         }
         self.unfinished_roles = roles;
+        Ok(())
+    }
+
+    /// Returns the state directory, or `None` for a host in memory.
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        self.disk.as_ref().map(|disk| disk.directory.as_path())
+    }
+
+    pub(crate) fn relations(&self) -> &Relations {
+        self.relations
+            .get_or_init(|| self.directory().map(Relations::read).unwrap_or_default())
+    }
+
+    /// Returns whether the stored relations are those of the catalog with this digest.
+    pub(crate) fn has_relations_of(&self, catalog: &str) -> bool {
+        self.ledger.catalog.as_deref() == Some(catalog) && self.directory().is_none_or(Relations::exist_in)
+    }
+
+    /// Replaces the relations. Writes them to disk if they have changed.
+    pub(crate) fn set_relations(&mut self, relations: Relations) -> Result<(), StateError> {
+        if let Some(directory) = self.directory().filter(|_| relations != *self.relations()) {
+            relations.write(directory)?;
+        }
+        self.relations = relations.into();
         Ok(())
     }
 

@@ -156,6 +156,11 @@ impl Service {
         self.running
     }
 
+    /// Returns a resource that leaves the state of a unit alone, and can only refresh it.
+    pub(crate) fn unmanaged(name: &str) -> Self {
+        service(name).resource
+    }
+
     pub(crate) const fn watch_time(&self) -> Option<Duration> {
         self.watch
     }
@@ -181,7 +186,7 @@ impl Service {
         ))
     }
 
-    fn requires_unit_to_exist(&self) -> bool {
+    pub(crate) fn requires_unit_to_exist(&self) -> bool {
         self.enabled == Some(true) || self.running == Some(true)
     }
 

@@ -3,6 +3,7 @@
 mod damage;
 pub(crate) mod exchange;
 mod ledger;
+pub(crate) mod relations;
 pub(crate) mod turns;
 pub(crate) mod updates;
 

@@ -1,0 +1,85 @@
+//! The edges and triggers of the resources that a host has managed. An orphan is no longer in the catalog, so pruning
+//! needs this record to know what the orphan needs, and what has read it.
+
+use crate::model::{Catalog, Effect, Effects, Ledger, Ownership, RefreshAction};
+use crate::words::ResourceId;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// The relations of each resource, as of the last catalog that contained it. Releases before 0.1.3 recorded none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Relations(pub(crate) BTreeMap<ResourceId, Related>);
+
+/// The relations of one resource.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Related {
+    pub(crate) needs: BTreeSet<ResourceId>,
+    pub(crate) dependents: BTreeSet<ResourceId>,
+    /// The resources that a change of this one refreshes.
+    pub(crate) watchers: Vec<(ResourceId, RefreshAction)>,
+    /// True if the resource lives in a server, as a database does.
+    pub(crate) is_served: bool,
+    /// True if the resource is no longer managed, but was left on the host.
+    pub(crate) is_left: bool,
+}
+
+/// Returns whether a resource owns an object in a server.
+pub(crate) fn is_served(effects: &Effects) -> bool {
+    effects.writes.iter().any(|effect| matches!(effect, Effect::Object(..)))
+        && effects.reads.iter().any(|effect| matches!(effect, Effect::Unit(_)))
+}
+
+impl Relations {
+    /// Returns the relations of `catalog`, with those of the undeclared resources that are still on the host.
+    pub(crate) fn updated(&self, catalog: &Catalog, ledger: &Ledger) -> Self {
+        let mut all = BTreeMap::<ResourceId, Related>::new();
+        for entry in &catalog.entries {
+            let (own, behavior) = (all.entry(entry.id.clone()).or_default(), entry.resource.behavior());
+            own.needs = entry.after.iter().map(|edge| edge.on.clone()).collect();
+            own.is_served = !behavior.declares_absence() && is_served(&behavior.effects());
+            for edge in &entry.after {
+                all.entry(edge.on.clone())
+                    .or_default()
+                    .dependents
+                    .insert(entry.id.clone());
+            }
+            for trigger in entry.refresh_on.iter().filter(|_| !entry.is_reboot()) {
+                all.entry(trigger.on.clone())
+                    .or_default()
+                    .watchers
+                    .push((entry.id.clone(), trigger.action));
+            }
+        }
+        let is_managed = |id: &ResourceId| {
+            ledger
+                .owned
+                .get(id)
+                .is_some_and(|owned| owned.ownership != Ownership::Transient)
+        };
+        let declared: HashSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();
+        let remaining = self
+            .0
+            .iter()
+            .filter(|(id, related)| !declared.contains(id) && (related.is_left || is_managed(id)));
+        // Commands and anchors can stand between two orphans.
+        for id in self.with_needs(remaining.map(|(id, _)| id), &declared) {
+            all.extend(self.0.get(id).map(|related| (id.clone(), related.clone())));
+        }
+        Self(all)
+    }
+
+    /// Returns the undeclared resources among `first` and their direct and indirect needs.
+    pub(crate) fn with_needs<'r>(
+        &'r self,
+        first: impl IntoIterator<Item = &'r ResourceId>,
+        declared: &HashSet<&ResourceId>,
+    ) -> BTreeSet<&'r ResourceId> {
+        let (mut found, mut open) = (BTreeSet::new(), Vec::from_iter(first));
+        while let Some(id) = open.pop() {
+            if !declared.contains(id) && found.insert(id) {
+                open.extend(self.0.get(id).into_iter().flat_map(|related| &related.needs));
+            }
+        }
+        found
+    }
+}

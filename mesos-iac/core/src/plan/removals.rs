@@ -1,0 +1,311 @@
+//! Decides about the orphans of a host as a whole: which must stay for the sake of another resource, and which
+//! services must notice a removal. Plans and runs share these rules.
+
+use super::call_kind::call_kind_catching_panics;
+use super::types::{Plan, Planned, PlannedOrphan};
+use crate::kinds::{Directory, Edit, File, Package, Service, Symlink};
+use crate::model::hooks::OrphanGuard;
+use crate::model::run::relations::{Related, Relations, is_served};
+use crate::model::{
+    Catalog, Effect, Effects, Entry, Kind, Ledger, Orphan, Ownership, ReadSystem, RefreshAction, full_unit_name,
+    unit_template,
+};
+use crate::words::{AbsPath, ResourceId};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// Kinds that need nothing but their file system, once they exist.
+const PLAIN_KINDS: [&str; 4] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND];
+
+/// Start of the properties with which a planned removal lists its refreshes, as in `then reload service[nginx]`.
+const REFRESH_PREFIX: &str = "then ";
+
+/// Each orphan that must stay, with the resource that needs it.
+pub(crate) type Holds = BTreeMap<ResourceId, ResourceId>;
+
+/// The orphans of a host, with all that is known about their relations.
+pub(crate) struct Removals<'r> {
+    catalog: &'r Catalog,
+    declared: HashSet<&'r ResourceId>,
+    relations: &'r Relations,
+    system: &'r dyn ReadSystem,
+    orphans: &'r [Orphan],
+    /// The effects of the inverse of each orphan that pruning can remove.
+    removable: BTreeMap<&'r ResourceId, Effects>,
+}
+
+impl<'r> Removals<'r> {
+    pub(crate) fn new(
+        catalog: &'r Catalog,
+        orphans: &'r [Orphan],
+        relations: &'r Relations,
+        system: &'r dyn ReadSystem,
+    ) -> Self {
+        let created = orphans.iter().filter(|orphan| orphan.ownership == Ownership::Created);
+        Self {
+            catalog,
+            declared: catalog.entries.iter().map(|entry| &entry.id).collect(),
+            relations,
+            system,
+            orphans,
+            removable: created
+                .filter_map(|orphan| Some((&orphan.id, orphan.effects_of_removal()?)))
+                .collect(),
+        }
+    }
+
+    /// Returns an orphan whose kind forbids all pruning on this host, with the reason.
+    pub(crate) fn find_veto(&self) -> Option<(&'r ResourceId, String)> {
+        inventory::iter::<OrphanGuard>.into_iter().find_map(|guard| {
+            let orphan = self
+                .orphans
+                .iter()
+                .find(|orphan| orphan.id.kind.as_str() == guard.kind)?;
+            let error = call_kind_catching_panics("check", || (guard.check)(self.catalog, self.system)).err()?;
+            Some((&orphan.id, error.to_string()))
+        })
+    }
+
+    /// Returns whether pruning leaves an orphan in its server, which must then stay too.
+    pub(crate) fn stays_in_server(&self, id: &ResourceId) -> bool {
+        !self.removable.contains_key(id) && self.related(id).is_some_and(|related| related.is_served)
+    }
+
+    /// Returns the orphans that must stay while the removals of `refused` are impossible.
+    pub(crate) fn find_holds(&self, refused: &BTreeSet<ResourceId>) -> Holds {
+        let mut holds = Holds::new();
+        let mut hold = |ids: BTreeSet<&ResourceId>, root: &ResourceId| {
+            for id in ids
+                .into_iter()
+                .filter(|id| *id != root && self.removable.contains_key(id))
+            {
+                holds.entry(id.clone()).or_insert_with(|| root.clone());
+            }
+        };
+        let left = self
+            .relations
+            .0
+            .iter()
+            .filter(|(id, related)| related.is_left && !self.declared.contains(id));
+        let kept = self
+            .orphans
+            .iter()
+            .map(|orphan| &orphan.id)
+            .filter(|id| self.stays_in_server(id));
+        for root in refused.iter().chain(left.map(|(id, _)| id)).chain(kept) {
+            hold(self.find_support_of(root), root);
+        }
+        let present = self.catalog.resources().filter(|entry| {
+            !entry.resource.behavior().declares_absence()
+                && entry.as_kind().and_then(Service::is_running) != Some(false)
+        });
+        let present: Vec<_> = present
+            .map(|entry| (entry, entry.resource.behavior().effects()))
+            .collect();
+        for (id, removal) in &self.removable {
+            if let Some(user) = self.find_declared_user(id, removal, &present) {
+                hold(self.relations.with_needs([*id], &self.declared), &user.id);
+            }
+        }
+        holds
+    }
+
+    fn related(&self, id: &ResourceId) -> Option<&'r Related> {
+        self.relations.0.get(id)
+    }
+
+    /// Returns whether the removal of an orphan changes a part of the host that `is_match` selects.
+    fn removes(&self, id: &ResourceId, is_match: fn(&Effect) -> bool) -> bool {
+        self.removable
+            .get(id)
+            .is_some_and(|effects| effects.writes.iter().any(is_match))
+    }
+
+    /// Returns the undeclared resources that `root` needs, or that serve it.
+    fn find_support_of<'s>(&'s self, root: &'s ResourceId) -> BTreeSet<&'s ResourceId> {
+        let mut needs = self.relations.with_needs([root], &self.declared);
+        if PLAIN_KINDS.contains(&root.kind.as_str()) {
+            needs.retain(|id| self.removes(id, |effect| matches!(effect, Effect::Mount(_))));
+            return needs;
+        }
+        let Some(related) = self.related(root) else {
+            return self.removable.keys().copied().collect();
+        };
+        if !related.is_served {
+            return needs;
+        }
+        // Units and files serve an object if they come after it, as a backup does, or after the package of its server.
+        let served = needs.into_iter().filter(|id| *id == root || is_kind::<Package>(id));
+        let dependents = served
+            .filter_map(|id| self.related(id))
+            .flat_map(|related| &related.dependents);
+        let is_unit_or_file =
+            |effect: &Effect| matches!(effect, Effect::Unit(_) | Effect::Path(_) | Effect::FilePart(..));
+        let servers = dependents.filter(|id| self.removes(id, is_unit_or_file));
+        self.relations.with_needs(servers.chain([root]), &self.declared)
+    }
+
+    /// Returns a declared resource that would stop working after the removal of an orphan.
+    fn find_declared_user(
+        &self,
+        id: &ResourceId,
+        removal: &Effects,
+        present: &[(&'r Entry, Effects)],
+    ) -> Option<&'r Entry> {
+        let has_successor = |part: &Effect| {
+            present
+                .iter()
+                .any(|(_, other)| other.writes.contains(part) || other.provides.contains(part))
+        };
+        let is_lost = |part: &&Effect| {
+            matches!(
+                part,
+                Effect::Package(_) | Effect::Unit(_) | Effect::User(_) | Effect::Group(_)
+            ) && !has_successor(part)
+        };
+        let lost: Vec<&Effect> = removal.writes.iter().filter(is_lost).collect();
+        let uses = |(entry, effects): &&(&Entry, Effects)| match entry.as_kind::<Service>() {
+            Some(service) => service.requires_unit_to_exist() && self.removes_unit(id, removal, entry, &service.unit()),
+            None => lost.iter().any(|part| effects.reads.contains(part)),
+        };
+        present.iter().find(uses).map(|(entry, _)| *entry)
+    }
+
+    /// Returns whether an orphan is the only package or the only unit file of a service.
+    fn removes_unit(&self, id: &ResourceId, removal: &Effects, service: &Entry, unit: &str) -> bool {
+        if is_kind::<Package>(id) {
+            let came_after = self
+                .related(id)
+                .is_some_and(|related| related.dependents.contains(&service.id));
+            return removal.provides.contains(&Effect::Unit(unit.to_owned()))
+                || came_after && !service.after.iter().any(|edge| is_kind::<Package>(&edge.on));
+        }
+        let names = std::iter::once(unit.to_owned()).chain(unit_template(unit));
+        let files = names.flat_map(|name| {
+            ["/etc", "/usr/lib", "/lib"].map(|top| AbsPath::new(format!("{top}/systemd/system/{name}")))
+        });
+        let (removed, others): (Vec<_>, Vec<_>) = files
+            .flatten()
+            .partition(|path| removal.writes.contains(&Effect::Path(path.clone())));
+        !removed.is_empty() && !others.iter().any(|path| matches!(self.system.entry(path), Ok(Some(_))))
+    }
+
+    /// Returns the resources that watched an orphan and stay in use: declared ones, and running services that pruning
+    /// does not stop.
+    pub(crate) fn watchers_of(&self, id: &ResourceId) -> Vec<(ResourceId, RefreshAction)> {
+        let keeps_running = |target: &ResourceId| {
+            is_kind::<Service>(target)
+                && !self.removable.contains_key(target)
+                && self
+                    .system
+                    .unit(&full_unit_name(&target.key))
+                    .is_ok_and(|state| state.is_running())
+        };
+        let watchers = self.related(id).into_iter().flat_map(|related| &related.watchers);
+        watchers
+            .filter(|(target, _)| self.declared.contains(target) || keeps_running(target))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the refreshes that follow a removal, including those that they trigger.
+    fn predict_refreshes(&self, id: &ResourceId) -> BTreeMap<ResourceId, RefreshAction> {
+        let mut refreshes: BTreeMap<_, _> = self.watchers_of(id).into_iter().collect();
+        for entry in &self.catalog.entries {
+            let triggers = entry
+                .refresh_on
+                .iter()
+                .filter(|trigger| refreshes.contains_key(&trigger.on));
+            let action = triggers
+                .map(|trigger| trigger.action)
+                .chain(refreshes.get(&entry.id).copied())
+                .max();
+            refreshes.extend(action.map(|action| (entry.id.clone(), action)));
+        }
+        refreshes
+    }
+}
+
+fn is_kind<K: Kind>(id: &ResourceId) -> bool {
+    id.kind.as_str() == K::KIND
+}
+
+impl Orphan {
+    pub(crate) fn effects_of_removal(&self) -> Option<Effects> {
+        Some(self.inverse.as_ref()?.resource().ok()?.behavior().effects())
+    }
+}
+
+impl Relations {
+    /// Returns these relations with a mark on an orphan that stays on the host, so that pruning keeps what it needs. An
+    /// object in a server may need any of the `orphans` if its relations are unknown.
+    pub(crate) fn with_left(&self, id: &ResourceId, orphans: &[Orphan]) -> Self {
+        let mut all = self.0.clone();
+        let orphan = orphans.iter().find(|orphan| orphan.id == *id);
+        if orphan
+            .and_then(Orphan::effects_of_removal)
+            .is_some_and(|effects| is_served(&effects))
+        {
+            all.entry(id.clone()).or_insert_with(|| Related {
+                needs: orphans.iter().map(|orphan| orphan.id.clone()).collect(),
+                ..Related::default()
+            });
+        }
+        all.entry(id.clone()).and_modify(|related| related.is_left = true);
+        Self(all)
+    }
+}
+
+impl Plan {
+    /// Completes the planned removals, each of which was checked alone.
+    pub(crate) fn relate_orphans(
+        &mut self,
+        catalog: &Catalog,
+        system: &dyn ReadSystem,
+        ledger: &Ledger,
+        relations: &Relations,
+    ) {
+        let orphans = ledger.orphans(catalog);
+        let removals = Removals::new(catalog, &orphans, relations, system);
+        if let Some((id, reason)) = removals.find_veto() {
+            for orphan in &mut self.orphans {
+                orphan.removal = match orphan.id == *id {
+                    true => Planned::Failed(reason.clone()),
+                    false => Planned::Skipped { because: id.clone() },
+                };
+            }
+            return;
+        }
+        let refused = self
+            .orphans
+            .iter()
+            .filter(|orphan| matches!(orphan.removal, Planned::Failed(_)));
+        let mut holds = removals.find_holds(&refused.map(|orphan| orphan.id.clone()).collect());
+        for orphan in &mut self.orphans {
+            let Planned::WouldChange(diff) = &mut orphan.removal else {
+                continue;
+            };
+            if let Some(because) = holds.remove(&orphan.id) {
+                orphan.removal = Planned::Skipped { because };
+                continue;
+            }
+            for (target, action) in removals.predict_refreshes(&orphan.id) {
+                diff.push(&format!("{REFRESH_PREFIX}{action} {target}"), false, true);
+            }
+        }
+    }
+}
+
+impl PlannedOrphan {
+    /// Returns the refreshes that follow the removal, each with the ID of its target as text.
+    pub(crate) fn refreshes(&self) -> Vec<(RefreshAction, &str)> {
+        let Planned::WouldChange(diff) = &self.removal else {
+            return Vec::new();
+        };
+        let actions = [RefreshAction::Reload, RefreshAction::Rerun, RefreshAction::Restart];
+        let refreshes = diff.changes.iter().filter_map(|change| {
+            let (verb, target) = change.property.strip_prefix(REFRESH_PREFIX)?.split_once(' ')?;
+            Some((actions.into_iter().find(|action| action.to_string() == verb)?, target))
+        });
+        refreshes.collect()
+    }
+}
