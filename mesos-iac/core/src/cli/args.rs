@@ -141,6 +141,8 @@ pub(super) enum Command {
     Run(commands::RunArguments),
     /// Copy a file of at most 16 MiB from the hosts
     Fetch(commands::FetchArguments),
+    /// List the files whose first versions the hosts keep
+    Originals(commands::OriginalsArguments),
     /// Run the hosts as containers on this machine, for use with `--lab`
     #[command(subcommand)]
     Lab(commands::LabCommand),
@@ -215,6 +217,7 @@ impl Command {
             Self::Graph(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Facts(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Fetch(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Originals(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Run(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Trust(command) => (&mut command.hosts, &mut command.selection),
             Self::Plan(commands::PlanArguments { inspect, .. })

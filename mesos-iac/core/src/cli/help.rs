@@ -17,7 +17,7 @@ const TASKS: [(&str, &[&str]); 7] = [
     ("plan and make changes", &["plan", "show", "apply", "deploy", "forget"]),
     ("let hosts pull", &["store", "enroll", "publish", "pause", "resume"]),
     ("inspect hosts", &["status", "history", "pending", "orphans", "facts"]),
-    ("work on hosts directly", &["run", "fetch"]),
+    ("work on hosts directly", &["run", "fetch", "originals"]),
 ];
 
 /// Returns the program with a grouped list of commands in its help. Commands without a task come last.

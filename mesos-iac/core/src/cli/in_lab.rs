@@ -186,6 +186,7 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Publish(command) => (&None, &mut command.connection, &Selection { limit: None }),
         Command::Facts(command) => (&None, &mut command.connection, &command.selection),
         Command::Fetch(command) => (&None, &mut command.connection, &command.selection),
+        Command::Originals(command) => (&None, &mut command.connection, &command.selection),
         Command::Run(command) => (&None, &mut command.connection, &command.selection),
         Command::Apply(command) => parts_of(&mut command.target),
         Command::Deploy(command) => parts_of(&mut command.target),

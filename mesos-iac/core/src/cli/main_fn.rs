@@ -317,6 +317,7 @@ fn run_built_in_command(
         Command::Facts(command) => commands::show_facts(terminal, define()?, &command),
         Command::Run(command) => commands::run(&limited(define()?, &command.selection)?, command),
         Command::Fetch(command) => commands::fetch(&limited(define()?, &command.selection)?, &command),
+        Command::Originals(command) => commands::list_originals(&limited(define()?, &command.selection)?, &command),
         Command::Lab(command) => commands::run_lab_command(&terminal, &define()?, command),
         Command::Launch(arguments) => commands::launch(&terminal, &define()?, &cli.global, arguments),
         Command::Terminate(arguments) => commands::terminate(&terminal, &define()?, &cli.global, &arguments),

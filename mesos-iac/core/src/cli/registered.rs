@@ -69,11 +69,12 @@ impl ProgramCommand {
 }
 
 /// Built-in commands that are newer than `program_command!`. A program that has registered such a name keeps its command.
-const REPLACEABLE_COMMANDS: [&str; 9] = [
+const REPLACEABLE_COMMANDS: [&str; 10] = [
     "completions",
     "diff",
     "enroll",
     "history",
+    "originals",
     "pause",
     "publish",
     "resume",

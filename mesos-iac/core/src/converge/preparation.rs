@@ -56,7 +56,10 @@ impl<'c> Run<'c, '_> {
                 .prepare()
                 .and_then(|()| self.record_undo_steps(&entry.id, &*entry.resource, Some(&change.diff)));
             match prepared {
-                Ok(()) => ready.push(change),
+                Ok(()) => {
+                    self.keep_originals(&change);
+                    ready.push(change);
+                }
                 Err(reason) => self.finish_resource(change.index, entry, Outcome::Failed(reason), change.elapsed),
             }
         }

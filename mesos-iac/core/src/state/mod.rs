@@ -13,6 +13,7 @@ mod key;
 mod ledger;
 mod lock;
 mod masked_files;
+pub(crate) mod originals;
 mod owner;
 pub(crate) mod pushes;
 mod relations;

@@ -5,6 +5,8 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::fleet::{CommandResult, run_command_with_output_limit};
+use crate::state::STATE_DIRECTORY;
+use crate::state::originals::ORIGINALS_DIRECTORY;
 use crate::words::{AbsPath, CommandLine, visible};
 use serde_json::json;
 use std::fs::{self, DirBuilder, OpenOptions};
@@ -22,6 +24,9 @@ pub(in crate::cli) struct FetchArguments {
     /// Directory for the copies, with one subdirectory per host
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) output: PathBuf,
+    /// Copy the version from before the first run changed the file; see `originals`
+    #[arg(long)]
+    original: bool,
     #[command(flatten)]
     pub(in crate::cli) hosts: HostArgument,
     #[command(flatten)]
@@ -36,7 +41,7 @@ const MAX_FILE_BYTES: usize = 16 * 1024 * 1024;
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 /// Line that the host prints before the file's content, to separate the content from any output of the login shell.
-const CONTENT_MARKER: &str = "mesos-iac-fetch\n";
+pub(super) const CONTENT_MARKER: &str = "mesos-iac-fetch\n";
 
 /// Runs `fetch PATH --output DIR`: copies a file from each host to `DIR/HOST/NAME`.
 pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -> Result<ExitCode, CliError> {
@@ -48,23 +53,24 @@ pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -
         ..
     } = arguments;
     let path = AbsPath::new(path).map_err(|error| CliError::usage(error.to_string()))?;
+    let (redirection, problem) = match arguments.original {
+        // The path may have become a link since.
+        true => (
+            format!(
+                "top={STATE_DIRECTORY}/{ORIGINALS_DIRECTORY}; [ -f \"$top$1\" ] || set -- \"$(readlink -f \"$1\")\"; \
+                 set -- \"$top$1\"; "
+            ),
+            "the host keeps no first version of it; `originals` lists the kept files",
+        ),
+        false => (String::new(), "it does not exist or is not a regular file"),
+    };
     let script = format!(
-        "[ -f \"$1\" ] || {{ echo 'it does not exist or is not a regular file' >&2; exit 1; }}; \
+        "{redirection}[ -f \"$1\" ] || {{ echo '{problem}' >&2; exit 1; }}; \
          echo {}; exec head -c {} \"$1\"",
         CONTENT_MARKER.trim_end(),
         MAX_FILE_BYTES + 1
     );
-    let command = CommandLine::new(["sh", "-c", &script, "sh", path.as_str()]);
-    let command = command.map_err(|error| CliError::usage(error.to_string()))?;
-    let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
-    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
-        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
-        hosts.push(host);
-        tasks.push(host_task(host, connection));
-    }
-    let options = fleet_options(session.terminal.environment, connection);
-    let access = prepare_access(session.terminal.environment, connection, &hosts)?;
-    let results = run_command_with_output_limit(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_FILE_BYTES)?;
+    let results = run_script(session, selected, connection, &script, path.as_str())?;
     // Collect the output lines and print them only after all files are saved. If standard output is closed, printing
     // fails and ends the command, which would leave the remaining files unsaved.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
@@ -81,22 +87,7 @@ pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -
                 format!("{} ({bytes} bytes)", file.display()),
                 json!({ "host": host, "file": file.to_string_lossy(), "bytes": bytes }),
             ),
-            Err(reason) => {
-                let (grade, label, hint) = match &result.result {
-                    Ok(_) => (Grade::Failed, "FAILED", None),
-                    Err(error) => (Grade::Unreachable, "UNREACHABLE", error.hint()),
-                };
-                verdict.add(grade);
-                let (error, paint) = (
-                    format!("cannot fetch {path}: {reason}"),
-                    session.terminal.stdout_style(),
-                );
-                let advice = hint.as_ref().map(|hint| format!("\n{host}  hint: {}", visible(hint)));
-                (
-                    format!("{} {}{}", paint.red(label), visible(&error), advice.unwrap_or_default()),
-                    json!({ "host": host, "error": error, "hint": hint }),
-                )
-            }
+            Err(reason) => describe_failure(session, result, &format!("cannot fetch {path}: {reason}"), &mut verdict),
         };
         lines.push(match session.terminal.format {
             Format::Json => object.to_string(),
@@ -108,8 +99,56 @@ pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -
     Ok(verdict.exit(false))
 }
 
+/// Runs a shell script with one argument on the selected hosts.
+pub(super) fn run_script(
+    session: &Session<'_>,
+    selected: &Selection,
+    connection: &ConnectionArguments,
+    script: &str,
+    argument: &str,
+) -> Result<Vec<CommandResult>, CliError> {
+    let command = CommandLine::new(["sh", "-c", script, "sh", argument]);
+    let command = command.map_err(|error| CliError::usage(error.to_string()))?;
+    let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
+    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
+        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
+        hosts.push(host);
+        tasks.push(host_task(host, connection));
+    }
+    let options = fleet_options(session.terminal.environment, connection);
+    let access = prepare_access(session.terminal.environment, connection, &hosts)?;
+    Ok(run_command_with_output_limit(
+        tasks,
+        &command,
+        &options,
+        access,
+        TIME_LIMIT,
+        2 * MAX_FILE_BYTES,
+    )?)
+}
+
+/// Adds the failure of a host to `verdict`, and returns the failure as text and as JSON.
+pub(super) fn describe_failure(
+    session: &Session<'_>,
+    result: &CommandResult,
+    error: &str,
+    verdict: &mut Verdict,
+) -> (String, serde_json::Value) {
+    let (grade, label, hint) = match &result.result {
+        Ok(_) => (Grade::Failed, "FAILED", None),
+        Err(error) => (Grade::Unreachable, "UNREACHABLE", error.hint()),
+    };
+    verdict.add(grade);
+    let (host, paint) = (&result.host, session.terminal.stdout_style());
+    let advice = hint.as_ref().map(|hint| format!("\n{host}  hint: {}", visible(hint)));
+    (
+        format!("{} {}{}", paint.red(label), visible(error), advice.unwrap_or_default()),
+        json!({ "host": host, "error": error, "hint": hint }),
+    )
+}
+
 /// Extracts the file's content from the output of the remote command. Fails if the content is missing or incomplete.
-fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
+pub(super) fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
     let captured = result.result.as_ref().map_err(ToString::to_string)?;
     if result.timed_out {
         return Err("timed out after 10m".to_owned());

@@ -1,9 +1,9 @@
 use crate::model::secrets::secret_form::collect_formed_secrets;
 use crate::model::{
-    AfterFailure, Anchor, Branches, DeclaredFacts, FormedSecret, Kind, ReadSystem, RefreshAction, Resource, Retry,
-    Timing, UnfitSecret,
+    AfterFailure, Anchor, Branches, DeclaredFacts, Diff, Effect, FormedSecret, Kind, ReadSystem, RefreshAction,
+    Resource, Retry, Timing, UnfitSecret,
 };
-use crate::words::{HostName, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText, ValueRef};
+use crate::words::{AbsPath, HostName, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText, ValueRef};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -58,6 +58,16 @@ impl Entry {
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;
         resource.is::<Anchor>() || resource.is::<Branches>() || resource.is::<crate::model::UsedFacts>()
+    }
+
+    /// Returns the paths that the resource writes or edits when it applies `diff`.
+    pub(crate) fn changed_paths(&self, diff: &Diff) -> Vec<AbsPath> {
+        let behavior = self.resource.behavior();
+        let owned = behavior.effects().writes.into_iter().filter_map(|effect| match effect {
+            Effect::Path(path) | Effect::FilePart(path, _) => Some(path),
+            _ => None,
+        });
+        owned.chain(behavior.touches(diff)).collect()
     }
 
     /// Returns the hexadecimal SHA-256 digest of the desired state. The entry's dependencies do not affect the digest.
