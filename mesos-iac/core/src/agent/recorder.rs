@@ -6,13 +6,14 @@
 use super::protocol::{Mode, RunOptions};
 use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, Summary, TurnOutcome};
 use crate::model::run::exchange::Exchange;
-use crate::model::{Catalog, Change, ChangeCause, RefreshAction, RemoteValue, Shown, System};
+use crate::model::{Catalog, Change, ChangeCause, Entry, RemoteValue, Shown, System};
 use crate::state::Store;
 use crate::state::history::{
     Action, HistoryDirectory, LogEntry, PropertyChange, RecordedChange, RunLog, RunOrigin, RunRecord, RunResult, now,
 };
 use crate::state::pushes::PULL_USER;
-use std::collections::BTreeSet;
+use crate::words::ResourceId;
+use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -36,7 +37,8 @@ pub(crate) struct Recording<'a> {
     pub(crate) secrets: BTreeSet<String>,
 }
 
-pub(super) struct Recorder {
+pub(super) struct Recorder<'c> {
+    entries: HashMap<&'c ResourceId, &'c Entry>,
     directory: HistoryDirectory,
     log: Arc<RunLog>,
     /// The list of held secrets if it has new names.
@@ -50,15 +52,15 @@ impl Recording<'_> {
     }
 
     /// Starts or resumes the record. Returns `None` for a run that must leave no trace in the stored state.
-    pub(super) fn start(
+    pub(super) fn start<'c>(
         mut self,
         system: &dyn System,
         exchange: &Exchange,
         mode: Mode,
-        catalog: &Catalog,
+        catalog: &'c Catalog,
         options: &RunOptions,
         store: &mut Store,
-    ) -> Option<Recorder> {
+    ) -> Option<Recorder<'c>> {
         if !self.may_write(exchange, options) {
             return None;
         }
@@ -83,6 +85,7 @@ impl Recording<'_> {
         let values = values.filter(|value| value.is_secret && mode.needs_secrets());
         self.secrets.extend(values.map(|value| value.describe(&catalog.host)));
         Some(Recorder {
+            entries: catalog.entries.iter().map(|entry| (&entry.id, entry)).collect(),
             secrets_file: directory.hold_secrets(&self.secrets, time),
             directory,
             log,
@@ -91,7 +94,7 @@ impl Recording<'_> {
 }
 
 /// Returns a function that records each redacted event before it passes the event to `emit`.
-pub(super) fn record_events(mut recorder: Option<Recorder>, emit: &mut dyn FnMut(Event)) -> impl FnMut(Event) {
+pub(super) fn record_events(mut recorder: Option<Recorder<'_>>, emit: &mut dyn FnMut(Event)) -> impl FnMut(Event) {
     move |event| {
         // The controller disconnects after `RunFinished`, so the record must be complete by then.
         if let Event::RunFinished(summary) = &event {
@@ -105,7 +108,7 @@ pub(super) fn record_events(mut recorder: Option<Recorder>, emit: &mut dyn FnMut
     }
 }
 
-impl Recorder {
+impl Recorder<'_> {
     fn record(&self, event: &Event) {
         match event {
             Event::Working(step) => self.log.append(LogEntry::Step(step.clone())),
@@ -124,7 +127,7 @@ impl Recorder {
                 }
             }
             event => {
-                if let Some(change) = to_change(event) {
+                if let Some(change) = to_change(event, &self.entries) {
                     self.log.append(LogEntry::Change(change));
                 }
             }
@@ -171,7 +174,7 @@ pub(super) fn record_revert(directory: &HistoryDirectory, line: &str) {
     }
 }
 
-fn to_change(event: &Event) -> Option<RecordedChange> {
+fn to_change(event: &Event, entries: &HashMap<&ResourceId, &Entry>) -> Option<RecordedChange> {
     let (action, id) = match event {
         Event::ResourceFinished {
             id,
@@ -184,7 +187,7 @@ fn to_change(event: &Event) -> Option<RecordedChange> {
             let properties = diff.changes.iter().take(MAX_PROPERTIES).map(to_property).collect();
             return Some(RecordedChange {
                 properties,
-                ..RecordedChange::new(action, id)
+                ..RecordedChange::new(action, id).with_paths(entries.get(id).copied(), diff)
             });
         }
         Event::ResourceFinished {
@@ -203,12 +206,10 @@ fn to_change(event: &Event) -> Option<RecordedChange> {
             action,
             outcome,
             ..
-        } => match (outcome, action) {
-            (RefreshOutcome::Done, RefreshAction::Restart) => (Action::Restarted, target),
-            (RefreshOutcome::Done, RefreshAction::Reload) => (Action::Reloaded, target),
-            (RefreshOutcome::Done, RefreshAction::Rerun) => (Action::Reran, target),
-            (RefreshOutcome::Failed(_), _) => (Action::Failed, target),
-            (RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_), _) => return None,
+        } => match outcome {
+            RefreshOutcome::Done => (Action::from(*action), target),
+            RefreshOutcome::Failed(_) => (Action::Failed, target),
+            RefreshOutcome::Satisfied | RefreshOutcome::Unknown(_) => return None,
             _ => (Action::Pending, target),
         },
         Event::TurnFinished(turn) if matches!(turn.outcome, TurnOutcome::Failed(_)) => {

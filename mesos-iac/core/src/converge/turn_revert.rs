@@ -12,6 +12,7 @@ use crate::model::{
     Result,
 };
 use crate::plan::reevaluate_pending_refreshes;
+use crate::state::history::{Action, LogEntry, RecordedChange};
 use crate::state::{StateError, TurnAction, TurnRecord, UndoStep};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -254,8 +255,25 @@ impl<'c> Run<'c, '_> {
             tries: if self.system.is_simulated() { 1 } else { MAX_ATTEMPTS },
             ..UndoOptions::default()
         };
-        let (done, errors) = undo_in_order(&work.steps, self.system, options);
-        actions.extend(done);
+        let rollback = undo_in_order(&work.steps, self.system, options);
+        let errors = rollback.failed;
+        actions.extend(rollback.done);
+        let result = if errors.is_empty() {
+            Action::Reverted
+        } else {
+            Action::Unfinished
+        };
+        let restored = work
+            .managed
+            .keys()
+            .map(|id| RecordedChange::new(result, id).with_paths(catalog.entry(id), &Diff::new()));
+        let refreshed = rollback
+            .refreshed
+            .into_iter()
+            .map(|(id, action)| RecordedChange::new(action.into(), id));
+        for change in restored.chain(refreshed) {
+            self.store.add_to_history(LogEntry::Change(change));
+        }
         if !errors.is_empty() {
             // A file that was not restored keeps its new secret, but loses the entry that names it.
             self.update_secret_files(catalog, self.options.confirm.is_some());

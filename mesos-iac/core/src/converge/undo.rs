@@ -140,14 +140,9 @@ pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Un
     }
 }
 
-/// Like [`undo`], but performs the refreshes in the order of `steps`. Returns the completed actions and the errors.
-pub(super) fn undo_in_order(
-    steps: &[UndoStep],
-    system: &dyn System,
-    options: UndoOptions,
-) -> (Vec<String>, Vec<String>) {
-    let rollback = roll_back(steps, system, options, RefreshOrder::AsListed);
-    (rollback.done, rollback.failed)
+/// Like [`undo`], but performs the refreshes in the order of `steps`.
+pub(super) fn undo_in_order<'s>(steps: &[UndoStep], system: &'s dyn System, options: UndoOptions) -> Rollback<'s> {
+    roll_back(steps, system, options, RefreshOrder::AsListed)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -170,7 +165,7 @@ fn roll_back<'s>(
         failed: Vec::new(),
         is_incomplete: false,
         needs_unit_reload: false,
-        refreshed: BTreeSet::new(),
+        refreshed: Vec::new(),
     };
     rollback.restore_all(steps);
     for _ in 1..options.tries {
@@ -267,17 +262,17 @@ fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, SavedUni
 /// Two forms of a verb for the report: the past tense for successes, and the infinitive for errors.
 type VerbForms = (&'static str, &'static str);
 
-struct Rollback<'a> {
+pub(super) struct Rollback<'a> {
     system: &'a dyn System,
     order: RefreshOrder,
     is_boot: bool,
-    done: Vec<String>,
-    failed: Vec<String>,
+    pub(super) done: Vec<String>,
+    pub(super) failed: Vec<String>,
     /// True if a step failed in a way that another attempt may fix.
     is_incomplete: bool,
     needs_unit_reload: bool,
     /// Services that this revert has already refreshed, so that they use the restored files.
-    refreshed: BTreeSet<ResourceId>,
+    pub(super) refreshed: Vec<(ResourceId, RefreshAction)>,
 }
 
 impl Rollback<'_> {
@@ -388,7 +383,7 @@ impl Rollback<'_> {
             targets.sort_by_key(|(_, (.., position))| *position);
         }
         for (id, (target, action, _)) in targets {
-            if self.refreshed.contains(&id) {
+            if self.refreshed.iter().any(|(done, _)| *done == id) {
                 continue;
             }
             let behavior: &dyn Converge = target.behavior();
@@ -402,7 +397,7 @@ impl Rollback<'_> {
                     RefreshAction::Restart => ("restarted", "restart"),
                 };
                 if self.record_result(verb, &id.to_string(), result.map(|_| true)) {
-                    self.refreshed.insert(id);
+                    self.refreshed.push((id, action));
                 }
             }
         }

@@ -22,7 +22,7 @@ pub(crate) enum HistoryItem {
 /// Conditions on runs. A run must meet all of them; of a list, any item is enough.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct RunFilter {
-    /// Patterns for `kind[key]`, or for the key alone.
+    /// Patterns for `kind[key]`, for the key alone, or for a changed path.
     pub(crate) resources: Vec<String>,
     /// Patterns for `user@machine`, or for the user alone.
     pub(crate) persons: Vec<String>,
@@ -42,7 +42,9 @@ impl RunFilter {
         let mut selected: Vec<_> = records.into_iter().filter(|record| self.matches(record)).collect();
         if !self.resources.is_empty() {
             selected.retain_mut(|record| {
-                record.changes.retain(|change| self.matches_resource(&change.resource));
+                record
+                    .changes
+                    .retain(|change| matches_any(&self.resources, change.names()));
                 // The resource may be among the omitted changes.
                 !record.changes.is_empty() || record.omitted > 0
             });
@@ -58,16 +60,10 @@ impl RunFilter {
         (self.includes_idle || !record.is_idle())
             && (self.since.unwrap_or(0)..=self.until.unwrap_or(u64::MAX)).contains(&origin.time)
             && self.run.as_ref().is_none_or(|start| origin.id.starts_with(start))
-            && (self.persons.is_empty() || matches_any(&self.persons, &origin.person, user))
-    }
-
-    fn matches_resource(&self, resource: &str) -> bool {
-        let key = resource.split_once('[').and_then(|(_, rest)| rest.strip_suffix(']'));
-        matches_any(&self.resources, resource, key)
+            && (self.persons.is_empty() || matches_any(&self.persons, user.into_iter().chain([origin.person.as_str()])))
     }
 }
 
-fn matches_any(patterns: &[String], name: &str, short_name: Option<&str>) -> bool {
-    let mut names = std::iter::once(name).chain(short_name);
+fn matches_any<'n>(patterns: &[String], mut names: impl Iterator<Item = &'n str>) -> bool {
     names.any(|name| patterns.iter().any(|pattern| matches_glob(pattern, name)))
 }

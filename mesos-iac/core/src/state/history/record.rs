@@ -1,6 +1,6 @@
 //! The record of one run on one host. All times are milliseconds since 1970.
 
-use crate::model::hex;
+use crate::model::{Diff, Entry, RefreshAction, hex};
 use crate::words::HostName;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -8,6 +8,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Version of all formats of the history. A new field with a default needs no new version.
 pub(super) const HISTORY_FORMAT: u32 = 1;
+
+/// Number of paths that one change records.
+const MAX_PATHS: usize = 32;
 
 /// Returns the current time in milliseconds since 1970.
 pub(crate) fn now() -> u64 {
@@ -160,6 +163,9 @@ pub(crate) struct RecordedChange {
     /// The resource as `kind[key]`, or `role=NAME` for a turn in a rolling update.
     pub(crate) resource: String,
     pub(crate) properties: Vec<PropertyChange>,
+    /// The changed paths that `resource` does not name, such as the file of a `sudo_rule`.
+    #[serde(default)]
+    pub(crate) paths: Vec<String>,
 }
 
 impl RecordedChange {
@@ -168,7 +174,33 @@ impl RecordedChange {
             action,
             resource: resource.to_string(),
             properties: Vec::new(),
+            paths: Vec::new(),
         }
+    }
+
+    /// Adds the paths that `entry` changes when it applies `diff`.
+    pub(crate) fn with_paths(mut self, entry: Option<&Entry>, diff: &Diff) -> Self {
+        let paths = entry
+            .into_iter()
+            .flat_map(|entry| entry.changed_paths(diff))
+            .map(|path| path.to_string());
+        let unnamed = paths.filter(|path| self.names().all(|name| name != path));
+        self.paths = unnamed.take(MAX_PATHS).collect();
+        self
+    }
+
+    /// Returns the names that select this change: `kind[key]`, the key, and the paths. The key of an edit is
+    /// `PATH: PART`.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        let key = self
+            .resource
+            .split_once('[')
+            .and_then(|(_, rest)| rest.strip_suffix(']'));
+        let file = key.and_then(|key| Some(key.split_once(": ")?.0));
+        [Some(self.resource.as_str()), key, file]
+            .into_iter()
+            .flatten()
+            .chain(self.paths.iter().map(String::as_str))
     }
 }
 
@@ -190,8 +222,18 @@ pub(crate) enum Action {
     /// The run began a change, whose outcome is unknown.
     Unfinished,
     Failed,
-    /// The run reverted a failed turn of a rolling update.
+    /// The run reverted a failed turn of a rolling update, or one of its resources.
     Reverted,
+}
+
+impl From<RefreshAction> for Action {
+    fn from(action: RefreshAction) -> Self {
+        match action {
+            RefreshAction::Restart => Self::Restarted,
+            RefreshAction::Reload => Self::Reloaded,
+            RefreshAction::Rerun => Self::Reran,
+        }
+    }
 }
 
 impl Action {
