@@ -5,7 +5,8 @@ use super::event::Event;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::run::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
 use crate::model::{
-    CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name, short_role_name,
+    CatalogPart, Check, Entry, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name,
+    short_role_name,
 };
 use crate::plan::{Plan, Planned, PlannedOrphan, call_kind_catching_panics};
 use crate::state::UnfinishedRoles;
@@ -188,20 +189,23 @@ fn run_health_check(system: &dyn ReadSystem, check: &CompiledHostCheck) -> Resul
         ))),
         CompiledHostCheck::Unit(name) => check_unit_is_active(system, &full_unit_name(name)),
         CompiledHostCheck::Http { address, port, path } => check_http_status(system, *address, *port, path),
-        CompiledHostCheck::Resource(entry) => {
-            match call_kind_catching_panics("check", || entry.resource.behavior().check(system))? {
-                Check::NoChange => Ok(()),
-                Check::Change(diff) => {
-                    let changes = diff.changes.iter();
-                    let changes =
-                        changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
-                    Err(Error::message(format!(
-                        "{}: {}",
-                        entry.id,
-                        changes.collect::<Vec<_>>().join("; ")
-                    )))
-                }
-            }
+        CompiledHostCheck::Resource(entry) => require_no_change(entry, system),
+    }
+}
+
+/// Returns an error that lists the differences between a resource and the host.
+pub(super) fn require_no_change(entry: &Entry, system: &dyn ReadSystem) -> Result<()> {
+    match call_kind_catching_panics("check", || entry.resource.behavior().check(system))? {
+        Check::NoChange => Ok(()),
+        Check::Change(diff) => {
+            let changes = diff.changes.iter();
+            let changes =
+                changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
+            Err(Error::message(format!(
+                "{}: {}",
+                entry.id,
+                changes.collect::<Vec<_>>().join("; ")
+            )))
         }
     }
 }

@@ -3,9 +3,11 @@
 
 use super::event::{Event, OrphanOutcome, Outcome, RefreshOutcome};
 use super::executor::Run;
+use super::health::require_no_change;
 use super::services::run_together;
 use crate::kinds::{Directory, Edit, File, Service, Symlink};
-use crate::model::{Entry, Error, Kind as _, Result};
+use crate::model::run::relations::is_served;
+use crate::model::{Entry, Error, Kind as _, RefreshAction, Result};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime};
@@ -14,12 +16,19 @@ use std::time::{Duration, Instant, SystemTime};
 /// watched.
 const QUIET_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND, Service::KIND];
 
+/// Time in which the objects of a restarted server must be as declared again.
+const RETURN_TIME: Duration = Duration::from_secs(60);
+
 /// The services that must run, and the changes that may have disturbed them.
 pub(super) struct Liveness<'c> {
     /// Services that this run has started or found running.
     running: BTreeMap<&'c ResourceId, &'c Entry>,
     /// Services that were down when the open turn began, for example because `before_turn` stops them.
     paused: BTreeSet<&'c ResourceId>,
+    /// Resources that were as declared when the run finished them.
+    finished: Vec<&'c Entry>,
+    /// Finished objects in a server, such as containers, each with the server that has restarted since.
+    restarted: BTreeMap<&'c ResourceId, (&'c Entry, ResourceId)>,
     began: SystemTime,
     last_disturbance: Option<Instant>,
 }
@@ -29,19 +38,38 @@ impl<'c> Liveness<'c> {
         Self {
             running: BTreeMap::new(),
             paused: BTreeSet::new(),
+            finished: Vec::new(),
+            restarted: BTreeMap::new(),
             began: SystemTime::now(),
             last_disturbance: None,
         }
     }
 
     pub(super) fn record_outcome(&mut self, entry: &'c Entry, outcome: &Outcome) {
-        let must_run = entry.as_kind().and_then(Service::is_running) == Some(true);
-        if must_run && matches!(outcome, Outcome::NoChange | Outcome::Changed(_)) {
+        if !matches!(outcome, Outcome::NoChange | Outcome::Changed(_)) {
+            return;
+        }
+        self.finished.push(entry);
+        if entry.as_kind().and_then(Service::is_running) == Some(true) {
             self.running.insert(&entry.id, entry);
         }
     }
 
     pub(super) fn record_event(&mut self, event: &Event) {
+        if let Event::RefreshFinished {
+            target,
+            action: RefreshAction::Restart,
+            outcome: RefreshOutcome::Done,
+            ..
+        } = event
+        {
+            for &entry in &self.finished {
+                if entry.after.iter().any(|edge| edge.on == *target) && is_served(&entry.resource.behavior().effects())
+                {
+                    self.restarted.insert(&entry.id, (entry, target.clone()));
+                }
+            }
+        }
         if let Event::ResourceFinished {
             id,
             outcome: Outcome::Changed(_),
@@ -66,6 +94,7 @@ impl<'c> Liveness<'c> {
     /// Stops expecting a service to run, because a revert restores its previous state.
     pub(super) fn remove(&mut self, id: &ResourceId) {
         self.running.remove(id);
+        self.restarted.remove(id);
     }
 
     /// Expects the paused services to run again.
@@ -119,9 +148,26 @@ impl<'c> Run<'c, '_> {
         let results = run_together(system, services.collect(), |(_, service)| {
             system.watch_unit(&service.unit(), liveness.began, ago, service.watch_time())
         });
-        results
+        let stopped = results
             .into_iter()
-            .filter_map(|((id, _), result)| Some((id, result.err()?.to_string())))
-            .collect()
+            .filter_map(|((id, _), result)| Some((id, result.err()?.to_string())));
+        stopped.chain(self.find_lost_objects(&is_selected)).collect()
+    }
+
+    /// Returns the objects that the restart of their server has stopped or reset.
+    fn find_lost_objects(&self, is_selected: impl Fn(&ResourceId) -> bool) -> Vec<(&'c ResourceId, String)> {
+        let (began, mut lost) = (Instant::now(), Vec::new());
+        for (&id, (entry, server)) in &self.liveness.restarted {
+            if is_selected(id)
+                && !self.is_drained(entry)
+                && let Err(error) = self.poll(RETURN_TIME.saturating_sub(began.elapsed()), || {
+                    require_no_change(entry, self.system)
+                })
+            {
+                let hint = "run `apply` again, and add `.immediately()` to that restart";
+                lost.push((id, format!("after the restart of {server}: {error}; {hint}")));
+            }
+        }
+        lost
     }
 }
