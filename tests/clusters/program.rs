@@ -25,6 +25,7 @@ mod mesos;
 mod mistakes;
 mod ordinary;
 mod os;
+mod php;
 mod plans;
 mod pulling;
 mod reports;
@@ -69,6 +70,7 @@ fn selected_cluster() -> Result<Cluster> {
         "mesos" => mesos::cluster(),
         "mistakes" => mistakes::cluster(),
         "ordinary" => ordinary::cluster(),
+        "php" => php::cluster(),
         "plans" => plans::cluster(),
         "pulling" => pulling::cluster(),
         "reports" => reports::cluster(),

@@ -89,6 +89,7 @@ impl Declares for Base {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         match variable("CASE").as_str() {
             "mirror-server" if cx.name().as_str() == "node-02" => cx.include(MirrorServer::new([&mirror()?])),
+            case if case.starts_with("php") => cx.include(crate::php::PhpSite(case.to_owned())),
             "certificate" if cx.name().as_str() == "node-02" => {
                 cx.include(Site::new("shop.test").root("/srv/shop").tls_files(CERTIFICATE, KEY));
             }

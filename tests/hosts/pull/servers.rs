@@ -1,14 +1,16 @@
-//! Tests a web server with a certificate, and servers of mirrors.
+//! Tests web servers with a certificate or PHP, and servers of mirrors.
 
 use super::site::{Site, json_events};
 use super::{Test, tests};
 use crate::deb;
+use crate::rolling::php::{assert_serves_during, serves};
 use std::fs;
 
 pub(super) const TESTS: &[Test] = tests![
     mirror_server_changes_before_its_client,
     check_for_drift_renews_a_certificate,
     package_comes_from_the_url_of_a_mirror,
+    fatal_reload_halts_the_rollout,
 ];
 
 const CLIENT: &str = "node-01";
@@ -88,4 +90,17 @@ fn package_comes_from_the_url_of_a_mirror(site: &mut Site<'_>) {
     site.set("MIRROR_URL", &format!("http://{}:8080", site.bed.address(SERVER)));
     site.publish("", 0);
     assert_downloaded(site, "2.0");
+}
+
+fn fatal_reload_halts_the_rollout(site: &mut Site<'_>) {
+    site.set("CASE", "php-rolling");
+    site.bed
+        .run_on(SERVER, "! test -e /run/mirror.pid || nginx -c /run/mirror.conf -s stop");
+    site.publish("", 0);
+    assert!(serves(site.bed, "node-01", 8080));
+    site.set("CASE", "php-rolling-broken");
+    assert_serves_during(site.bed, "node-02", || {
+        site.publish("", 4).assert_output_contains("service[php8.2-fpm]");
+    });
+    site.discard();
 }

@@ -2,6 +2,7 @@
 
 mod apps;
 mod example;
+pub(crate) mod php;
 mod values;
 mod zookeeper;
 
@@ -22,6 +23,9 @@ pub(crate) fn groups() -> Vec<Group> {
         CASES
             .group("values", &["values-1", "values-2", "values-3"], values::TESTS)
             .quick_tests(&["agents_join_fake_k3s_with_its_token"]),
+        php::CASES
+            .group("php", &["web-1", "web-2"], php::TESTS)
+            .quick_tests(&["fatal_reload_fails_apply"]),
         CASES.group("zookeeper", &["zk-1:java", "zk-2:java", "zk-3:java"], zookeeper::TESTS),
     ]
 }

@@ -246,3 +246,40 @@ fn history_shows_the_revert_of_an_unhealthy_host() {
         "{ran}"
     );
 }
+
+#[test]
+fn history_names_the_files_and_restarts_of_a_revert() {
+    let lab = installed_lab();
+    run(&lab, APPLY_BROKEN).expect(4);
+    let files = run(&lab, "history app-1 --last=1 --resource=/etc/*").expect(0).stdout;
+    assert!(files.contains("reverted   file[/etc/"), "{files}");
+    let services = run(&lab, "history app-1 --last=1 --resource=service[*]")
+        .expect(0)
+        .stdout;
+    assert_eq!(services.matches("restarted").count(), 2, "{services}");
+}
+
+#[test]
+fn only_does_not_end_the_turn_of_a_half_updated_role() {
+    let mut site = FakeSite::new(2, ONE_AT_A_TIME);
+    site.set_version(BROKEN_VERSION).apply();
+    let run = site.set_version("2").only("file[/etc/front.works]").apply();
+    let failures = run.failures().concat();
+    assert!(failures.contains("file[/etc/front] is not up to date"), "{failures}");
+    assert_eq!(site.drained_hosts(), "h1");
+    assert_eq!(site.fake.apply().failures(), [""; 0]);
+    assert_eq!(site.drained_hosts(), "");
+}
+
+#[test]
+fn turn_fails_if_it_stops_a_service_without_a_check() {
+    let mut site = site_with(|cx| {
+        let worker = cx.add(service("worker").running());
+        if cx.get(VERSION).unwrap() == "2" {
+            let name = "worker.service".to_owned();
+            cx.add(crate::converge::liveness::Careless { name }.after(worker));
+        }
+    });
+    assert_eq!(format_batches(&site.set_version("2").revert_failed().apply()), "h1");
+    site.assert_untouched();
+}

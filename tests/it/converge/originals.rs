@@ -1,0 +1,51 @@
+//! Tests which first versions of files a host keeps.
+
+use super::removals::SandboxHost;
+use mesos_iac::converge::Event;
+use mesos_iac::prelude::*;
+
+fn original(host: &SandboxHost, name: &str) -> Option<String> {
+    std::fs::read_to_string(host.path(&format!(".mesos-iac/state/originals/etc/{name}"))).ok()
+}
+
+#[test]
+fn first_version_survives_later_changes() {
+    fn declare(cx: &mut Cx<'_>, version: &str) {
+        cx.add(file("/etc/a.new").content(version));
+        cx.add(file("/etc/a").content(version));
+        cx.add(line("/etc/edited").content(version));
+        cx.add(line("/etc/edited").content("second edit"));
+        cx.add(file("/etc/equal").content(version));
+        cx.add(file("/etc/created").content(version));
+    }
+    let host = SandboxHost::new();
+    let files = [
+        ("a.new", "draft\n"),
+        ("a", "by hand\n"),
+        ("edited", "first\n"),
+        ("equal", "1"),
+    ];
+    for (name, text) in files {
+        host.write(&format!("etc/{name}"), text);
+    }
+    host.apply(|cx| declare(cx, "1"));
+    host.apply(|cx| declare(cx, "2"));
+    for (name, text) in files {
+        assert_eq!(original(&host, name).as_deref(), Some(text), "{name}");
+    }
+    assert_eq!(original(&host, "created"), None);
+}
+
+#[test]
+fn deleted_and_large_files_leave_no_copy() {
+    let host = SandboxHost::new();
+    host.write("etc/leaked", "key");
+    host.write("etc/large", "x".repeat((1 << 20) + 1));
+    let events = host.apply(|cx| {
+        cx.add(file("/etc/leaked").absent());
+        cx.add(file("/etc/large").content("small"));
+    });
+    assert_eq!([original(&host, "leaked"), original(&host, "large")], [None, None]);
+    let note = "the first version of /etc/large is not kept: it exceeds the limit of 1 MiB";
+    assert!(events.contains(&Event::Noted(note.to_owned())), "{events:?}");
+}
