@@ -177,7 +177,7 @@ impl SandboxHost {
         done
     }
 
-    fn forget(&self, id: ResourceId) {
+    fn forget(&self, id: mesos_iac::ResourceId) {
         self.run(
             |_| {},
             Mode::Forget,

@@ -72,5 +72,8 @@ pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> String {
         (_, Planned::NoChange) => "already gone or not removable: `apply --prune` stops managing it",
         _ => "created by an earlier run, but cannot be removed",
     };
-    effect.to_owned()
+    let refreshes = orphan.refreshes().into_iter();
+    refreshes.fold(effect.to_owned(), |text, (action, target)| {
+        format!("{text}, then {action}s {}", visible(target))
+    })
 }
