@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A custom kind with side effects: its change stops a unit, and its restart loses the database.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
-#[resource(kind = "test.careless", key = name)]
+#[resource(kind = "test.side-effects", key = name)]
 pub(super) struct Careless {
     /// Name of the unit to stop.
     pub(super) name: String,
