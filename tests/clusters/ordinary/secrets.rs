@@ -1,5 +1,7 @@
 //! Definitions that write secrets, and later ones that meet the old values. Each file has its own secret.
 
+#![expect(clippy::unnecessary_wraps, reason = "cases return results")]
+
 use crate::Case;
 use mesos_iac::prelude::*;
 

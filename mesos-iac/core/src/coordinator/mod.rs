@@ -5,7 +5,8 @@
 
 mod batches;
 mod dispatch;
-#[cfg(all(test, feature = "controller"))]
+#[cfg(test)]
+#[cfg(feature = "controller")]
 pub(crate) mod fake_push;
 mod in_process;
 mod only;

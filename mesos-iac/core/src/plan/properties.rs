@@ -29,7 +29,7 @@ impl Properties {
             match fields {
                 Value::Object(fields) if id.kind.as_str() == Command::KIND => properties.insert_command(fields),
                 Value::Object(fields) => {
-                    properties.insert_resource(reshape(id.kind.as_str(), fields).as_ref().unwrap_or(fields))
+                    properties.insert_resource(reshape(id.kind.as_str(), fields).as_ref().unwrap_or(fields));
                 }
                 other => properties.insert("", other),
             }

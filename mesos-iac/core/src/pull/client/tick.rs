@@ -357,7 +357,7 @@ impl<'h> Client<'h> {
         match result {
             None => roles.clear(),
             Some(Ok(JobResult::Ended(_, findings))) => {
-                (*roles, *failed_checks) = (findings.roles, findings.failed_checks)
+                (*roles, *failed_checks) = (findings.roles, findings.failed_checks);
             }
             Some(_) => roles.values_mut().for_each(|role| role.health = Health::Unchecked),
         }

@@ -1,6 +1,7 @@
 //! Parses, checks and prints addresses and logins.
 
 use super::{Address, Login};
+#[cfg(feature = "controller")]
 use crate::words::url::Url;
 use std::fmt;
 
@@ -20,6 +21,7 @@ impl fmt::Debug for Login {
     }
 }
 
+#[cfg(feature = "controller")]
 fn split_port(server: &str) -> (&str, Option<&str>) {
     let parts = server.rsplit_once(':').filter(|_| !server.ends_with(']'));
     parts.map_or((server, None), |(host, port)| (host, Some(port)))
