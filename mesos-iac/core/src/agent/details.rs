@@ -2,7 +2,7 @@
 
 use crate::converge::{Event, Outcome};
 use crate::kinds::File;
-use crate::model::{Catalog, Entry, MAX_SHOWN_BYTES, ReadSystem};
+use crate::model::{Catalog, Change, Entry, MAX_SHOWN_BYTES, ReadSystem, Shown};
 use crate::plan::{Mask, Plan, Planned, add_masked_content, add_properties_of_new};
 use crate::state::MaskedFiles;
 use crate::words::ResourceId;
@@ -58,6 +58,17 @@ impl<'r> Details<'r> {
                     .iter_mut()
                     .filter(|change| !redacted.changes.contains(change));
                 added.for_each(|change| mask.mask_changes(&entry.id, std::slice::from_mut(change)));
+                // Releases name the declared properties differently, but the digest of the catalog fixes their values.
+                let is_checked = |change: &&Change| change.from != Shown::Absent || redacted.has(&change.property);
+                if let Some(Planned::WouldChange(saved)) = saved.get(&resource.id)
+                    && saved
+                        .changes
+                        .iter()
+                        .filter(is_checked)
+                        .eq(diff.changes.iter().filter(is_checked))
+                {
+                    diff.clone_from(saved);
+                }
             }
         }
     }
