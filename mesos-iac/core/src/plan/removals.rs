@@ -94,10 +94,7 @@ impl<'r> Removals<'r> {
         for root in refused.iter().chain(left.map(|(id, _)| id)).chain(kept) {
             hold(self.find_support_of(root), root);
         }
-        let present = self.catalog.resources().filter(|entry| {
-            !entry.resource.behavior().declares_absence()
-                && entry.as_kind().and_then(Service::is_running) != Some(false)
-        });
+        let present = self.catalog.resources().filter(|entry| is_in_use(entry));
         let present: Vec<_> = present
             .map(|entry| (entry, entry.resource.behavior().effects()))
             .collect();
@@ -202,7 +199,11 @@ impl<'r> Removals<'r> {
         };
         let watchers = self.related(id).into_iter().flat_map(|related| &related.watchers);
         watchers
-            .filter(|(target, _)| self.declared.contains(target) || keeps_running(target))
+            .filter(|(target, _)| {
+                self.catalog
+                    .entry(target)
+                    .map_or_else(|| keeps_running(target), is_in_use)
+            })
             .cloned()
             .collect()
     }
@@ -223,6 +224,11 @@ impl<'r> Removals<'r> {
         }
         refreshes
     }
+}
+
+/// Returns whether a declared resource is neither absent nor stopped.
+fn is_in_use(entry: &Entry) -> bool {
+    !entry.resource.behavior().declares_absence() && entry.as_kind().and_then(Service::is_running) != Some(false)
 }
 
 fn is_kind<K: Kind>(id: &ResourceId) -> bool {
