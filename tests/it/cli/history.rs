@@ -199,6 +199,8 @@ fn history_keeps_names_of_secrets_but_no_values() {
         "mkdir -p hosts/web-1/etc; echo password=xyzzy >hosts/web-1/etc/release",
     );
     run(&lab, &format!("apply --set history.case=secret --note={TOKEN}")).expect(0);
+    let original = "hosts/web-1/.mesos-iac/state/originals/etc/release";
+    assert_eq!(sh(&lab, &format!("cat {original}; rm {original}")), "password=xyzzy");
     assert_eq!(sh(&lab, "grep -rl xyzzy hosts"), "hosts/web-1/etc/token");
     assert_eq!(
         column(&lab, "web-2 --set history.case=secret", "/note"),

@@ -68,7 +68,7 @@ fn object_that_a_restart_loses_fails_the_run() {
         let server = cx.add(careless().restart_on(config));
         cx.add(FakeDatabase::shop().after(server));
     };
-    assert_run_fails(recipe, "exists is absent, expected true");
+    assert_run_fails(recipe, "exists is absent, expected yes");
 }
 
 #[test]
@@ -77,14 +77,13 @@ fn restart_stays_pending_until_its_check_passes() {
         let config = cx.add(file("/etc/app.conf").content("new"));
         let app = cx.add(service("app").running().restart_on(config));
         cx.add(service("other").running().restart_on(config));
-        cx.add(assertion("it is repaired").file("/repaired").after(app));
+        cx.add(assertion("it is repaired").file_absent("/override").after(app));
     });
     let definition = &compiled.hosts[0];
-    let mut host = FakeHost::new(definition);
+    let (mut host, obstacle) = (FakeHost::new(definition), AbsPath::new("/override").unwrap());
+    host.system().write_file(&obstacle, &FileWrite::new(b"")).unwrap();
     assert_eq!(host.converge(definition).failed, 1);
-    host.system()
-        .write_file(&AbsPath::new("/repaired").unwrap(), &FileWrite::new(b""))
-        .unwrap();
+    host.system().remove(&obstacle).unwrap();
     for restarts in [1, 0] {
         let summary = host.converge(definition);
         assert_eq!((summary.is_success(), summary.refreshed), (true, restarts));

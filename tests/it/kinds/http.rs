@@ -188,7 +188,16 @@ fn apply_and_prune(catalogs: [Catalog; 2], system: &dyn System) {
 #[test]
 fn prune_deletes_only_objects_that_a_run_created() {
     for (first, is_deleted) in [((404, ""), true), ((200, "old"), false)] {
-        let (url, requests) = serve(&[first, (200, ""), (200, "new"), (200, "new"), (200, ""), (404, "")]);
+        // Pruning checks all removals before it makes the first.
+        let (url, requests) = serve(&[
+            first,
+            (200, ""),
+            (200, "new"),
+            (200, "new"),
+            (200, "new"),
+            (200, ""),
+            (404, ""),
+        ]);
         let object = || http_request(&url);
         let change = object().method("PUT").unless(object().containing("new"));
         let catalogs = [catalog_with(change.undo(object().method("DELETE"))), catalog(|_| {})];
