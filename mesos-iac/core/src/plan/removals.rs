@@ -65,9 +65,12 @@ impl<'r> Removals<'r> {
         })
     }
 
-    /// Returns whether pruning leaves an orphan in its server, which must then stay too.
+    /// Returns whether pruning leaves an orphan in its server, which must then stay too. An object that belongs to
+    /// another one, as privileges belong to a database, leaves the decision to the removal of that object.
     pub(crate) fn stays_in_server(&self, id: &ResourceId) -> bool {
-        !self.removable.contains_key(id) && self.related(id).is_some_and(|related| related.is_served)
+        let served = |id| self.related(id).filter(|related| related.is_served);
+        !self.removable.contains_key(id)
+            && served(id).is_some_and(|own| own.needs.iter().all(|id| served(id).is_none()))
     }
 
     /// Returns the orphans that must stay while the removals of `refused` are impossible.
