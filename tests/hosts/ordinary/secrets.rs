@@ -7,7 +7,7 @@ pub(super) const TESTS: &[Test] = &[
     ("recorded_secrets_stay_hidden", |host| rotate_secrets(host, "true")),
     // Earlier releases leave the same state, but no digests.
     ("unrecorded_secrets_stay_hidden", |host| {
-        rotate_secrets(host, "rm -r /var/lib/mesos-iac/secrets")
+        rotate_secrets(host, "rm -r /var/lib/mesos-iac/secrets");
     }),
     ("secret_of_killed_run_stays_hidden", secret_of_killed_run_stays_hidden),
 ];
