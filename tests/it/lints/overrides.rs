@@ -11,7 +11,7 @@ use mesos_iac::roles::mesos::Resources;
 use mesos_iac::roles::{Version, lints};
 use mesos_iac::testing::FakeCluster;
 use mesos_iac::workloads::chronos::job;
-use mesos_iac::workloads::marathon::{App, Constraint, Volume, mesos_container};
+use mesos_iac::workloads::marathon::{App, Volume, mesos_container};
 
 const PRINCIPAL: (&str, &str) = ("mesos_authentication_principal", "marathon");
 const ONE_MEMBER: &str = "clientPort=2181\nstandaloneEnabled=false\nserver.1=a:2888:3888";
@@ -61,7 +61,7 @@ fn marathon_release(version: Version) -> Marathon {
     Marathon::new(version, MarathonLayout::mesosphere(), &mesos())
 }
 
-fn database() -> App {
+pub(super) fn database() -> App {
     sleeper().container(mesos_container().volume(Volume::persistent("data", 20)))
 }
 
@@ -224,28 +224,6 @@ fn framework_cases() -> Vec<Case> {
             || with_variables("1.8.244-1", "MARATHON_HTTP_PORT=\"8081\"\n"),
         ),
     ]
-}
-
-#[test]
-fn cluster_without_a_value_depends_on_the_release() {
-    let app = sleeper().constraint(Constraint::together("hostname"));
-    let is_rejected = |version: &&str| {
-        app.problems(version.parse().unwrap())
-            .to_string()
-            .contains("without a value")
-    };
-    let versions = ["1.1.7", "1.3.6", "1.3.12", "1.3.13", "1.4.0", "1.4.7", "1.4.8", "1.5.0"];
-    let rejected: Vec<_> = versions.into_iter().filter(is_rejected).collect();
-    assert_eq!(rejected, ["1.3.6", "1.3.12", "1.4.0", "1.4.7"]);
-}
-
-#[test]
-fn app_with_a_volume_accepts_only_unreserved_resources() {
-    for version in [Version::new(1, 1, 7), Version::new(1, 4, 13), Version::new(1, 10, 26)] {
-        let problems = database().accepted_resource_roles(["*", "prod"]).problems(version);
-        assert!(problems.to_string().contains("the role `prod`"), "{problems}");
-        assert!(database().accepted_resource_roles(["*"]).problems(version).is_empty());
-    }
 }
 
 #[test]

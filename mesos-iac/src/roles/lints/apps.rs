@@ -8,10 +8,11 @@ use crate::workloads::marathon::{declared_apps, find_stuck_apps};
 lints! {
     NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
     RESERVED_APP_ID = Warning "reserved-app-id": "Marathon rejects an app, because its ID ends with a name of the API";
+    REJECTED_APP = Warning "rejected-app": "Marathon rejects a constraint or the accepted roles of an app";
 }
 
 lint_rule!(check_app_updates => [&NO_PORT_FOR_UPDATE]);
-lint_rule!(check_app_ids => [&RESERVED_APP_ID]);
+lint_rule!(check_rejections => [&RESERVED_APP_ID, &REJECTED_APP]);
 
 /// Returns the Mesos agents that the hosts expose.
 pub(super) fn read_agent_views(cx: &LintCx<'_>) -> Vec<AgentView> {
@@ -27,7 +28,7 @@ pub(super) fn read_agent_views(cx: &LintCx<'_>) -> Vec<AgentView> {
     agents
 }
 
-fn check_app_ids(cx: &LintCx<'_>) {
+fn check_rejections(cx: &LintCx<'_>) {
     let apis = cx.hosts().iter().flat_map(LintHost::endpoints::<MarathonApi>);
     let Some(version) = apis.map(|api| api.version).max() else {
         return;
@@ -40,6 +41,10 @@ fn check_app_ids(cx: &LintCx<'_>) {
                 .finding(message)
                 .at("declared", app.declared_at().clone());
             cx.report(finding.hint(format!("use another name, such as `{id}/main`")));
+        }
+        for (message, hint) in app.find_rejections(version) {
+            let finding = REJECTED_APP.finding(format!("app `{}`: {message}", app.id()));
+            cx.report(finding.at("declared", app.declared_at().clone()).hint(hint));
         }
     }
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 lints! {
     UNPLACEABLE_WORKLOAD = Warning "unplaceable-workload": "no Mesos agent has the attributes, the containerizer or the resources that a workload needs";
-    VOLUME_ROLE = Error "volume-role": "an app has a persistent volume, but Marathon cannot reserve resources for its role";
+    VOLUME_ROLE = Warning "volume-role": "an app has a persistent volume, but Marathon cannot reserve resources for its role";
     VOLUME_FLAG_MISSING = Warning "volume-flag-missing": "an app has a persistent volume, but Marathon has no role or no principal";
     PORT_NOT_REQUIRED = Warning "port-not-required": "the health check of an app asks a random port instead of the app's port";
 }

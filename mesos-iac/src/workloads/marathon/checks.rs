@@ -39,6 +39,31 @@ impl App {
         (RESERVED_NAMES.contains(&name) && version.has(Feature::RESERVED_NAMES)).then_some(name)
     }
 
+    /// Returns a message and a hint for each rejection that `problems` omits, because it must not stop `apply`.
+    pub(crate) fn find_rejections(&self, version: Version) -> Vec<(String, &'static str)> {
+        let mut found = Vec::new();
+        if let Some(role) = self.accepted_roles.iter().flatten().find(|role| *role != "*")
+            && self.has_persistent_volume()
+        {
+            found.push((
+                format!(
+                    "an app with a persistent volume cannot accept resources of the role `{}`",
+                    visible(role)
+                ),
+                "remove `.accepted_resource_roles(…)`, or accept only `*`; Marathon reserves the resources itself",
+            ));
+        }
+        for constraint in self.constraints.iter().filter(|_| version.needs_cluster_value()) {
+            if constraint.operator() == Operator::Cluster && constraint.value().is_none_or(str::is_empty) {
+                found.push((
+                    format!("Marathon {version} rejects the constraint `{constraint}` without a value"),
+                    "set a value with `Constraint::cluster(…)`, or use Marathon 1.3.13, or 1.4.8 or later",
+                ));
+            }
+        }
+        found
+    }
+
     /// Returns all reasons why this version of Marathon would reject the app.
     #[must_use]
     pub fn problems(&self, version: Version) -> Problems {
@@ -195,17 +220,6 @@ impl AppChecker<'_> {
         }
         let roles = &app.accepted_roles;
         self.require_feature(Feature::ACCEPTED_ROLES, roles.is_some(), "`acceptedResourceRoles`");
-        if let Some(role) = roles.iter().flatten().find(|role| *role != "*")
-            && app.has_persistent_volume()
-        {
-            self.report(
-                format!(
-                    "an app with a persistent volume cannot accept resources of the role `{}`",
-                    visible(role)
-                ),
-                "remove `.accepted_resource_roles(…)`, or accept only `*`; Marathon reserves the resources itself",
-            );
-        }
         if roles.as_ref().is_some_and(Vec::is_empty) {
             self.report(
                 "empty list of accepted resource roles",
@@ -401,18 +415,6 @@ impl AppChecker<'_> {
                 self.report(
                     format!("invalid constraint `{constraint}`: {error}"),
                     "see the documentation of `Constraint`",
-                );
-            }
-            if constraint.operator() == Operator::Cluster
-                && constraint.value().is_none_or(str::is_empty)
-                && self.version.needs_cluster_value()
-            {
-                self.report(
-                    format!(
-                        "Marathon {} rejects the constraint `{constraint}` without a value",
-                        self.version
-                    ),
-                    "set a value with `Constraint::cluster(…)`, or use Marathon 1.3.13, or 1.4.8 or later",
                 );
             }
             if constraints[..index].contains(constraint) {
