@@ -534,7 +534,6 @@ fn mode_of_any_kind_conflicts_with_a_wider_acl() {
     let copied = |to: &str| copy(to).from("/opt/a").file_mode(0o640);
     for error in [
         compile_errors(recipe!(entry(), copied("/srv/a/b"))),
-        compile_errors(recipe!(entry(), copied("/srv/a"))),
         compile_errors(recipe!(
             entry(),
             download("/srv/a/b")
@@ -548,8 +547,8 @@ fn mode_of_any_kind_conflicts_with_a_wider_acl() {
     ] {
         assert!(error.contains("needs permissions that the mode"), "{error}");
     }
-    catalog(recipe!(entry(), copied("/srv/a").excluding(["b"])));
-    catalog(recipe!(entry(), copied("/srv/a").file_mode(0o660)));
+    catalog(recipe!(entry(), copied("/srv/a")));
+    catalog(recipe!(entry(), copied("/srv/a/b").file_mode(0o660)));
     catalog(recipe!(entry(), recursive_permissions("/srv/a").change_mode("o-w")));
 }
 

@@ -12,7 +12,7 @@ use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::Credential;
 use mesos_iac::roles::{Version, lints};
 use mesos_iac::workloads::chronos::job;
-use mesos_iac::workloads::marathon::{Constraint, app};
+use mesos_iac::workloads::marathon::{App, Constraint, app};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,9 +56,26 @@ fn daily(command: &str) -> mesos_iac::kinds::CronJobBuilder {
     cron_job("job").schedule("@daily").user("root").command(command)
 }
 
-fn with_app_id(version: Version, id: &str) -> ClusterBuilder {
+fn on_marathon(version: Version, app: App) -> ClusterBuilder {
     let marathon = Marathon::new(version, MarathonLayout::mesosphere(), &mesos());
-    with_framework(cluster(master(&[]), agent(&[])), marathon).workload(app(id).cmd("x"))
+    with_framework(cluster(master(&[]), agent(&[])), marathon).workload(app)
+}
+
+fn with_app_id(version: Version, id: &str) -> ClusterBuilder {
+    on_marathon(version, app(id).cmd("x"))
+}
+
+fn on_one_host() -> App {
+    sleeper().constraint(Constraint::together("hostname"))
+}
+
+/// Returns a cluster with an ACL entry for a file that may be a part of a copy.
+fn with_acl_in(copied: mesos_iac::kinds::CopyBuilder) -> ClusterBuilder {
+    let declare = Closure(Arc::new(move |cx: &mut Cx<'_>| {
+        cx.add(copied.clone().from("/opt/a"));
+        cx.add(acl("/srv/a/b", "user:nobody:rw"));
+    }));
+    Cluster::new("lab").hosts(host("a").os(Os::debian("12")).role(Inline { declare }))
 }
 
 fn with_master_flag(name: &str, value: &str) -> ClusterBuilder {
@@ -98,6 +115,16 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::RESERVED_APP_ID,
             bad: || with_app_id(Version::new(1, 8, 244), "/shop/tasks"),
             good: || with_app_id(Version::new(1, 8, 244), "/tasks/shop"),
+        },
+        Case {
+            lint: &lints::REJECTED_APP,
+            bad: || on_marathon(Version::new(1, 3, 6), on_one_host()),
+            good: || on_marathon(Version::new(1, 3, 13), on_one_host()),
+        },
+        Case {
+            lint: &lint::ACL_UNDONE,
+            bad: || with_acl_in(copy("/srv/a").file_mode(0o640)),
+            good: || with_acl_in(copy("/srv/a").file_mode(0o640).excluding(["b"])),
         },
         Case {
             lint: &lints::FLAG_FIELD_IGNORED,
@@ -427,4 +454,25 @@ fn generated_files_need_their_directory() {
     assert_warns(on_debian(private_key("/srv/keys/a")), lint, "/srv/keys");
     assert_warns(on_debian(copy("/srv/keys/a").from("/opt/a")), lint, "/srv/keys");
     assert_eq!(warnings(on_debian(ssh_key_pair("/root/.ssh/a")), lint), [""; 0]);
+}
+
+#[test]
+fn cluster_without_a_value_depends_on_the_release() {
+    let is_rejected = |version: &&str| {
+        let cluster = on_marathon(version.parse().unwrap(), on_one_host());
+        !warnings(cluster, &lints::REJECTED_APP).is_empty()
+    };
+    let versions = ["1.1.7", "1.3.6", "1.3.12", "1.3.13", "1.4.0", "1.4.7", "1.4.8", "1.5.0"];
+    let rejected: Vec<_> = versions.into_iter().filter(is_rejected).collect();
+    assert_eq!(rejected, ["1.3.6", "1.3.12", "1.4.0", "1.4.7"]);
+}
+
+#[test]
+fn app_with_a_volume_accepts_only_unreserved_resources() {
+    let accepting = |roles: &[&str]| super::overrides::database().accepted_resource_roles(roles.iter().copied());
+    for version in [Version::new(1, 1, 7), Version::new(1, 4, 13), Version::new(1, 10, 26)] {
+        let lint = &lints::REJECTED_APP;
+        assert_warns(on_marathon(version, accepting(&["*", "prod"])), lint, "the role `prod`");
+        assert_eq!(warnings(on_marathon(version, accepting(&["*"])), lint), [""; 0]);
+    }
 }

@@ -46,7 +46,9 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             !is_owned && rules.depends_on_mode() && mode(false).or_else(|| mode(true)).is_some()
         };
         let is_owner = |owner: &&Node| {
-            (owner.effects.writes.iter().any(covers) || sets_mode(owner)) && may_both_apply(node, owner)
+            // The lint `acl-undone` reports the conflicts that are only possible.
+            let is_certain = !owner.rules().is_some_and(|owner| owner.may_lack(path));
+            (owner.effects.writes.iter().any(covers) || is_certain && sets_mode(owner)) && may_both_apply(node, owner)
         };
         for owner in nodes.iter().filter(is_owner) {
             if let Some((message, hint)) = rules.conflict_with(&*owner.draft.parts.resource) {

@@ -44,6 +44,12 @@ pub trait Compilation {
         None
     }
 
+    /// Returns whether only the host knows if the tree contains `path`.
+    #[doc(hidden)]
+    fn may_lack(&self, _path: &AbsPath) -> bool {
+        false
+    }
+
     /// Returns a path of which the resource changes a part, although another resource may own it.
     fn shared_path(&self) -> Option<&AbsPath> {
         None

@@ -227,6 +227,10 @@ impl Converge for CopiedPath {
 }
 
 impl Compilation for CopiedPath {
+    fn may_lack(&self, path: &AbsPath) -> bool {
+        *path != self.path && path.is_within(&self.path)
+    }
+
     fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
         self.options
             .mode_of(tree::relative_name(path, &self.path)?, is_directory)

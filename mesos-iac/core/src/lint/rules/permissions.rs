@@ -2,7 +2,7 @@ use crate::kinds::{Directory, File};
 use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::model::warnings::{DECIMAL_MODE, decimal_mode_finding};
-use crate::model::{Family, Level, Lint};
+use crate::model::{Effect, Family, Level, Lint};
 use crate::words::Mode;
 use std::any::Any;
 
@@ -38,7 +38,16 @@ pub static MODE_LOCKS_OUT: Lint = Lint {
     page: include_str!("../pages/mode-locks-out.md"),
 };
 
+/// Lint for an ACL entry that the mode of a copy may undo in each run.
+pub static ACL_UNDONE: Lint = Lint {
+    name: "acl-undone",
+    level: Level::Warning,
+    summary: "the mode of a copy may undo an ACL entry in each run",
+    page: include_str!("../pages/acl-undone.md"),
+};
+
 lint_rule!([&super::SUDO_PATTERN]);
+lint_rule!(check_acls => [&ACL_UNDONE]);
 lint_rule!(check_permissions => [
     &WORLD_WRITABLE, &DECIMAL_MODE, &MODE_LOCKS_OUT, &SCRIPT_NOT_EXECUTABLE, &CRON_FILE_IGNORED
 ]);
@@ -67,6 +76,29 @@ fn is_refused_by_sshd(path: &str, mode: Mode) -> bool {
         _ => 0,
     };
     mode.bits() & forbidden != 0
+}
+
+fn check_acls(cx: &LintCx<'_>) {
+    for host in cx.hosts() {
+        let entries = || {
+            let resources = host.catalog().resources();
+            resources.filter_map(|entry| Some((entry, entry.resource.behavior().compilation()?)))
+        };
+        for (entry, rules) in entries().filter(|(_, rules)| rules.depends_on_mode()) {
+            let Some(path) = rules.shared_path() else { continue };
+            let owned = Effect::Path(path.clone());
+            let is_owned = || {
+                let mut resources = host.catalog().resources();
+                resources.any(|other| other.resource.behavior().effects().writes.contains(&owned))
+            };
+            for (tree, _) in entries().filter(|(_, tree)| tree.may_lack(path) && !is_owned()) {
+                if let Some((message, hint)) = rules.conflict_with(&*tree.resource) {
+                    let finding = ACL_UNDONE.finding(message).on(host.name()).of(&entry.id);
+                    cx.report(finding.hint(format!("{hint}; if the source lacks {path}, add `.excluding(…)`")));
+                }
+            }
+        }
+    }
 }
 
 fn check_permissions(cx: &LintCx<'_>) {
