@@ -3,10 +3,11 @@
 //! Only a kind knows which of its options change a host. So the old declaration is applied to a host in memory, and the
 //! new one is checked there. If that is impossible, the declared properties are compared.
 
-use super::consequences::{Harm, Interruption, is_built_in, is_passive, option};
+use super::consequences::{Harm, Interruption, is_passive, option};
 use super::definition::{Declaration, Variants};
 use super::differences::{Difference, differences};
 use crate::kinds::{Command, Edit};
+use crate::model::registry::is_built_in;
 use crate::model::{Catalog, Check, Diff, Effect, Entry, Kind as _, Result, Shown, hex};
 use crate::plan::{Because, Doubt, Planned, PredictedResult, Properties, call_kind_catching_panics};
 use crate::system::FakeSystem;

@@ -89,7 +89,7 @@ fn hide_in_result(planned: &mut Planned, entry: Option<&Entry>) {
 pub(super) fn hide_undeclared_lines(changes: &mut [Change], entry: Option<&Entry>) {
     let declared = DeclaredText::of(entry);
     // A custom kind may give these names another meaning.
-    let is_built_in = entry.is_some_and(|entry| entry.id.kind.as_str().starts_with("core."));
+    let is_built_in = entry.is_some_and(|entry| crate::model::registry::is_built_in(&entry.id));
     for Change { property, from, to } in changes {
         if is_built_in && PUBLIC_PROPERTIES.contains(&property.as_str()) {
             continue;
