@@ -2,12 +2,11 @@
 
 use super::error::CliError;
 use super::own_files::check_replaceable;
+use crate::file_access::keep_readers;
 use crate::report::{FleetResults, PullStatus, write_metrics};
-use rustix::fs::{XattrFlags, fsetxattr, getxattr};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -30,27 +29,6 @@ pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
                 .starts_with("mesos_iac_")
         })
     })
-}
-
-/// Gives the draft the owner, group, mode and ACL of the file that it replaces.
-fn keep_readers(path: &Path, draft: &File) -> io::Result<()> {
-    const ACL: &str = "system.posix_acl_access";
-    let Ok(old) = fs::metadata(path) else { return Ok(()) };
-    // Only root can give a file away. The old owner may still read as a member of the group, or like everybody.
-    let is_readable = fchown(draft, Some(old.uid()), Some(old.gid())).is_ok()
-        || fchown(draft, None, Some(old.gid())).is_ok() && old.mode() & 0o040 != 0
-        || old.mode() & 0o004 != 0;
-    if !is_readable {
-        return Err(io::Error::other(
-            "this user cannot keep the owner and group, so readers would lose access",
-        ));
-    }
-    draft.set_permissions(old.permissions())?;
-    let mut acl = vec![0_u8; 1 << 16];
-    if let Ok(length) = getxattr(path, ACL, &mut acl[..]) {
-        fsetxattr(draft, ACL, &acl[..length], XattrFlags::empty())?;
-    }
-    Ok(())
 }
 
 /// Replaces the file atomically, and keeps it readable for the same users.

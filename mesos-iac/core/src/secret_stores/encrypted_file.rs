@@ -4,11 +4,11 @@ use super::ansible_vault::{self, Identity, VaultPasswords};
 use super::input::{check_size, read_whole_file};
 use super::sops::Format;
 use super::{Address, Result, Scratch, Store, Variables, age, as_operand, file_error, random_name, sops};
+use crate::file_access::keep_readers;
 use crate::file_lock::FileLock;
 use crate::import::ansible::document::Document;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 enum Encryption {
@@ -199,9 +199,7 @@ impl<'f> EncryptedFile<'f> {
         let temporary = self.directory().join(format!(".new-{}", random_name()?));
         let write = || -> io::Result<()> {
             let mut file = File::create_new(&temporary)?;
-            if let Ok(old) = self.real_path.metadata() {
-                copy_access(&self.real_path, &old, &file)?;
-            }
+            keep_readers(&self.real_path, &file)?;
             file.write_all(stored)?;
             file.sync_all()?;
             fs::rename(&temporary, path)?;
@@ -212,23 +210,6 @@ impl<'f> EncryptedFile<'f> {
             file_error("write", path, &error)
         })
     }
-}
-
-/// Gives a new file the owner, group, mode and access control list of the file at `path`.
-fn copy_access(path: &Path, old: &fs::Metadata, new: &File) -> io::Result<()> {
-    const ACL: &str = "system.posix_acl_access";
-    // Only root can give a file away. Other users can choose one of their own groups.
-    let owned = fchown(new, Some(old.uid()), Some(old.gid())).or_else(|_| fchown(new, None, Some(old.gid())));
-    if owned.is_err() && old.mode() & 0o044 == 0o040 && new.metadata()?.gid() != old.gid() {
-        return Err(io::Error::other(
-            "the group of the file would lose access; run the command as a member of that group",
-        ));
-    }
-    let mut acl = vec![0_u8; 1 << 16];
-    if let Ok(length) = rustix::fs::getxattr(path, ACL, &mut acl[..]) {
-        rustix::fs::fsetxattr(new, ACL, &acl[..length], rustix::fs::XattrFlags::empty())?;
-    }
-    new.set_permissions(old.permissions())
 }
 
 fn resolve(path: &Path) -> Result<PathBuf> {
