@@ -31,11 +31,10 @@ fn stored_histories_keep_the_promises() {
 #[test]
 fn seeded_histories_keep_the_promises() {
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    thread::scope(|scope| {
-        for first in 0..threads {
-            scope.spawn(move || {
-                driver::play_seeds(&Sandboxes::new(), driver::seeds(8).skip(first).step_by(threads), false);
-            });
-        }
+    let play = |first| driver::play_seeds(&Sandboxes::new(), driver::seeds(8).skip(first).step_by(threads), false);
+    let tallies: Vec<_> = thread::scope(|scope| {
+        let players: Vec<_> = (0..threads).map(|first| scope.spawn(move || play(first))).collect();
+        players.into_iter().map(|player| player.join().unwrap()).collect()
     });
+    driver::assert_all_checks_applied(&tallies);
 }

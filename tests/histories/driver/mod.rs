@@ -48,7 +48,7 @@ pub(crate) struct HostState {
 }
 
 /// Number of times that each command, exit code and check occurred.
-type Tally = BTreeMap<String, usize>;
+pub(crate) type Tally = BTreeMap<String, usize>;
 
 /// Returns the seeds that `HISTORIES_SEED` and `HISTORIES_COUNT` select.
 pub(crate) fn seeds(default_count: usize) -> Range<usize> {
@@ -61,10 +61,19 @@ pub(crate) fn seeds(default_count: usize) -> Range<usize> {
 }
 
 /// Plays the history of each seed. With `pulls`, most runs go through a store.
-pub(crate) fn play_seeds(target: &dyn Target, seeds: impl Iterator<Item = usize>, pulls: bool) {
+pub(crate) fn play_seeds(target: &dyn Target, seeds: impl Iterator<Item = usize>, pulls: bool) -> Tally {
     let generators: Vec<_> = Project::create(target).ask("generators").unwrap();
     let draw = |seed| History::draw(seed, &generators, target.has_real_hosts(), pulls);
-    play_all(target, seeds.map(|seed| (format!("seed {seed}"), draw(seed))));
+    play_all(target, seeds.map(|seed| (format!("seed {seed}"), draw(seed))))
+}
+
+/// Asserts that the histories did not skip a check. A few histories may, so they are exempt.
+pub(crate) fn assert_all_checks_applied(tallies: &[Tally]) {
+    let count = |name: &str| tallies.iter().filter_map(|tally| tally.get(name)).sum::<usize>();
+    for check in ["1 of a run", "1 of status", "2", "3 of diff", "3 of history", "4"] {
+        let is_applied = count(&format!("check {check}")) > 0;
+        assert!(is_applied || count("histories") < 8, "check {check} never applied");
+    }
 }
 
 /// Plays the histories of a JSON object, or else the one in `HISTORIES_REPLAY`.
@@ -75,7 +84,7 @@ pub(crate) fn play_stored(target: &dyn Target, json: &str) {
     play_all(target, histories.into_iter());
 }
 
-fn play_all(target: &dyn Target, histories: impl Iterator<Item = (String, History)>) {
+fn play_all(target: &dyn Target, histories: impl Iterator<Item = (String, History)>) -> Tally {
     let (mut tally, mut failed, mut rules) = (Tally::new(), Vec::new(), BTreeSet::new());
     for (name, mut history) in histories {
         let Err(mut fault) = player::play(target, &mut history, &mut tally) else {
@@ -91,6 +100,7 @@ fn play_all(target: &dyn Target, histories: impl Iterator<Item = (String, Histor
     }
     println!("{tally:?}");
     assert!(failed.is_empty(), "{failed:?} break these rules: {rules:#?}");
+    tally
 }
 
 /// Simplifies a history until each further simplification would lose the fault.

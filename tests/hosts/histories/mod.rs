@@ -27,11 +27,8 @@ pub(crate) fn groups() -> Vec<Group> {
         .enumerate()
         .map(|(pair, name)| {
             group(name).test("seeded_histories_keep_the_promises", move |bed| {
-                driver::play_seeds(
-                    bed,
-                    driver::seeds(60).filter(|seed| seed % PAIRS == pair),
-                    pair == PAIRS - 1,
-                );
+                let seeds = driver::seeds(60).filter(|seed| seed % PAIRS == pair);
+                driver::assert_all_checks_applied(&[driver::play_seeds(bed, seeds, pair == PAIRS - 1)]);
             })
         });
     let stored = group("stored").test("stored_histories_keep_the_promises", |bed| {

@@ -23,7 +23,13 @@ web-4  silent: the latest report is dated over 999d ahead of this machine's cloc
 
 hint: if overdue or silent, run ";
     assert!(text.starts_with(expected), "{text}");
-    for fact in ["mesos-iac-agent status", "1 failed", "\nhosts: ", "2 silent"] {
+    for fact in [
+        "mesos-iac-agent status",
+        "1 failed",
+        "1 current",
+        "1 unknown",
+        "2 silent",
+    ] {
         assert_eq!(text.matches(fact).count(), 1, "{fact} in:\n{text}");
     }
     assert_has(&site.status("web-[3-4]").stdout, &["age of reports: 4h;"]);
