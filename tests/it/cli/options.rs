@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 const SHARED_HEADINGS: [&str; 6] = [
     "Targets:",
     "Connection:",
-    "Takeover:",
+    "Identity of a host:",
     "Store:",
     "Exit code:",
     "Global options:",

@@ -23,7 +23,7 @@ pub(super) struct Cli {
 // headings in the order of the fields. `next_help_heading` would also apply to the fields after a flattened group.
 pub(super) const TARGETS: &str = "Targets";
 pub(super) const CONNECTION: &str = "Connection";
-const TAKEOVER: &str = "Takeover";
+const IDENTITY: &str = "Identity of a host";
 const GLOBAL: &str = "Global options";
 
 const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in this list wins):
@@ -198,13 +198,13 @@ pub(super) struct ExitCodeArguments {
 #[derive(Debug, Args)]
 pub(super) struct TakeoverArguments {
     /// Discard the old mesos-iac state on a reinstalled or cloned host
-    #[arg(long, help_heading = TAKEOVER)]
+    #[arg(long, help_heading = IDENTITY)]
     pub(super) reimaged: bool,
     /// Previous name of a renamed host
-    #[arg(long, value_name = "NAME", help_heading = TAKEOVER)]
+    #[arg(long, value_name = "NAME", help_heading = IDENTITY)]
     pub(super) renamed_from: Option<HostName>,
     /// Take over a host from another cluster. Resources of that cluster stay on the host, but are no longer managed
-    #[arg(long, help_heading = TAKEOVER)]
+    #[arg(long, help_heading = IDENTITY)]
     pub(super) adopt: bool,
 }
 

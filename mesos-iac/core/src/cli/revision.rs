@@ -286,7 +286,7 @@ fn find_old_program(
     let count = found.len();
     let Some((old, option, workspace)) = found.pop_first().filter(|_| count == 1) else {
         return Err(CliError::usage(format!(
-            "{count} packages of the revision have this program: expected 1"
+            "the revision has this program in {count} packages: expected 1"
         )));
     };
     let before = Path::new("/").join(old.strip_prefix(&tree.root).unwrap_or(&old));

@@ -68,7 +68,7 @@ pub(crate) enum Rank {
 }
 
 impl Rank {
-    /// `is_open` is true if the host has an unfinished turn.
+    /// Returns the rank for a health state. `is_open` is true if the host has an unfinished turn.
     pub(crate) const fn of(health: Health, is_open: bool) -> Self {
         match (health, is_open) {
             (Health::Stopped, _) | (Health::Unhealthy, true) => Self::Down,

@@ -115,7 +115,7 @@ impl<'a> Mapping<'a> {
 
     /// Lets the output of an inventory command or script choose these sources of secrets, such as
     /// `age:secrets.yaml.age#*` or `file:keys/*.pem`. By default, it can choose only `env:` and `vault:`. The wildcard
-    /// `*` matches neither `/` nor a dot that follows it.
+    /// `*` matches neither `/` nor the leading dot of a name.
     #[track_caller]
     pub fn allow_secret_sources<S: AsRef<str>>(mut self, sources: impl IntoIterator<Item = S>) -> Self {
         self.allowed_sources.extend(parse_patterns(sources, &mut self.problems));

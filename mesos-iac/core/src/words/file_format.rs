@@ -44,7 +44,7 @@ impl fmt::Display for FileFormat {
             Self::Compressed(program) => return write!(f, "a file compressed with {program}"),
             Self::Markup => "an HTML or XML page",
             Self::PostgresDump => "a dump in a format that needs `pg_restore`",
-            Self::Sqlite => "a database of SQLite",
+            Self::Sqlite => "an SQLite database",
             Self::Tar => "a tar archive",
             Self::Utf16 => "UTF-16 text",
             Self::Zip => "a ZIP archive",

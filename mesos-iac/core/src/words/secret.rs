@@ -20,7 +20,7 @@ pub(crate) const OBSERVED_VALUE_PREFIX: &str = "the observed value";
 pub enum SecretSource {
     /// An environment variable of the cluster program.
     Environment(String),
-    /// A file that contains the secret, on the machine that runs the cluster program. One trailing newline is removed.
+    /// A file that contains the secret, on the machine that runs the cluster program. One trailing newline of a text is removed.
     File(String),
     /// A command that prints the secret. The command runs on the same machine as the cluster program. One trailing
     /// newline is removed.

@@ -24,7 +24,7 @@ pub(in crate::cli) struct FetchArguments {
     /// Directory for the copies, with one subdirectory per host
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) output: PathBuf,
-    /// Copy the version from before the first run changed the file; see `originals`
+    /// Copy the first version of the file, from before any run changed it; see `originals`
     #[arg(long)]
     original: bool,
     #[command(flatten)]
