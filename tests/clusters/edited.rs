@@ -17,13 +17,48 @@ fn edited<T>(name: &str, value: T, edit: impl FnOnce(T) -> T) -> T {
     if is_edit(name) { edit(value) } else { value }
 }
 
+/// Returns the name of what a turn does besides its changes.
+fn turn() -> String {
+    std::env::var("TURN").unwrap_or_default()
+}
+
+#[derive(Role, Clone)]
+#[role(name = "proxy")]
+struct Proxy;
+
+impl Declares for Proxy {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for voter in cx.hosts_with::<Voter>() {
+            let state = |text| file(format!("/etc/{}", voter.name())).content(text);
+            let (config, tunnel) = (cx.add(state("up")), || service(format!("to-{}", voter.name())));
+            match &*turn() {
+                "drain-restart" => cx.add(tunnel().running().restart_on(config)),
+                _ => cx.add(tunnel().running().reload_on(config)),
+            };
+            match &*turn() {
+                "drain-stop" => cx.during_update_of::<Voter>(&voter, tunnel().stopped())?,
+                _ => cx.during_update_of::<Voter>(&voter, state("down"))?,
+            }
+        }
+        Ok(())
+    }
+}
+
 #[derive(Role, Clone)]
 #[role(name = "voter")]
 struct Voter;
 
 impl Declares for Voter {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        Ok((!is_edit("at-once")).then(|| RollingUpdate::new(MaxUnavailable::OneWithQuorum)))
+        let update = RollingUpdate::new(MaxUnavailable::OneWithQuorum);
+        Ok((!is_edit("at-once")).then(|| match &*turn() {
+            "stop" => update.before_turn(service("worker").stopped()),
+            "effect" => update
+                .before_turn(command(["evict"]).on_every_apply())
+                .effect("ends all jobs"),
+            "flag" => update.before_turn(file("/run/updating").content("")),
+            _ => update,
+        }))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -42,6 +77,13 @@ impl Declares for Voter {
         if std::env::var_os("SITE").is_some() {
             declare_restarts(cx);
             declare_removals(cx);
+        }
+        if std::env::var_os("INDIRECT").is_some() {
+            declare_indirect(cx);
+        }
+        if std::env::var_os("KEY_COMMAND").is_some() {
+            let secret = Secret::from_command(["cat", "key"]).map_err(|error| Error::message(error.to_string()))?;
+            cx.add(file("/etc/key").content(secret).mode(0o600));
         }
         if let Ok(key) = std::env::var("KEY_FILE") {
             let secret: Secret = Secret::from_file(key);
@@ -140,6 +182,28 @@ fn declare_restarts(cx: &mut Cx<'_>) {
     }
 }
 
+/// Declares resources that change, or delete something, although their own options show no sign of that.
+fn declare_indirect(cx: &mut Cx<'_>) {
+    cx.add(symlink("/srv/current", edited("link", "/srv/1", |_| "/srv/2")));
+    cx.add(directory("/srv/current/etc"));
+    let linked = cx.add(file("/srv/current/etc/app.conf").content("a\n"));
+    let schema = cx.add(file("/srv/schema").content(edited("schema", "a\n", |_| "b\n")));
+    let migration = cx.add(command(["migrate"]).changed_if_output("applied").after(schema));
+    cx.add(service("app").running().restart_on((linked, migration)));
+    let input = cx.add(file("/srv/input").content(edited("started", "a\n", |_| "b\n")));
+    let generated = cx.add(command(["generate"]).refresh_only().rerun_on(input));
+    cx.add(edited("started", service("cache").enabled(), |_| service("cache").running()).restart_on(generated));
+    cx.add(edited("kernel", package("linux-image"), |_| {
+        package("linux-image").latest()
+    }));
+    cx.add(reboot().if_exists("/run/reboot-required"));
+    cx.add(edited("groups", user("anna"), |anna| anna.groups(["adm"])));
+    let digest = edited("archive", "a", |_| "b").repeat(64);
+    cx.add(archive("/opt/app").from("/opt/app.tar").sha256(digest));
+    cx.add(file("/opt/docs.tar").content(edited("packed", "a", |_| "b")));
+    cx.add(archive("/opt/docs").from("/opt/docs.tar").without_digest());
+}
+
 /// Declares resources whose edits delete something, although nothing becomes absent.
 fn declare_removals(cx: &mut Cx<'_>) {
     let (tree, copied) = (
@@ -176,8 +240,11 @@ fn declare_removals(cx: &mut Cx<'_>) {
 
 pub(crate) fn cluster() -> Result<Cluster> {
     let names = if is_edit("shrink") { "voter-1" } else { "voter-[1-3]" };
-    Cluster::new("edited")
-        .hosts(hosts(names).role(Voter))
+    let mut cluster = Cluster::new("edited").hosts(hosts(names).role(Voter));
+    if turn().starts_with("drain") {
+        cluster = cluster.hosts(host("proxy").role(Proxy));
+    }
+    cluster
         .hosts_matching("voter-1", |host| {
             let host = edited("connect", host, |host| host.connect("production.example.org"));
             let host = edited("name", host, |host| host.addr("voter.example.org"));

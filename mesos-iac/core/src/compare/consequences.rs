@@ -3,14 +3,13 @@
 //! Each list in this file names what is harmless. A custom kind, or an option that is in no list, therefore counts as
 //! harmful.
 
-use super::differences::Difference;
-use crate::kinds::{Command, Directory, Edit, File, Package, Service, Symlink};
+use super::differences::{Difference, differences};
+use crate::kinds::{Archive, Command, Directory, Edit, File, Package, Reboot, Service, Symlink};
 use crate::model::hooks::Prediction;
-use crate::model::{Converge, Effect, Effects, Entry, Kind as _, ReadSystem, RefreshAction, registry};
+use crate::model::registry::is_built_in;
+use crate::model::{Converge, Effect, Effects, Entry, Kind as _, ReadSystem, RefreshAction, Step};
 use crate::words::ResourceId;
 use serde_json::Value;
-use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 /// The kinds that a host in memory imitates well enough to prove that nothing changes.
 const EXACT_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Package::KIND, Service::KIND, Command::KIND];
@@ -87,9 +86,12 @@ impl Harm {
         };
         let is_action = new.step().is_some() || id.is_observed_value() || id.kind.as_str() == Command::KIND;
         let is_exclusive = deletes_other_entries(&new.effects());
+        let is_harmless = |one: &Difference<'_>| {
+            deletes_nothing(one, is_exclusive) && (is_new || !(is_unpacked_anew(id) || becomes_exact(one)))
+        };
         let removal = if new.declares_absence() || sets("present=false absent=true") {
             Removal::Declared
-        } else if is_built_in(id) && (is_action || differences.iter().all(|one| deletes_nothing(one, is_exclusive))) {
+        } else if is_built_in(id) && (is_action || differences.iter().all(is_harmless)) {
             Removal::None
         } else {
             Removal::Possible
@@ -111,7 +113,8 @@ impl Harm {
         if !is_built_in(&entry.id) || is_replaced_by_change(&entry.id, behavior) {
             harm.interruption = Interruption::Possible;
         }
-        if !is_built_in(&entry.id) || behavior.declares_absence() || deletes_other_entries(&behavior.effects()) {
+        let deletes = is_unpacked_anew(&entry.id) || deletes_other_entries(&behavior.effects());
+        if !is_built_in(&entry.id) || behavior.declares_absence() || deletes {
             harm.removal = Removal::Possible;
         }
         harm
@@ -138,15 +141,18 @@ impl Harm {
     }
 }
 
-pub(super) fn is_built_in(id: &ResourceId) -> bool {
-    static KINDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
-        let kinds = registry::crates_of_kinds().into_iter();
-        kinds
-            .filter(|(_, name)| registry::is_own_library(name))
-            .map(|(kind, _)| kind)
-            .collect()
-    });
-    KINDS.contains(id.kind.as_str())
+/// Returns whether a resource that is applied in each turn of a rolling update may stop or replace something that runs.
+/// `has_effect` is true if the role states that its turn does more than its changes, such as ending tasks.
+pub(super) fn interrupts_in_turn(entry: &Entry, has_effect: bool) -> bool {
+    let behavior = entry.resource.behavior();
+    if matches!(behavior.step(), Some(Step::Wait { .. })) {
+        return false;
+    }
+    let Ok(json) = serde_json::to_value(&entry.resource) else {
+        return true;
+    };
+    let options = differences(&Value::Null, &json[entry.id.kind.as_str()]);
+    has_effect || Harm::of_edit(&entry.id, behavior, &options, false).interruption != Interruption::None
 }
 
 /// Returns whether a difference cannot change any host.
@@ -165,9 +171,9 @@ pub(super) fn is_affected_by(entry: &Entry, dependency: &dyn Converge, host: &dy
     if !is_built_in(&entry.id) || entry.id.is_observed_value() || behavior.inspects().is_some() || entry.is_reboot() {
         return true;
     }
-    // A service changes only through its triggers, and a step runs in any case.
+    // A service changes only through its triggers. A step runs in any case, but its output may decide what it triggers.
     if kind == Service::KIND || behavior.step().is_some() {
-        return false;
+        return behavior.decides_change_when_applied();
     }
     let has_guard = behavior.has_refresh(host, None, RefreshAction::Rerun).is_none();
     let (first, own) = (dependency.effects(), behavior.effects());
@@ -198,6 +204,27 @@ pub(super) fn is_affected_by(entry: &Entry, dependency: &dyn Converge, host: &dy
     }
 }
 
+/// Returns whether the change of a resource with these effects can change a resource that has no edge to it.
+pub(super) fn reaches_far(first: &Effects) -> bool {
+    !first.links.is_empty() || changes_packages(first)
+}
+
+/// Returns whether `entry` has a path below a link that changes, or is a reboot that a package may request.
+pub(super) fn is_reached_by(entry: &Entry, first: &Effects) -> bool {
+    if let Some(reboot) = entry.as_kind::<Reboot>() {
+        return reboot.has_path_or_command_conditions() && changes_packages(first);
+    }
+    first.links.iter().any(|(link, _)| {
+        let written = entry.resource.behavior().effects().writes;
+        written.iter().any(|path| is_within(path, link))
+    })
+}
+
+fn changes_packages(effects: &Effects) -> bool {
+    let mut changed = effects.writes.iter().chain(&effects.provides);
+    changed.any(|effect| matches!(effect, Effect::Package(_) | Effect::Packages))
+}
+
 /// Returns whether a resource with the effects `own` reads something that a resource with the effects `first` changes.
 pub(super) fn reads_result_of(own: &Effects, first: &Effects) -> bool {
     first.writes.iter().chain(&first.provides).any(|changed| {
@@ -218,6 +245,16 @@ fn is_within(effect: &Effect, top: &crate::words::AbsPath) -> bool {
 /// Returns whether a change replaces something that runs. A service keeps running while it is enabled or disabled.
 fn is_replaced_by_change(id: &ResourceId, resource: &dyn Converge) -> bool {
     runs(resource) && id.kind.as_str() != Service::KIND
+}
+
+/// Returns whether each change replaces a whole directory.
+fn is_unpacked_anew(id: &ResourceId) -> bool {
+    id.kind.as_str() == Archive::KIND
+}
+
+/// Returns whether a list gets its first value. The host may have other items, as a user may have other groups.
+fn becomes_exact(difference: &Difference<'_>) -> bool {
+    difference.from.is_null() && difference.to.is_array() && has_word(ADDITIVE_OPTIONS, option(difference))
 }
 
 fn deletes_other_entries(effects: &Effects) -> bool {
@@ -271,7 +308,6 @@ fn has_value(list: &str, difference: &Difference<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::differences::differences;
     use crate::model::{Check, Diff, Result, System};
     use serde_json::json;
 

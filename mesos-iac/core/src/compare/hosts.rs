@@ -1,6 +1,8 @@
 //! Builds the plans of hosts and schedulers from the changes of their resources.
 
-use super::consequences::{Harm, Interruption, Removal, is_affected_by, is_built_in, reads_result_of, runs};
+use super::consequences::{
+    Harm, Interruption, Removal, is_affected_by, is_reached_by, reaches_far, reads_result_of, runs,
+};
 use super::definition::{Declaration, StoredDefinition};
 use super::differences::differences;
 use super::resources::{ResourceChange, add_hidden_differences, compare_resource, judge_variants, uncertain};
@@ -9,6 +11,7 @@ use super::updates::{Quorum, forecast_updates, turn_status};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::Event;
 use crate::kinds::Service;
+use crate::model::registry::is_built_in;
 use crate::model::run::turns::TurnStatus;
 use crate::model::{
     AfterFailure, Catalog, Converge, DeclaredFacts, Diff, Effects, Entry, Kind as _, Ownership, ReadSystem, Reason,
@@ -272,6 +275,8 @@ struct Upstream<'c> {
     predictions: Predictions<'c>,
     /// Entries that may change or rerun, by their own ID and by the IDs of the anchors that follow them.
     changing: HashMap<&'c ResourceId, &'c Entry>,
+    /// The changing resources that can affect others without an edge.
+    far_reaching: Vec<(&'c ResourceId, Effects)>,
     /// Orphans that `--prune` may remove, by the index of their declaration.
     orphans: BTreeMap<usize, Effects>,
 }
@@ -294,6 +299,7 @@ impl<'c> HostPlanner<'c> {
             catalog,
             predictions: Predictions::new(0),
             changing: HashMap::new(),
+            far_reaching: Vec::new(),
             orphans: BTreeMap::new(),
         };
         self.plan_orphans(old_indices, &mut upstream, &mut changes);
@@ -317,7 +323,7 @@ impl<'c> HostPlanner<'c> {
             let Some(mut change) = self.change(entry, before, index, &upstream) else {
                 continue;
             };
-            if may_restart_instead_of_start(entry, &upstream.predictions, &added)
+            if may_restart_instead_of_start(entry, &upstream, &added)
                 && let Planned::WouldChange(diff)
                 | Planned::Unknown {
                     as_it_stands: Some(diff),
@@ -331,9 +337,13 @@ impl<'c> HostPlanner<'c> {
             }
             upstream.predictions.record(entry, &change.planned, false);
             upstream.predictions.set_result(&entry.id, change.result);
-            upstream
-                .changing
-                .extend((change.result != PredictedResult::Same).then_some((&entry.id, entry)));
+            if change.result != PredictedResult::Same {
+                upstream.changing.insert(&entry.id, entry);
+                let effects = Some(entry.resource.behavior().effects()).filter(reaches_far);
+                upstream
+                    .far_reaching
+                    .extend(effects.map(|effects| (&entry.id, effects)));
+            }
             self.changing_values.extend(
                 entry
                     .as_kind::<ValueReader>()
@@ -544,7 +554,11 @@ impl<'c> HostPlanner<'c> {
                 .find(|(_, effects)| reads_host && reads_result_of(&behavior.effects(), effects))?;
             Some(&self.old.declarations[*index].id)
         };
-        match dependency.or_else(orphan) {
+        let without_edge = || {
+            let mut earlier = upstream.far_reaching.iter();
+            earlier.find_map(|(id, effects)| is_reached_by(entry, effects).then_some(*id))
+        };
+        match dependency.or_else(without_edge).or_else(orphan) {
             Some(id) => Some(Because::Upstream(id.clone())),
             None => self.secrets.find_in(upstream.catalog, entry).map(Because::Unknowable),
         }
@@ -553,7 +567,7 @@ impl<'c> HostPlanner<'c> {
 
 /// Returns whether a service watches a change, and may have run before the definition required that, as `ssh` does. A
 /// new service with a new unit file is taken not to run.
-fn may_restart_instead_of_start(entry: &Entry, predictions: &Predictions<'_>, added: &HashSet<&ResourceId>) -> bool {
+fn may_restart_instead_of_start(entry: &Entry, upstream: &Upstream<'_>, added: &HashSet<&ResourceId>) -> bool {
     let Some(service) = entry.as_kind::<Service>() else {
         return false;
     };
@@ -563,7 +577,7 @@ fn may_restart_instead_of_start(entry: &Entry, predictions: &Predictions<'_>, ad
         && entry
             .refresh_on
             .iter()
-            .any(|one| one.action == RefreshAction::Restart && predictions.is_changing(&one.on))
+            .any(|one| one.action == RefreshAction::Restart && upstream.changing.contains_key(&one.on))
         && !entry
             .after
             .iter()

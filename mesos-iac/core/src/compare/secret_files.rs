@@ -10,14 +10,20 @@ use std::path::{Path, PathBuf};
 /// A run rejects a longer file of secrets.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// Returns the file of a secret, and whether the file is encrypted.
-fn file_of(source: &SecretSource) -> Option<(&str, bool)> {
+/// Returns the files of a secret, each with whether it is encrypted.
+fn files_of(source: &SecretSource) -> Vec<(&str, bool)> {
     match source.innermost() {
-        SecretSource::File(path) => Some((path, false)),
+        SecretSource::File(path) => vec![(path.as_str(), false)],
         SecretSource::Age(address) | SecretSource::Sops(address) | SecretSource::AnsibleVault(address) => {
-            Some((address.split('#').next()?, true))
+            address.split('#').take(1).map(|path| (path, true)).collect()
         }
-        _ => None,
+        // Any word may name a script or a file, also within `sh -c` or after `--file=`.
+        SecretSource::Command(line) => {
+            let words = line.arguments().iter().map(String::as_str).chain([line.program()]);
+            let parts = words.flat_map(|word| word.split([' ', '=', '<', '|', ';', '\'', '"']).chain([word]));
+            parts.map(|path| (path, false)).collect()
+        }
+        _ => Vec::new(),
     }
 }
 
@@ -30,7 +36,7 @@ fn digest(path: &Path) -> Option<Sha256Digest> {
 
 /// Returns the digest of each encrypted file by its path. The digest of a plain file would let a reader test guesses.
 pub(super) fn encrypted_files(secrets: &BTreeSet<SecretSource>) -> BTreeMap<String, Sha256Digest> {
-    let files: BTreeSet<_> = secrets.iter().filter_map(file_of).collect();
+    let files: BTreeSet<_> = secrets.iter().flat_map(files_of).collect();
     let encrypted = files.into_iter().filter(|(_, is_encrypted)| *is_encrypted);
     encrypted
         .filter_map(|(path, _)| Some((path.to_owned(), digest(path.as_ref())?)))
@@ -41,17 +47,13 @@ pub(super) fn encrypted_files(secrets: &BTreeSet<SecretSource>) -> BTreeMap<Stri
 pub(super) struct ChangedSecrets<'d>(BTreeSet<&'d str>);
 
 impl<'d> ChangedSecrets<'d> {
-    /// `old_file` returns the old version of a file, if that is at hand.
+    /// Finds the changed files. `old_file` returns the old version of a file, if that is at hand.
     pub(super) fn new(
         old: &StoredDefinition,
         new: &'d StoredDefinition,
         old_file: &dyn Fn(&Path) -> Option<PathBuf>,
     ) -> Self {
-        let mut paths: BTreeSet<&str> = new
-            .secrets
-            .iter()
-            .filter_map(|source| Some(file_of(source)?.0))
-            .collect();
+        let mut paths: BTreeSet<&str> = new.secrets.iter().flat_map(files_of).map(|(path, _)| path).collect();
         paths.retain(|&path| match old_file(path.as_ref()) {
             Some(before) => digest(&before) != digest(path.as_ref()),
             None => old
@@ -68,7 +70,7 @@ impl<'d> ChangedSecrets<'d> {
             return None;
         }
         let mut secrets = entries_of_variants(catalog, entry).flat_map(|entry| entry.secrets().unwrap_or_default());
-        let secret = secrets.find(|source| file_of(source).is_some_and(|(path, _)| self.0.contains(path)))?;
+        let secret = secrets.find(|source| files_of(source).iter().any(|(path, _)| self.0.contains(path)))?;
         Some(format!("the file of the secret {secret} has changed"))
     }
 }

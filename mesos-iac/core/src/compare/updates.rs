@@ -1,14 +1,15 @@
 //! Predicts the rolling updates that follow from a comparison, for healthy hosts.
 
-use super::consequences::Interruption;
+use super::consequences::{Interruption, interrupts_in_turn};
 use super::definition::StoredDefinition;
 use super::hosts::Comparison;
 use crate::compile::Compiled;
+use crate::converge::Event;
 use crate::coordinator::forecast_turns;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
-use crate::model::run::updates::{HostUpdates, RoleUpdate};
-use crate::model::{MaxUnavailable, short_role_name};
-use crate::plan::{Plan, Predictions};
+use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate, strongest_triggered_refresh};
+use crate::model::{Entry, MaxUnavailable, RefreshAction, short_role_name};
+use crate::plan::{Plan, Planned, Predictions};
 use crate::words::{HostName, ResourceId};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
@@ -97,6 +98,59 @@ pub(super) fn turn_status(
     status
 }
 
+/// Returns the resources of a draining host that restart or stop when the drain starts or ends.
+fn interrupted_by_drain(drain: &DrainRule) -> impl Iterator<Item = &Entry> {
+    let changed: BTreeSet<_> = drain.entries().map(|entry| &entry.id).collect();
+    let restarted = drain.subscribers.iter().filter(move |entry| {
+        entry.is_reboot() || strongest_triggered_refresh(entry, &changed) == Some(RefreshAction::Restart)
+    });
+    let states = [&drain.drained, &drain.normal].into_iter();
+    states.filter(|entry| interrupts_in_turn(entry, false)).chain(restarted)
+}
+
+/// Adds what the steps and drains of turns restart or stop, whichever change has caused the turn.
+fn add_restarts_of_turns(compiled: &Compiled, statuses: &BTreeMap<&HostName, TurnStatus>, comparison: &mut Comparison) {
+    let (mut turns, mut interrupted) = (HashSet::new(), BTreeSet::new());
+    for (host, plan) in &comparison.plans {
+        let of_pool = compiled.pool_updates.get_key_value(host);
+        let Some((host, updates)) = compiled.updates.get_key_value(host).or(of_pool) else {
+            continue;
+        };
+        // Pruning takes a turn of all roles.
+        let prunes = plan.orphans.iter().any(|orphan| orphan.removal != Planned::NoChange);
+        for (index, update) in updates.roles.iter().enumerate() {
+            let is_requested = match statuses.get(host) {
+                Some(status) => status.requested.contains(&index),
+                None => plan.may_change_any_of(&update.resources),
+            };
+            if !(prunes || is_requested) || comparison.new_hosts.contains(host) {
+                continue;
+            }
+            turns.insert((host, &update.role));
+            let rules = &update.rules;
+            let before = rules.before_turn.iter().map(|step| (step, rules.effect.is_some()));
+            let steps = before.chain(rules.after_turn.iter().map(|step| (step, false)));
+            let harmful = steps.filter(|(step, has_effect)| interrupts_in_turn(step, *has_effect));
+            interrupted.extend(harmful.map(|(step, _)| (host, &step.id, &update.role)));
+        }
+    }
+    for (host, updates) in &compiled.updates {
+        for drain in &updates.drains {
+            if turns.contains(&(&drain.target.host, &drain.target.role)) {
+                interrupted.extend(interrupted_by_drain(drain).map(|entry| (host, &entry.id, &drain.target.role)));
+            }
+        }
+    }
+    for (host, id, role) in interrupted {
+        let note = format!(
+            "{id} may restart or stop something in a turn of {}",
+            short_role_name(role)
+        );
+        comparison.restarts.insert(id.clone());
+        comparison.events.push((host.clone(), Event::Noted(note)));
+    }
+}
+
 /// Adds the turns, and the state of each quorum that loses a member for a moment or for good.
 pub(super) fn forecast_updates(
     old: &StoredDefinition,
@@ -107,6 +161,7 @@ pub(super) fn forecast_updates(
     comparison: &mut Comparison,
 ) {
     comparison.events.extend(forecast_turns(compiled, statuses));
+    add_restarts_of_turns(compiled, statuses, comparison);
     for (group, members) in &old.quorums {
         let takes_turn = |host: &HostName| {
             statuses

@@ -152,6 +152,54 @@ fn diff_never_understates() {
     }
 }
 
+/// Returns the errors of `--fail-on` for an edit of the definition `edited` with one more variable.
+fn rejections(variable: (&str, &str), edit: &str) -> String {
+    let lab = Lab::of_cluster("edited");
+    run(&lab, "diff --save old.json", variable).expect(0);
+    let line = format!("{DIFF} --detailed-exitcode --fail-on restart,removal");
+    let ran = lab.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
+        command.envs([variable, ("EDIT", edit)]);
+    });
+    assert_eq!(ran.status, if ran.stderr.is_empty() { 2 } else { 4 }, "{edit}: {ran}");
+    ran.stderr
+}
+
+#[test]
+fn diff_counts_the_restarts_of_turns_and_drains() {
+    for (turn, restarted) in [
+        ("stop", Some("service[worker]")),
+        ("effect", Some("command[evict]")),
+        ("drain-restart", Some("service[to-voter-1]")),
+        ("drain-stop", Some("service[to-voter-1]")),
+        ("drain-reload", None),
+        ("flag", None),
+    ] {
+        for edit in ["user", "orphan"] {
+            let errors = rejections(("TURN", turn), edit);
+            let found = errors.contains(restarted.unwrap_or("--fail-on restart"));
+            assert_eq!(found, restarted.is_some(), "{turn}, {edit}: {errors}");
+        }
+    }
+}
+
+#[test]
+fn diff_finds_indirect_restarts_and_removals() {
+    for (edit, option, cause) in [
+        ("link", "restart", "service[app]"),
+        ("schema", "restart", "service[app]"),
+        ("started", "restart", "service[cache]"),
+        ("kernel", "restart", "reboot[host]"),
+        ("groups", "removal", "user[anna]"),
+        ("archive", "removal", "archive[/opt/app]"),
+        ("packed", "removal", "archive[/opt/docs]"),
+    ] {
+        let errors = rejections(("INDIRECT", "yes"), edit);
+        let expected = format!("error: `--fail-on {option}` rejects the change: {cause}\n");
+        assert_eq!(errors, expected, "{edit}");
+    }
+    assert_eq!(rejections(("INDIRECT", "yes"), "user"), "");
+}
+
 #[test]
 fn diff_follows_local_files() {
     let site = Site::saved();
