@@ -92,6 +92,8 @@ pub(super) struct OldTree {
     pub(super) old: BTreeSet<PathBuf>,
     /// The files and directories that Git tracks now.
     current: BTreeSet<PathBuf>,
+    /// The directories of the revision that now have an entry which Git neither tracks nor ignores.
+    extended: BTreeSet<PathBuf>,
     /// The current and the old directory of the program, if they differ.
     pub(super) moved: Option<(PathBuf, PathBuf)>,
 }
@@ -106,6 +108,7 @@ impl OldTree {
             repository: top.clone(),
             old: BTreeSet::new(),
             current: BTreeSet::new(),
+            extended: BTreeSet::new(),
             moved: None,
         };
         for path in records(&run(repository.git(top).args([
@@ -116,6 +119,12 @@ impl OldTree {
             insert_with_parents(&mut tree.current, top, OsStr::from_bytes(path));
         }
         let index = tree.write_files(repository, commit, directory)?;
+        let list_untracked = ["ls-files", "-z", "--others", "--exclude-standard", "--directory"];
+        for path in records(&run(repository.git(top).args(list_untracked))?) {
+            let path = top.join(OsStr::from_bytes(path));
+            let parent = path.parent().filter(|parent| tree.old.contains(*parent));
+            tree.extended.extend(parent.map(Path::to_owned));
+        }
         tree.tidy(top)?;
         // Without a `.git` of its own, a program that asks Git would get the current commit and directory.
         let git = tree.copy_of(top).join(".git");
@@ -242,6 +251,7 @@ impl OldTree {
     /// Returns whether a tracked file has other content than at the revision, or a directory has other entries.
     pub(super) fn has_changed(&self, path: &Path) -> bool {
         match path.is_dir() {
+            true if self.extended.contains(path) => true,
             true => self
                 .old
                 .symmetric_difference(&self.current)

@@ -158,3 +158,20 @@ fn secret_beside_the_program_changes_only_with_its_file() {
     let rotated = repository.diff(&format!("echo two >app/key; {START}"), "--detailed-exitcode");
     assert!(rotated.expect(2).stdout.contains("app/key has changed"));
 }
+
+#[test]
+fn secret_of_a_command_changes_with_its_file() {
+    const START: &str = r#"cd app; KEY_COMMAND=yes READ='"$PROGRAM" "$@"'"#;
+    let repository = Repository::new("echo one >app/key");
+    repository.diff(START, "--detailed-exitcode").expect(0);
+    let rotated = repository.diff(&format!("echo two >app/key; {START}"), "--detailed-exitcode");
+    assert!(rotated.expect(2).stdout.contains("command:cat key has changed"));
+}
+
+#[test]
+fn old_program_must_not_list_an_untracked_file() {
+    let repository = Repository::new("mkdir app/conf.d; cp ../old.json app/conf.d/a");
+    let start = r#"cd app; READ="cat \$(ls -d $PWD/conf.d/* | tail -1)""#;
+    repository.assert_restart(start, "");
+    repository.assert_error(&format!("cp ../new.json app/conf.d/b; {start}"), "conf.d");
+}
