@@ -102,3 +102,18 @@ fn large_plan_is_read_and_replaced() {
     );
     run(&lab, WRITERS[0], "out").expect(0);
 }
+
+#[test]
+fn render_writes_through_no_link_in_its_directory() {
+    for (link, target) in [("out/voter-1/etc/motd", "mine/motd"), ("out/voter-1/etc", "mine")] {
+        let lab = Lab::of_cluster("edited");
+        fs::create_dir(lab.path("mine")).unwrap();
+        fs::write(lab.path("mine/motd"), "notes").unwrap();
+        fs::create_dir_all(lab.path(link).parent().unwrap()).unwrap();
+        std::os::unix::fs::symlink(lab.path(target), lab.path(link)).unwrap();
+        assert!(run(&lab, "render -o", "out").expect(4).stderr.contains("symbolic link"));
+        assert_eq!(lab.read("mine/motd"), "notes");
+        std::os::unix::fs::symlink("mine", lab.path("linked")).unwrap();
+        run(&lab, "render -o", "linked").expect(0);
+    }
+}

@@ -174,26 +174,33 @@ fn write_to_directory(
         if rendered.branch > 0 {
             path.as_mut_os_string().push(format!(".branch-{}", rendered.branch + 1));
         }
-        if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
-        }
         // Prefer the exact bytes, because `rendered.text` is meant for display and does not preserve binary data. The
         // bytes are unavailable if the content refers to a secret or an observed value.
         let bytes = rendered.file.content().and_then(Content::plain_bytes);
         let bytes = bytes.unwrap_or_else(|| rendered.text.clone().into_bytes());
-        std::fs::write(&path, bytes).map_err(|error| io_error("write", &path, &error))?;
+        write_below(directory, &path, &bytes)?;
     }
     for sent in workloads {
         let path = directory.join(sent.output_path());
-        if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
-        }
-        std::fs::write(&path, sent.to_pretty_json()?).map_err(|error| io_error("write", &path, &error))?;
+        write_below(directory, &path, sent.to_pretty_json()?.as_bytes())?;
     }
     let mut out = std::io::stdout().lock();
     let count = files.len() + workloads.len();
     writeln!(out, "render: {count} files written to {}", directory.display())?;
     Ok(())
+}
+
+/// Writes a file below `directory`. A link in there, such as one of a sandbox, could lead to any file of this machine.
+fn write_below(directory: &Path, path: &Path, bytes: &[u8]) -> Result<(), CliError> {
+    let mut below = path.ancestors().take_while(|above| *above != directory);
+    if let Some(link) = below.find(|above| above.is_symlink()) {
+        let message = format!("cannot write {}: {} is a symbolic link", path.display(), link.display());
+        return Err(CliError::failed(message).with_hint("choose a new directory, or remove the link"));
+    }
+    if let Some(parent) = path.parent() {
+        std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
+    }
+    std::fs::write(path, bytes).map_err(|error| io_error("write", path, &error))
 }
 
 fn io_error(action: &str, path: &Path, error: &std::io::Error) -> CliError {
