@@ -194,3 +194,19 @@ pub(super) fn cases() -> Vec<Case> {
         },
     ]
 }
+
+#[test]
+fn zookeeper_3_4_ignores_standalone_enabled() {
+    for (os, package, is_rejected) in [
+        (Os::debian("11"), "zookeeperd", false),
+        (Os::ubuntu("22.04"), "zookeeperd", false),
+        (Os::rocky("9"), "mesosphere-zookeeper", false),
+        (Os::debian("12"), "zookeeperd", true),
+        (Os::ubuntu("24.04"), "zookeeperd", true),
+    ] {
+        let role = server("1", "standaloneEnabled=false\n").package(package);
+        let cluster = Cluster::new("lab").hosts(host("a").os(os.clone()).role(role));
+        let found = super::triggers_lint(&cluster.build().unwrap(), &lints::ZOOKEEPER_SETTING_MISSING);
+        assert_eq!(found, is_rejected, "{os}");
+    }
+}

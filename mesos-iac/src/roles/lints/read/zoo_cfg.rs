@@ -101,10 +101,9 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
 
     /// Returns whether `standaloneEnabled=false` is in force. Releases before 3.5 ignore the setting.
     pub(crate) fn forbids_standalone(&self, host: &LintHost<'_>) -> bool {
-        let packages = ["zookeeperd", "zookeeper", "zookeeper-server", "mesosphere-zookeeper"];
         self.get("standaloneEnabled")
             .is_some_and(|(value, _)| value.eq_ignore_ascii_case("false"))
-            && release::pinned_release(host, &packages).is_none_or(|release| release.is_at_least(3, 5))
+            && !is_older_than_3_5(host)
     }
 
     /// Returns whether the server runs as a member of the listed ensemble, even as the only one.
@@ -115,6 +114,24 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
     pub(crate) fn client_port(&self) -> Option<u16> {
         self.get("clientPort")?.0.parse().ok()
     }
+}
+
+/// Returns whether the pin of the package, or else its origin, shows a release of ZooKeeper before 3.5.
+fn is_older_than_3_5(host: &LintHost<'_>) -> bool {
+    let packages = ["zookeeperd", "zookeeper", "zookeeper-server", "mesosphere-zookeeper"];
+    if let Some(release) = release::pinned_release(host, &packages) {
+        return !release.is_at_least(3, 5);
+    }
+    let has_old_package = host.view().os().is_some_and(|os| {
+        let last = match os.id.as_str() {
+            "debian" => (11, u32::MAX),
+            "ubuntu" => (22, 4),
+            _ => return false,
+        };
+        release::parse_os_version(os).is_some_and(|version| version <= last)
+    });
+    let installs = |names| release::find_installed_package(host, names).is_some();
+    installs(&["mesosphere-zookeeper"]) || has_old_package && installs(&["zookeeperd", "zookeeper"])
 }
 
 /// Parses `server.ID=ADDRESS:PORT:PORT[:ROLE][;CLIENT]`.
