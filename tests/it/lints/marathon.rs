@@ -58,3 +58,29 @@ pub(super) fn cases() -> Vec<Case> {
         },
     ]
 }
+
+#[test]
+fn variables_of_the_marathon_unit_are_flags() {
+    for (settings, is_unknown) in [
+        ("Environment=MARATHON_HOME=/opt", true),
+        ("EnvironmentFile=/etc/marathon.env", true),
+        ("Environment=MARATHON_HTTP_PORT=8081", false),
+        (
+            "Environment=MARATHON_HOME=/opt\nExecStart=\nExecStart=/opt/start",
+            false,
+        ),
+    ] {
+        let role = marathon(OLD_VERSION)
+            .file("/etc/marathon.env", "MARATHON_HOME=/opt\n")
+            .file(
+                "/etc/systemd/system/marathon.service.d/a.conf",
+                format!("[Service]\n{settings}\n"),
+            );
+        let cluster = one_host_cluster(role).build().unwrap();
+        assert_eq!(
+            super::triggers_lint(&cluster, &lints::UNKNOWN_FLAG),
+            is_unknown,
+            "{settings}"
+        );
+    }
+}

@@ -1,7 +1,7 @@
 //! Lints for the names and values of flags, and for unknown releases of Mesos.
 
 use super::finding;
-use super::read::marathon::read_marathon;
+use super::read::marathon::{read_marathon, read_unit_variables};
 use super::read::mesos::{Daemon, FlagChannel, MesosDaemonConfig, Setting, read_mesos};
 use super::read::release::{self, Release};
 use super::read::zk_url;
@@ -70,7 +70,8 @@ fn check_flags(cx: &LintCx<'_>) {
         if let Some(marathon) = read_marathon(host)
             && let Some(release) = marathon.release
         {
-            for setting in marathon.settings.iter().filter(|setting| {
+            let of_unit = read_unit_variables(host);
+            for setting in marathon.settings.iter().chain(&of_unit).filter(|setting| {
                 setting.channel != FlagChannel::Environment || is_manual_marathon_variable(host, setting, release)
             }) {
                 check_flag(

@@ -1,4 +1,4 @@
-use super::mesos::{FlagChannel, Setting, started_programs};
+use super::mesos::{FlagChannel, Setting, started_programs, unit_variables};
 use super::release::{self, Release};
 use super::shell::parse_variables;
 use crate::kinds::Service;
@@ -14,6 +14,8 @@ pub(crate) struct MarathonConfig<'c> {
     /// unit runs it directly.
     uses_start_script: bool,
 }
+
+const UNIT: &str = "marathon.service";
 
 /// Paths at which the Marathon packages install their start script.
 const START_SCRIPTS: [&str; 2] = ["/usr/bin/marathon", "/usr/local/bin/marathon"];
@@ -68,11 +70,9 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<MarathonConfig<'c
     }
     if let Some(file) = host.file("/etc/default/marathon") {
         for variable in parse_variables(&file.text) {
-            let name = variable
-                .name
-                .strip_prefix("MARATHON_CMD_")
-                .or_else(|| variable.name.strip_prefix("MARATHON_"));
-            let Some(name) = name else { continue };
+            let Some(name) = flag_of_variable(&variable.name) else {
+                continue;
+            };
             let source = format!("`{}` in {}", variable.name, file.path);
             let mut setting = Setting::new(name, &variable.value, &source, file.id);
             setting.channel = FlagChannel::Environment;
@@ -88,6 +88,28 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<MarathonConfig<'c
         release,
         uses_start_script,
     })
+}
+
+/// Returns the settings from the variables of Marathon's unit, apart from those in `/etc/default/marathon`.
+pub(crate) fn read_unit_variables<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
+    // A script of the user may need the variables itself.
+    let mut programs = started_programs(host).into_iter();
+    if programs.any(|program| program.unit == Some(UNIT) && program.program_name() != "marathon") {
+        return Vec::new();
+    }
+    let variables = unit_variables(host, |name| name == UNIT).into_iter();
+    let own = variables.filter(|(.., id)| id.key != "/etc/default/marathon");
+    own.filter_map(|(name, value, source, id)| {
+        let mut setting = Setting::new(flag_of_variable(&name)?, &value, &source, id);
+        setting.channel = FlagChannel::Environment;
+        Some(setting)
+    })
+    .collect()
+}
+
+fn flag_of_variable(name: &str) -> Option<&str> {
+    name.strip_prefix("MARATHON_CMD_")
+        .or_else(|| name.strip_prefix("MARATHON_"))
 }
 
 /// Returns whether the start script reads `/etc/marathon/conf` and `/etc/mesos/zk`.

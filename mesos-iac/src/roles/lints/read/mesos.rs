@@ -61,7 +61,7 @@ pub(crate) struct StartedProgram<'c> {
     /// Program and arguments.
     pub(crate) words: Vec<String>,
     /// Name of the unit, or `None` for an Upstart job.
-    unit: Option<&'c str>,
+    pub(super) unit: Option<&'c str>,
 }
 
 /// Default content of `/etc/mesos/zk`, as installed by the Mesos packages.
@@ -254,6 +254,35 @@ pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c
         }
     }
     services
+}
+
+/// Returns the name, value, source and resource of each variable that `Environment` and `EnvironmentFile` of the selected
+/// units set.
+pub(super) fn unit_variables<'c>(
+    host: &LintHost<'c>,
+    is_own_unit: impl Fn(&str) -> bool,
+) -> Vec<(String, String, String, &'c ResourceId)> {
+    let mut environment = Vec::new();
+    for unit in unit::read_units(host).into_iter().filter(|unit| is_own_unit(unit.name)) {
+        for line in unit.service_lines("Environment") {
+            let source = format!("`Environment` in {}", unit.name);
+            for word in shell::split_words(&line.value) {
+                environment.extend(
+                    word.split_once('=')
+                        .map(|(name, value)| (name.to_owned(), value.to_owned(), source.clone(), unit.file.id)),
+                );
+            }
+        }
+        for line in unit.service_lines("EnvironmentFile") {
+            let path = line.value.trim_start_matches('-');
+            let Some(file) = host.file(path) else { continue };
+            environment.extend(parse_variables(&file.text).map(|variable| {
+                let source = format!("`{}` in {path}", variable.name);
+                (variable.name, variable.value, source, file.id)
+            }));
+        }
+    }
+    environment
 }
 
 impl StartedProgram<'_> {
@@ -469,27 +498,7 @@ impl<'c> MesosDaemonConfig<'c> {
                     .iter()
                     .any(|unit| name.strip_suffix(".service") == Some(unit))
         };
-        let mut environment = Vec::new();
-        for unit in unit::read_units(host).into_iter().filter(|unit| is_own_unit(unit.name)) {
-            for line in unit.service_lines("Environment") {
-                let source = format!("`Environment` in {}", unit.name);
-                for word in shell::split_words(&line.value) {
-                    environment.extend(
-                        word.split_once('=')
-                            .map(|(name, value)| (name.to_owned(), value.to_owned(), source.clone(), unit.file.id)),
-                    );
-                }
-            }
-            for line in unit.service_lines("EnvironmentFile") {
-                let path = line.value.trim_start_matches('-');
-                let Some(file) = host.file(path) else { continue };
-                environment.extend(parse_variables(&file.text).map(|variable| {
-                    let source = format!("`{}` in {path}", variable.name);
-                    (variable.name, variable.value, source, file.id)
-                }));
-            }
-        }
-        for (name, value, source, id) in environment {
+        for (name, value, source, id) in unit_variables(host, is_own_unit) {
             let flag = name.strip_prefix("MESOS_");
             let mut setting = Setting::new(flag.unwrap_or_default(), &value, &source, id);
             setting.channel = FlagChannel::Environment;
