@@ -526,3 +526,11 @@ fn warning_about_two_masters_has_source_line() {
         );
     }
 }
+
+#[test]
+fn fixed_master_is_found_in_any_letter_case() {
+    let masters = hosts("m[2-3]").addrs(["10.0.0.12", "10.0.0.13"]);
+    let cluster = super::mesos::cluster(super::mesos::master(&[]), super::mesos::agent(&[("master", "M2:5050")]));
+    let cluster = cluster.hosts(masters.role(super::mesos::master(&[]))).build().unwrap();
+    assert!(super::triggers_lint(&cluster, &lints::FIXED_MASTER));
+}

@@ -122,7 +122,7 @@ fn check_fixed_masters(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>, electing
 
 fn is_master_at(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>, address: &str, port: u16) -> bool {
     let has = |flag: &str, value: &str| master.get(flag).is_some_and(|setting| setting.value.trim() == value);
-    let has_address = host.name().as_str() == address
+    let has_address = host.name().as_str().eq_ignore_ascii_case(address)
         || host.view().addr().is_ok_and(|own| own == address)
         || ["ip", "advertise_ip", "hostname"]
             .into_iter()
