@@ -393,6 +393,10 @@ impl CurrentUnit<'_> {
 
     fn compare_running(&self, diff: &mut Diff) -> Result<()> {
         if self.state.is_running() {
+            let parts = self.details.iter().flat_map(|details| &details.failed_parts);
+            for part in parts.filter(|part| !self.is_managed(&Effect::Unit((*part).clone()))) {
+                diff.push(&format!("{part}{FAILED_SUFFIX}"), true, false);
+            }
             return Ok(());
         }
         let unit = &self.unit;
@@ -472,6 +476,7 @@ const WANTED_BY_PREFIX: &str = "wanted by ";
 const LINK_PREFIX: &str = "link ";
 const ENABLED_SUFFIX: &str = " enabled";
 const RUNNING_SUFFIX: &str = " running";
+const FAILED_SUFFIX: &str = " failed";
 
 /// Returns an error if the unit is not active after an action that systemd reported as successful.
 fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
@@ -602,6 +607,8 @@ impl Converge for Service {
                 system.control_unit(trigger, UnitAction::Disable)?;
             } else if let Some(trigger) = property.strip_suffix(RUNNING_SUFFIX) {
                 system.control_unit(trigger, UnitAction::Stop)?;
+            } else if let Some(part) = property.strip_suffix(FAILED_SUFFIX) {
+                self.control_unit(system, part, UnitAction::Start)?;
             }
         }
         match change("running", self.running) {
@@ -652,7 +659,9 @@ impl Converge for Service {
         } else {
             self.control_unit(system, &unit, action)?;
         }
-        if self.running == Some(true) {
+        // A job, or a service that another unit starts on demand, may end at any time.
+        let is_daemon = |details: UnitDetails| !details.is_one_shot && details.triggers.is_empty();
+        if self.running == Some(true) || system.unit_details(&unit)?.is_some_and(is_daemon) {
             verify_running(system, &unit, action)?;
         }
         Ok(Refreshed::Done)

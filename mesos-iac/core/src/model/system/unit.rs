@@ -20,7 +20,9 @@ pub struct UnitState {
 
 impl UnitState {
     /// Returns whether the unit is active, or is starting or reloading.
-    pub(crate) fn is_running(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_running(&self) -> bool {
         matches!(
             self.active.as_str(),
             "active" | "reloading" | "activating" | "refreshing"
@@ -66,6 +68,8 @@ pub struct UnitDetails {
     pub ports: Vec<u16>,
     /// The TCP ports that a socket unit declares, but on which nothing listens.
     pub closed_ports: Vec<u16>,
+    /// The failed services among those that do the work of a target, or of a service without a process.
+    pub(crate) failed_parts: Vec<String>,
 }
 
 /// An action on a unit.

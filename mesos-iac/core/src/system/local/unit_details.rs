@@ -1,7 +1,7 @@
 //! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
-use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
+use super::systemd::{AUTO_RESTART_STATE, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
 use crate::model::{SystemError, UnitDetails, UnitSettings};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
@@ -93,9 +93,15 @@ impl Systemd {
         let directories = unit_text.link_directories(&name);
         let ports = tcp_ports(&into_texts(listen));
         let is_broken = matches!(into_text(load_state).as_str(), "error" | "bad-setting");
+        let is_one_shot = into_text(service_type) == "oneshot";
+        let has_parts = is_one_shot && remains == Value::Flag(true) || name.rsplit('.').next() == Some("target");
         Ok(UnitDetails {
+            failed_parts: match has_parts {
+                true => self.find_failed_parts(&name)?,
+                false => Vec::new(),
+            },
             load_error: is_broken.then(|| explain_load_error(&name, &into_texts(load_error))),
-            is_one_shot: into_text(service_type) == "oneshot" && remains != Value::Flag(true),
+            is_one_shot: is_one_shot && remains != Value::Flag(true),
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
@@ -129,6 +135,18 @@ impl Systemd {
             ports,
             name,
         })
+    }
+
+    fn find_failed_parts(&self, unit: &str) -> Result<Vec<String>> {
+        let mut failed = Vec::new();
+        for (part, _) in self.parts_of(unit)?.into_iter().filter(|(_, is_wanted)| *is_wanted) {
+            let names = ["ActiveState", "SubState"].map(|name| (UNIT_INTERFACE, name));
+            let [active, sub_state] = self.optional_properties(&part, names)?.map(into_text);
+            if active == "failed" || sub_state.starts_with(AUTO_RESTART_STATE) {
+                failed.push(part);
+            }
+        }
+        Ok(failed)
     }
 }
 

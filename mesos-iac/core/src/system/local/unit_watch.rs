@@ -5,6 +5,7 @@ use super::bus_message::Value;
 use super::idle::ContextSwitchSnapshot;
 use super::systemd::{AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
 use super::trace::{self, Activity};
+use super::unit_details::into_texts;
 use crate::model::SystemError;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -63,27 +64,63 @@ struct Sample {
 
 pub(super) struct Watch<'w> {
     systemd: &'w Systemd,
-    unit: &'w str,
+    unit: String,
     disturbance: Disturbance,
     /// Start of the part of the journal that an error shows.
     since: SystemTime,
     time: Duration,
     ends_when_idle: bool,
     restarts_before: Option<u32>,
+    /// True if only a failure counts, because the unit need not keep running.
+    may_end: bool,
+    /// The watches of the units that do the work of a unit without a process.
+    parts: Vec<Self>,
 }
 
 impl<'w> Watch<'w> {
     /// Prepares a watch. Call this before the action, during which the service may already fail and return.
     pub(super) fn prepare(
         systemd: &'w Systemd,
-        unit: &'w str,
+        unit: &str,
         disturbance: Disturbance,
         since: SystemTime,
         declared_time: Option<Duration>,
     ) -> Result<Self> {
-        let names = ["Type", "NRestarts"].map(|name| (SERVICE_INTERFACE, name));
-        let [service_type, restarts] = systemd.optional_properties(unit, names)?;
+        let prepare = |unit: &str| Self::prepare_alone(systemd, unit, disturbance, since, declared_time);
+        let (mut watch, has_process) = prepare(unit)?;
+        if !has_process {
+            for (name, is_wanted) in systemd.parts_of(unit)? {
+                let (mut part, _) = prepare(&name)?;
+                part.may_end = true;
+                if is_wanted || part.sample()?.phase == Phase::Active {
+                    watch.parts.push(part);
+                }
+            }
+        }
+        Ok(watch)
+    }
+
+    /// Returns the watch of a unit without its parts, and whether the unit has a lasting process.
+    fn prepare_alone(
+        systemd: &'w Systemd,
+        unit: &str,
+        disturbance: Disturbance,
+        since: SystemTime,
+        declared_time: Option<Duration>,
+    ) -> Result<(Self, bool)> {
+        let names = ["Type", "NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
+        let [service_type, restarts, process] = systemd.optional_properties(unit, names)?;
         let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
+        let mut restarts_before = into_number(restarts);
+        // A service in a loop of restarts is active at most moments, so a recent restart counts too.
+        if matches!(disturbance, Disturbance::OtherChanges(_))
+            && let Some(earlier) = restarts_before.and_then(|count| count.checked_sub(1))
+            && into_number(process)
+                .and_then(age_of_process)
+                .is_some_and(|age| age < WATCH_TIME_AFTER_FAILURE)
+        {
+            restarts_before = Some(earlier);
+        }
         let time = match disturbance {
             Disturbance::OtherChanges(ago) if has_process => {
                 declared_time.unwrap_or(WATCH_TIME).min(WATCH_TIME).saturating_sub(ago)
@@ -93,21 +130,33 @@ impl<'w> Watch<'w> {
             Disturbance::StartAfterFailure => declared_time.unwrap_or(WATCH_TIME_AFTER_FAILURE),
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
-        Ok(Self {
+        let watch = Self {
             systemd,
-            unit,
+            unit: unit.to_owned(),
             disturbance,
             since,
             time,
             // Only a new listener shows that a program has read its configuration.
             ends_when_idle: declared_time.is_none() && disturbance == Disturbance::Start,
-            restarts_before: into_number(restarts),
-        })
+            restarts_before,
+            may_end: false,
+            parts: Vec::new(),
+        };
+        Ok((watch, has_process))
     }
 
     /// Watches the service, and returns an error with the end of its journal if it does not keep running. Except after
     /// a start, the service may end once if systemd brings it back: some programs reload in that way.
     pub(super) fn run(mut self) -> Result<()> {
+        let began = Instant::now();
+        self.run_alone()?;
+        self.parts.into_iter().try_for_each(|mut part| {
+            part.time = part.time.saturating_sub(began.elapsed());
+            part.run_alone()
+        })
+    }
+
+    fn run_alone(&mut self) -> Result<()> {
         let is_start = matches!(self.disturbance, Disturbance::Start | Disturbance::StartAfterFailure);
         let (mut remaining, mut deadline) = (self.time, Instant::now() + self.time + MAX_EXTRA_TIME);
         let (mut has_ended, mut has_returned) = (false, false);
@@ -135,10 +184,12 @@ impl<'w> Watch<'w> {
             let is_late = Instant::now() >= deadline;
             match sample.phase {
                 // Only the caller knows whether the started unit is meant to keep running.
-                Phase::Ended if is_start => return Ok(()),
+                Phase::Ended if is_start || self.may_end => return Ok(()),
+                Phase::Stopping if is_late && self.may_end => return Ok(()),
                 Phase::Ended => return Err(self.error("ended")),
                 Phase::Stopping | Phase::AwaitsRestart if is_late => return Err(self.error("ended")),
-                Phase::Active | Phase::Loading if is_late || remaining.is_zero() => return Ok(()),
+                Phase::Active if is_late || remaining.is_zero() => return Ok(()),
+                Phase::Loading if is_late => return Ok(()),
                 _ => remaining = trace::measure(Activity::Watch, || self.pause(&sample, remaining)),
             }
         }
@@ -181,7 +232,7 @@ impl<'w> Watch<'w> {
             (SERVICE_INTERFACE, "MainPID"),
             (SERVICE_INTERFACE, "ControlGroup"),
         ];
-        let [active, sub_state, restarts, process, cgroup] = self.systemd.optional_properties(self.unit, names)?;
+        let [active, sub_state, restarts, process, cgroup] = self.systemd.optional_properties(&self.unit, names)?;
         let awaits_restart = into_text(sub_state).contains(AUTO_RESTART_STATE);
         let phase = match into_text(active).as_str() {
             _ if awaits_restart => Phase::AwaitsRestart,
@@ -205,10 +256,38 @@ impl<'w> Watch<'w> {
             Disturbance::Reload => "right after its reload",
             Disturbance::OtherChanges(_) => "during the run",
         };
-        let journal = journal_entries(self.unit, Some(self.since), JOURNAL_LINES);
+        let journal = journal_entries(&self.unit, Some(self.since), JOURNAL_LINES);
         let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
         SystemError::Other(format!("{} {verb} {moment}:\n{reason}", self.unit))
     }
+}
+
+impl Systemd {
+    /// Returns the services that restart or reload with a unit, as `postgresql@15-main` does with `postgresql`. Each
+    /// comes with whether a start of the unit starts it.
+    pub(super) fn parts_of(&self, unit: &str) -> Result<Vec<(String, bool)>> {
+        let names = ["ConsistsOf", "PropagatesReloadTo", "Wants", "Requires"].map(|name| (UNIT_INTERFACE, name));
+        let [mut parts, reloaded, wanted, required] = self.optional_properties(unit, names)?.map(into_texts);
+        parts.extend(reloaded);
+        parts.sort();
+        parts.dedup();
+        parts.retain(|part| part.rsplit('.').next() == Some("service"));
+        let with_start = |part: String| {
+            let is_wanted = wanted.contains(&part) || required.contains(&part);
+            (part, is_wanted)
+        };
+        Ok(parts.into_iter().map(with_start).collect())
+    }
+}
+
+fn age_of_process(process: u32) -> Option<Duration> {
+    /// Unit of the times in `/proc`.
+    const TICK_MILLISECONDS: u64 = 10;
+    let read = |path: &str| Some(String::from_utf8_lossy(&std::fs::read(path).ok()?).into_owned());
+    let stat = read(&format!("/proc/{process}/stat"))?;
+    let started: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
+    let now: u64 = read("/proc/uptime")?.split(' ').next()?.replace('.', "").parse().ok()?;
+    Some(Duration::from_millis(now.checked_sub(started)? * TICK_MILLISECONDS))
 }
 
 /// Returns `false` for a process that works, waits for a processor or a disk, or has ended.
