@@ -7,14 +7,13 @@ use super::health::require_no_change;
 use super::services::run_together;
 use crate::kinds::{Directory, Edit, File, Service, Symlink};
 use crate::model::run::relations::is_served;
-use crate::model::{Entry, Error, Kind as _, RefreshAction, Result};
+use crate::model::{Entry, Error, Kind as _, RefreshAction, Result, Shown};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime};
 
-/// Kinds after whose changes the run looks at the services without waiting. They run no program, or have just been
-/// watched.
-const QUIET_KINDS: [&str; 5] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND, Service::KIND];
+/// Kinds after whose changes the run looks at the services without waiting, because they run no program.
+const QUIET_KINDS: [&str; 4] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND];
 
 /// Time in which the objects of a restarted server must be as declared again.
 const RETURN_TIME: Duration = Duration::from_secs(60);
@@ -70,23 +69,31 @@ impl<'c> Liveness<'c> {
                 }
             }
         }
-        if let Event::ResourceFinished {
-            id,
-            outcome: Outcome::Changed(_),
-            ..
-        }
-        | Event::RefreshFinished {
-            target: id,
-            outcome: RefreshOutcome::Done,
-            ..
-        }
-        | Event::OrphanFinished {
-            id,
-            outcome: OrphanOutcome::Removed(_),
-            ..
-        } = event
-            && !QUIET_KINDS.contains(&id.kind.as_str())
-        {
+        let (id, was_watched) = match event {
+            Event::ResourceFinished {
+                id,
+                outcome: Outcome::Changed(diff),
+                ..
+            } => {
+                let stops = diff
+                    .change("running")
+                    .is_some_and(|change| change.to == Shown::from(false));
+                (id, !stops)
+            }
+            Event::RefreshFinished {
+                target,
+                outcome: RefreshOutcome::Done,
+                ..
+            } => (target, true),
+            Event::OrphanFinished {
+                id,
+                outcome: OrphanOutcome::Removed(_),
+                ..
+            } => (id, false),
+            _ => return,
+        };
+        let kind = id.kind.as_str();
+        if !(QUIET_KINDS.contains(&kind) || kind == Service::KIND && was_watched) {
             self.last_disturbance = Some(Instant::now());
         }
     }
@@ -104,6 +111,45 @@ impl<'c> Liveness<'c> {
 }
 
 impl<'c> Run<'c, '_> {
+    /// Records the active services that this run will not check for running: those that `--only` omits, and those
+    /// without a declared state. Call this before the first change.
+    pub(super) fn record_unchecked_services(&mut self) {
+        for entry in &self.values.catalog.entries {
+            if let Some(service) = entry.as_kind::<Service>()
+                && service
+                    .is_running()
+                    .is_none_or(|runs| runs && !self.part.contains(&entry.id))
+                && !entry.depends_on_observed_values()
+                && self
+                    .system
+                    .unit(&service.unit())
+                    .is_ok_and(|state| state.active == "active")
+            {
+                self.liveness.running.insert(&entry.id, entry);
+            }
+        }
+    }
+
+    /// Expects a service that was finished before a reboot to run again, if it starts at boot.
+    pub(super) fn record_service_after_reboot(&mut self, entry: &'c Entry) {
+        let starts_at_boot =
+            |service: &Service| service.is_running() == Some(true) && service.is_enabled() == Some(true);
+        if entry.as_kind().is_some_and(starts_at_boot)
+            && self.part.contains(&entry.id)
+            && !entry.depends_on_observed_values()
+            && !self.failed.contains_key(&entry.id)
+        {
+            self.liveness.running.insert(&entry.id, entry);
+        }
+    }
+
+    /// Records a program that reports no change. After a change, it may have made a service read that change.
+    pub(super) fn record_silent_program(&mut self) {
+        if self.summary.changed_anything() {
+            self.liveness.last_disturbance = Some(Instant::now());
+        }
+    }
+
     /// Exempts the services that are down now from the checks of the turn that begins.
     pub(super) fn pause_stopped_services(&mut self) {
         let is_down = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| !state.is_running());
@@ -146,7 +192,18 @@ impl<'c> Run<'c, '_> {
             .filter(|&(&id, entry)| is_selected(id) && !liveness.paused.contains(id) && !self.is_drained(entry))
             .filter_map(|(id, entry)| Some((*id, entry.as_kind::<Service>()?)));
         let results = run_together(system, services.collect(), |(_, service)| {
-            system.watch_unit(&service.unit(), liveness.began, ago, service.watch_time())
+            let unit = service.unit();
+            let watched = system.watch_unit(&unit, liveness.began, ago, service.watch_time());
+            // A service without a declared state may be stopped, but must not fail.
+            let is_stopped = || {
+                system
+                    .unit(&unit)
+                    .is_ok_and(|state| matches!(&*state.active, "inactive" | "deactivating" | ""))
+            };
+            match watched.is_err() && service.is_running().is_none() && is_stopped() {
+                true => Ok(()),
+                false => watched,
+            }
         });
         let stopped = results
             .into_iter()

@@ -20,6 +20,7 @@ impl<'c> Run<'c, '_> {
         }
         self.system.enclose();
         self.record_relations();
+        self.record_unchecked_services();
         let result = self.start_revert_guard();
         self.preparation = Some(result.clone());
         result

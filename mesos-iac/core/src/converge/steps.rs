@@ -170,8 +170,10 @@ impl<'c> Run<'c, '_> {
         };
         self.set_phase(&entry.id.to_string());
         let (system, behavior) = (self.system, entry.resource.behavior());
-        self.call_with_retries(entry, || {
+        let result = self.call_with_retries(entry, || {
             call_kind_catching_panics("apply", || behavior.apply(system, &diff))
-        })
+        });
+        self.record_silent_program();
+        result
     }
 }

@@ -14,6 +14,7 @@ mod containers;
 mod databases;
 mod existing_data;
 mod files;
+mod liveness;
 mod neighbors;
 mod network;
 mod options;
@@ -61,6 +62,7 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("neighbors", neighbors::STORIES),
     ("network", network::STORIES),
     ("services", services::STORIES),
+    ("liveness", liveness::STORIES),
     ("commands", commands::STORIES),
     ("options", options::STORIES),
     ("existing_data", existing_data::STORIES),
