@@ -257,6 +257,46 @@ fn declared_resources_keep_what_they_need() {
     assert_eq!(host.prune(users), ["user[leaver]"]);
 }
 
+#[test]
+fn database_keeps_a_server_that_left_earlier() {
+    let host = SandboxHost::with(database_server);
+    host.write("srv/shop", "rows");
+    host.apply(|cx| _ = cx.add(FakeDatabase::shop()));
+    assert_eq!(host.prune(|_| {}), ["package[jq]"]);
+}
+
+#[test]
+fn declared_resources_keep_the_paths_that_they_use() {
+    fn users(cx: &mut Cx<'_>) {
+        cx.add(symlink("/srv/link", "target"));
+        cx.add(copy("/srv/copy").from("/srv/source"));
+        cx.add(file("/srv/current/settings").content(""));
+        cx.add(
+            unit_file("app.service")
+                .exec_start(["/srv/program"])
+                .service("User", "app"),
+        );
+        cx.add(package("jq"));
+    }
+    let host = SandboxHost::new();
+    host.write("srv/release/other", "");
+    host.apply(|cx| {
+        for path in [
+            "/srv/target",
+            "/srv/source",
+            "/srv/program",
+            "/srv/prog",
+            "/etc/apt/apt.conf",
+        ] {
+            cx.add(file(path).content(""));
+        }
+        cx.add(symlink("/srv/current", "release"));
+        cx.add(user("app"));
+        users(cx);
+    });
+    assert_eq!(host.prune(users), ["file[/etc/apt/apt.conf]", "file[/srv/prog]"]);
+}
+
 fn web_server(cx: &mut Cx<'_>) {
     let server = cx.add(service("nginx").running());
     cx.add(service("cache").running().restart_on(server));

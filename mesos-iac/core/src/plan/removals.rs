@@ -7,14 +7,17 @@ use crate::kinds::{Directory, Edit, File, Package, Service, Symlink};
 use crate::model::hooks::OrphanGuard;
 use crate::model::run::relations::{Related, Relations, is_served};
 use crate::model::{
-    Catalog, Effect, Effects, Entry, Kind, Ledger, Orphan, Ownership, ReadSystem, RefreshAction, full_unit_name,
-    unit_template,
+    Catalog, Effect, Effects, Entry, Kind, Ledger, Orphan, Ownership, PathKind, ReadSystem, RefreshAction,
+    full_unit_name, unit_template,
 };
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Kinds that need nothing but their file system, once they exist.
 const PLAIN_KINDS: [&str; 4] = [File::KIND, Directory::KIND, Symlink::KIND, Edit::KIND];
+
+/// Directories whose files name the programs that the host starts.
+const JOB_DIRECTORIES: [&str; 2] = ["/etc/systemd/system", "/etc/cron.d"];
 
 /// Start of the properties with which a planned removal lists its refreshes, as in `then reload service[nginx]`.
 const REFRESH_PREFIX: &str = "then ";
@@ -163,11 +166,32 @@ impl<'r> Removals<'r> {
             ) && !has_successor(part)
         };
         let lost: Vec<&Effect> = removal.writes.iter().filter(is_lost).collect();
+        // The paths below a link or a mount point vanish with it.
+        let (mut paths, mut gateways) = (Vec::new(), Vec::new());
+        for part in &removal.writes {
+            match part {
+                Effect::Path(path) if !has_successor(part) => {
+                    paths.push(path);
+                    gateways.extend(self.is_link(path).then_some(path));
+                }
+                Effect::Mount(path) if !has_successor(part) => gateways.push(path),
+                _ => {}
+            }
+        }
         let uses = |(entry, effects): &&(&Entry, Effects)| match entry.as_kind::<Service>() {
             Some(service) => service.requires_unit_to_exist() && self.removes_unit(id, removal, entry, &service.unit()),
-            None => lost.iter().any(|part| effects.reads.contains(part)),
+            None => {
+                lost.iter()
+                    .any(|part| effects.reads.contains(part) || is_account_of_unit(part, entry))
+                    || paths.iter().any(|path| needs_path(path, entry, effects))
+                    || gateways.iter().any(|top| uses_path_below(top, effects))
+            }
         };
         present.iter().find(uses).map(|(entry, _)| *entry)
+    }
+
+    fn is_link(&self, path: &AbsPath) -> bool {
+        matches!(self.system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
     }
 
     /// Returns whether an orphan is the only package or the only unit file of a service.
@@ -227,6 +251,45 @@ impl<'r> Removals<'r> {
         }
         refreshes
     }
+}
+
+/// Returns whether a resource names a path as its input, such as the source of a copy or the program of a unit. A kind
+/// also reads optional files, such as the settings of apt, which its declaration does not name.
+fn needs_path(path: &AbsPath, entry: &Entry, effects: &Effects) -> bool {
+    let is_named_in = |text: &str| {
+        text.split(|c: char| c.is_whitespace() || "\"'=;".contains(c))
+            .any(|word| word == path.as_str())
+    };
+    effects.links.iter().any(|(_, target)| target == path)
+        || job_lines(entry).iter().any(|line| is_named_in(line))
+        || effects.reads.contains(&Effect::Path(path.clone()))
+            && serde_json::to_string(&entry.resource).is_ok_and(|json| is_named_in(&json))
+}
+
+fn uses_path_below(top: &AbsPath, effects: &Effects) -> bool {
+    effects.writes.iter().chain(&effects.reads).any(
+        |effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path != top && path.is_within(top)),
+    )
+}
+
+fn is_account_of_unit(part: &Effect, entry: &Entry) -> bool {
+    let setting = match part {
+        Effect::User(name) => format!("User={name}"),
+        Effect::Group(name) => format!("Group={name}"),
+        _ => return false,
+    };
+    job_lines(entry).contains(&setting)
+}
+
+/// Returns the lines of a declared unit file or cron table, without comments.
+fn job_lines(entry: &Entry) -> Vec<String> {
+    let is_job = |file: &&File| JOB_DIRECTORIES.iter().any(|top| file.path().as_path().starts_with(top));
+    let text = entry.as_kind::<File>().filter(is_job).and_then(File::text);
+    let lines = text.iter().flat_map(|text| text.lines()).map(str::trim);
+    lines
+        .filter(|line| !line.starts_with(['#', ';']))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Returns whether a declared resource is neither absent nor stopped.

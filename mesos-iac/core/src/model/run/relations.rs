@@ -61,8 +61,24 @@ impl Relations {
             .0
             .iter()
             .filter(|(id, related)| !declared.contains(id) && (related.is_left || is_managed(id)));
+        let mut remaining: BTreeSet<&ResourceId> = remaining.map(|(id, _)| id).collect();
+        // A resource keeps its edges to orphans, because it can leave the catalog later than they did.
+        let leads_to_orphan = |id: &&ResourceId| {
+            let needs = self.with_needs([*id], &declared);
+            needs.iter().any(|id| remaining.contains(id))
+        };
+        let mut links = Vec::new();
+        for (id, own) in &mut all {
+            let Some(earlier) = self.0.get(id) else { continue };
+            let needs: Vec<_> = earlier.needs.iter().filter(leads_to_orphan).collect();
+            own.needs.extend(needs.iter().copied().cloned());
+            links.extend(needs);
+            let dependents = earlier.dependents.iter().filter(|id| remaining.contains(id));
+            own.dependents.extend(dependents.cloned());
+        }
+        remaining.extend(links);
         // Commands and anchors can stand between two orphans.
-        for id in self.with_needs(remaining.map(|(id, _)| id), &declared) {
+        for id in self.with_needs(remaining, &declared) {
             all.extend(self.0.get(id).map(|related| (id.clone(), related.clone())));
         }
         Self(all)
