@@ -32,6 +32,17 @@ pub(super) fn login_uid(system: &dyn ReadSystem) -> u32 {
         .unwrap_or(0)
 }
 
+/// Returns whether the account of a user has expired, which ends logins with keys too.
+pub(super) fn has_expired(user: &str, system: &dyn ReadSystem) -> bool {
+    let shadow = read_text(system, "/etc/shadow").ok().flatten().unwrap_or_default();
+    let fields = shadow
+        .lines()
+        .find_map(|line| line.strip_prefix(user)?.strip_prefix(':'));
+    let day = fields.and_then(|fields| fields.split(':').nth(6)?.parse::<u64>().ok());
+    let today = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 86_400;
+    day.is_some_and(|day| day <= today)
+}
+
 /// Returns the path whose mode keeps a user from reading `file`. A path with an ACL counts as readable.
 pub(super) fn find_unreadable(
     file: &AbsPath,

@@ -1,4 +1,4 @@
-use super::access::{find_unreadable, login_uid};
+use super::access::{find_unreadable, has_expired, login_uid};
 use super::ssh_key::{self, fingerprint, is_entry};
 use super::sshd::Settings;
 use crate::kinds::prelude::*;
@@ -475,6 +475,12 @@ format!("the key {key} still logs in, because sshd also reads {file}; manage tha
             problems.push(format!(
                 "the keys do not log in, because the shell {} does not exist",
                 account.shell
+            ));
+        }
+        if has_expired(&self.user, system) {
+            problems.push(format!(
+                "the keys do not log in, because the account {} has expired",
+                self.user
             ));
         }
         if let Some(path) = find_unreadable(&own, &self.user, &account, system)? {
