@@ -37,6 +37,17 @@ fn first_version_survives_later_changes() {
 }
 
 #[test]
+fn new_content_keeps_a_file_that_was_only_edited() {
+    let host = SandboxHost::new();
+    host.write("etc/a", "by hand\n");
+    host.apply(|cx| _ = cx.add(line("/etc/a").content("edit")));
+    // Earlier releases kept no copy.
+    std::fs::remove_dir_all(host.path(".mesos-iac/state/originals")).unwrap();
+    host.apply(|cx| _ = cx.add(file("/etc/a").content("new")));
+    assert_eq!(original(&host, "a").as_deref(), Some("by hand\nedit\n"));
+}
+
+#[test]
 fn deleted_and_large_files_leave_no_copy() {
     let host = SandboxHost::new();
     host.write("etc/leaked", "key");

@@ -34,8 +34,12 @@ impl Run<'_, '_> {
                 .and_then(|revert| revert.paths(self.system).ok())
                 .unwrap_or_default(),
         );
+        let is_edit = effects
+            .writes
+            .iter()
+            .any(|effect| matches!(effect, Effect::FilePart(..)));
         for path in paths {
-            if let Err(reason) = self.keep_original(&path) {
+            if let Err(reason) = self.keep_original(&path, is_edit) {
                 self.emit(Event::Noted(format!(
                     "the first version of {path} is not kept: {reason}"
                 )));
@@ -43,7 +47,7 @@ impl Run<'_, '_> {
         }
     }
 
-    fn keep_original(&mut self, path: &AbsPath) -> Result<(), String> {
+    fn keep_original(&mut self, path: &AbsPath, is_edit: bool) -> Result<(), String> {
         let (Some(originals), Ok(real)) = (&mut self.originals, self.system.resolve(path)) else {
             return Ok(());
         };
@@ -52,16 +56,28 @@ impl Run<'_, '_> {
                 .iter()
                 .any(|path| id.key.split(": ").next() == Some(path.as_str()))
         };
+        // An earlier edit may have created the file. It may also have left a person's lines, which a new content loses.
+        let is_content =
+            |effect: &Effect| matches!(effect, Effect::Path(_)) || is_edit && matches!(effect, Effect::FilePart(..));
+        let has_content = |owned: &OwnedResource| {
+            owned.had_secret()
+                || has_written(owned) && removed_parts(owned).is_some_and(|parts| parts.iter().any(is_content))
+        };
         let mut managed = self.store.ledger().owned.iter();
         if !matches!(self.system.entry(&real), Ok(Some(entry)) if entry.kind == PathKind::File)
             || originals.contains(&real)
-            || managed.any(|(id, owned)| has_written(owned) && is_same_file(id))
+            || managed.any(|(id, owned)| is_same_file(id) && has_content(owned))
         {
             return Ok(());
         }
         let content = self.system.read(&real).map_err(|error| error.to_string())?;
         content.map_or(Ok(()), |content| originals.add(&real, &content))
     }
+}
+
+/// Returns the parts of the host that pruning would remove with a resource.
+pub(super) fn removed_parts(owned: &OwnedResource) -> Option<Vec<Effect>> {
+    Some(owned.inverse.as_ref()?.resource().ok()?.behavior().effects().writes)
 }
 
 /// Returns whether the content of a managed resource comes from a run.

@@ -1,11 +1,13 @@
 //! Finds the takeovers of a plan: the first changes of things that exist on the host, and that no run has managed.
 
+use super::originals::removed_parts;
 use crate::kinds::{Command, Package};
 use crate::model::{
-    Catalog, Diff, Effect, Entry, Kind as _, Ledger, OwnedResource, Ownership, PathKind, ReadSystem, Reason, Shown,
+    Catalog, Diff, Effect, Effects, Entry, Kind as _, Ledger, OwnedResource, Ownership, PathKind, ReadSystem, Reason,
+    Shown,
 };
 use crate::plan::{Plan, Planned, call_kind_catching_panics};
-use crate::words::ResourceId;
+use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 pub(super) fn find_takeovers(
@@ -21,7 +23,17 @@ pub(super) fn find_takeovers(
     let orphans = ledger.owned.iter();
     let orphans = orphans.filter(|(id, owned)| is_managed(owned) && !entries.contains_key(id));
     let managed_paths = orphans.map(|(id, _)| id).chain(created.iter().copied());
-    let managed_paths: HashSet<&str> = managed_paths.map(|id| id.key.as_str()).collect();
+    let mut managed_paths: Vec<&ResourceId> = managed_paths.collect();
+    managed_paths.sort_by_key(|id| &id.key);
+    // A resource with a path as its key may manage only the attributes of that path.
+    let is_managed_path = |path: &AbsPath| {
+        let first = managed_paths.partition_point(|id| id.key.as_str() < path.as_str());
+        let ids = managed_paths[first..]
+            .iter()
+            .take_while(|id| id.key.as_str() == path.as_str());
+        ids.map(|id| ledger.owned.get(*id).and_then(removed_parts))
+            .any(|parts| parts.is_none_or(|parts| parts.contains(&Effect::Path(path.clone()))))
+    };
     let (replaced, mut takeovers) = (ledger.replaced(catalog), BTreeSet::new());
     for resource in &plan.resources {
         let diff = match &resource.planned {
@@ -38,28 +50,30 @@ pub(super) fn find_takeovers(
         {
             continue;
         }
-        let writes = entry.resource.behavior().effects().writes;
+        let Effects { writes, provides, .. } = entry.resource.behavior().effects();
         // The kind of a path may have changed, or the entry edits a file that a run creates.
         let is_from_a_run = |effect: &Effect| match effect {
-            Effect::Path(path) => managed_paths.contains(path.as_str()),
-            Effect::FilePart(path, _) => {
-                managed_paths.contains(path.as_str()) || matches!(system.entry(path), Ok(None))
-            }
+            Effect::Path(path) => is_managed_path(path),
+            Effect::FilePart(path, _) => is_managed_path(path) || matches!(system.entry(path), Ok(None)),
             _ => false,
         };
         if !writes.is_empty() && writes.iter().all(is_from_a_run) {
             continue;
         }
+        let is_file = |path: &AbsPath| matches!(system.entry(path), Ok(Some(found)) if found.kind == PathKind::File);
         let mut files = writes.iter().filter_map(|effect| match effect {
-            Effect::Path(path) if matches!(system.entry(path), Ok(Some(found)) if found.kind == PathKind::File) => {
-                Some(path.as_str())
-            }
+            Effect::Path(path) if is_file(path) => Some(path.as_str()),
             _ => None,
         });
         let exists = match diff {
             // A file can exist although each changed property is absent.
             Some(diff) => {
-                files.any(|path| path == entry.id.key.as_str()) || alters_existing(entry, diff, system, &created)
+                let replaces_file = |path: &AbsPath| {
+                    provides.contains(&Effect::Path(path.clone())) && is_file(path) && !is_managed_path(path)
+                };
+                files.any(|path| path == entry.id.key.as_str())
+                    || entry.resource.behavior().touches(diff).iter().any(replaces_file)
+                    || alters_existing(entry, diff, system, &created)
             }
             // The new content is unknown, so any file at the path may be replaced.
             None => files.next().is_some(),
@@ -87,7 +101,7 @@ fn is_action(entry: &Entry) -> bool {
         None => {
             behavior.step().is_some()
                 || kind == Command::KIND
-                || kind.starts_with("core.") && behavior.effects().writes.is_empty()
+                || crate::model::registry::is_built_in(&entry.id) && behavior.effects().writes.is_empty()
         }
     }
 }

@@ -77,6 +77,8 @@ pub(super) const STORIES: &[Story] = &[
             Sh("chown fay ~fay/.ssh/*"),
             Run("plan", 0, ""),
             Lacks("do not log in"),
+            Sh("chage -E 1 fay"),
+            Run("plan", 0, "the account fay has expired"),
             Sh("echo 'DenyUsers f?y' >/etc/ssh/sshd_config.d/deny.conf"),
             Run("plan", 0, "`DenyUsers` of sshd excludes fay"),
             define![file("/etc/ssh/sshd_config.d/deny.conf").content("MaxSessions many\n")],
@@ -134,6 +136,30 @@ pub(super) const STORIES: &[Story] = &[
             Run("plan", 0, ""),
             Apply,
             Sh("stat -c %U:%a ~hal/.ssh ~ida/.ssh | xargs | grep -x 'hal:700 ida:700'"),
+        ],
+    ),
+    (
+        "replaced_file_is_a_takeover_with_a_first_version",
+        &[
+            Sh("mkdir /srv/own /srv/new; cd /srv; for f in own/a own/b own/c; do echo hand >$f; done"),
+            Sh("cd /srv; echo new >new/c; tar cf new.tar -C new c"),
+            define![
+                acl("/srv/own/a", "user:nobody:r"),
+                file_capabilities("/srv/own/b").permitted(["cap_net_raw"])
+            ],
+            Apply,
+            define![
+                file("/srv/own/a").content("new"),
+                file("/srv/own/b").content("new"),
+                archive_files("own")
+                    .from("/srv/new.tar")
+                    .to("/srv/own")
+                    .only(["c"])
+                    .without_digest()
+            ],
+            Run("plan", 0, "3 takeovers"),
+            Apply,
+            Sh("cd /var/lib/mesos-iac/originals/srv/own; test \"$(cat a b c | xargs)\" = 'hand hand hand'"),
         ],
     ),
     (

@@ -210,6 +210,15 @@ impl Converge for ArchiveFiles {
         Some(&self.to)
     }
 
+    /// Returns the selected paths of the first archive. The other paths are unknown until it is unpacked.
+    fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
+        let is_first = diff
+            .change("archive")
+            .is_some_and(|change| change.from == Shown::Absent);
+        let selected = self.only.iter().filter(|_| is_first);
+        selected.filter_map(|path| self.to.join(path).ok()).collect()
+    }
+
     fn requires(&self, diff: &Diff) -> Option<&AbsPath> {
         diff.has("archive").then_some(&self.from)
     }
