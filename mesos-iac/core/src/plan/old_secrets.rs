@@ -20,7 +20,7 @@ const LIST_FILE: &str = "/var/lib/mesos-iac/secret-files";
 pub(crate) struct OldSecrets {
     /// The digest of each resource's last declaration. `None` if its first change was interrupted.
     resources: HashMap<ResourceId, Option<String>>,
-    /// The files that hold a secret.
+    /// The files that hold a secret, or get one from an edit.
     files: HashSet<String>,
 }
 
@@ -32,6 +32,13 @@ impl OldSecrets {
         let declared: HashSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();
         let mut files = read_list(system);
         files.extend(files_with_secrets(ledger));
+        // Before its first run, the place of a secret has a value that a person has set.
+        let edits = catalog.entries.iter().filter_map(|entry| entry.as_kind::<Edit>());
+        files.extend(
+            edits
+                .filter(|edit| edit.writes_secret())
+                .map(|edit| edit.path().to_string()),
+        );
         let orphans = suspects().filter(|(id, _)| !declared.contains(id));
         Self {
             resources: suspects().map(|(id, owned)| (id.clone(), digest(owned))).collect(),
@@ -87,8 +94,8 @@ impl OldSecrets {
         if has_changed || !self.files.is_empty() && entry.resource.behavior().effects().writes.iter().any(is_in_file) {
             let declared = LazyCell::new(|| DeclaredText::of(Some(entry)));
             // The properties of other crates are unknown, so any of them may hold the secret.
-            let hides_all =
-                !entry.id.kind.as_str().starts_with("core.") && matches!(self.resources.get(&entry.id), Some(Some(_)));
+            let hides_all = !crate::model::registry::is_built_in(&entry.id)
+                && matches!(self.resources.get(&entry.id), Some(Some(_)));
             for change in diff.changes.iter_mut().filter(|change| change.from != Shown::Absent) {
                 if hides_all || change.property.ends_with("content") || change.property.starts_with("line") {
                     change.from = Shown::Secret;
