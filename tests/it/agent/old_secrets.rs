@@ -143,6 +143,12 @@ impl Converge for Careless {
         match self.name.as_str() {
             "error" => Err(Error::message(format!("found {text:?}"))),
             "value" => Err(Error::message(text.rsplit('=').next().unwrap().to_owned())),
+            "password" => Err(Error::message(
+                text.split(|c: char| !c.is_alphanumeric())
+                    .find(|word| word.contains("qzx"))
+                    .unwrap_or_default()
+                    .to_owned(),
+            )),
             _ => Ok(Diff::of(&format!("entry {text}"), Some(&text), &text.to_uppercase()).into()),
         }
     }
@@ -184,6 +190,7 @@ fn custom_kind_shows_no_earlier_secret() {
         "qzx1",
         "same-start-qzx",
         "größe\"qzx",
+        "qzx\u{1b}1",
         "one qzx\ntwo qzx",
         "db_password=long-qzx",
     ] {
@@ -193,6 +200,42 @@ fn custom_kind_shows_no_earlier_secret() {
         let shown = format!("{:?} {:?}", fakes.plan(), fakes.apply()).to_lowercase();
         assert!(shown.contains(EARLIER) && !shown.contains("qzx"), "{shown}");
     }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "password-printer")]
+#[resource(careless("password"))]
+struct PasswordPrinter;
+
+#[test]
+fn password_in_a_secret_is_hidden_on_its_own() {
+    let printer = host("a").role(KeyHolder).role(PasswordPrinter);
+    let printer = Cluster::new("x").hosts(printer).build().unwrap();
+    for value in ["s3_secret=qzx1", r#"{"password":"qzx1"}"#, "db://app:qzx1@db/app"] {
+        let mut fakes = fake_host_with_key(value);
+        fakes.apply();
+        fakes.redefine(&printer).unwrap();
+        for (current, mask) in [(value, "«env:KEY»"), ("rotated", EARLIER)] {
+            set_key(&mut fakes, current);
+            let shown = format!("{:?}", fakes.plan());
+            assert!(shown.contains(mask) && !shown.contains("qzx"), "{shown}");
+        }
+    }
+}
+
+#[test]
+fn first_edits_hide_the_password_that_a_person_set() {
+    let lab = Lab::of_cluster("ordinary");
+    let site = lab.path("hosts/secrets/srv");
+    fs::create_dir_all(site.join("link")).unwrap();
+    fs::write(site.join("app.json"), "{\n  \"password\": \"by-hand-qzx\"\n}\n").unwrap();
+    fs::write(site.join("url"), "url = db://app:old-qzx@db\n").unwrap();
+    fs::write(site.join("whole"), "").unwrap();
+    let plan = run(&lab, "plan", "new-neighbors", "new", 0);
+    assert!(
+        plan.contains("setting port") && plan.contains("replacement of db"),
+        "{plan}"
+    );
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod digests;
 mod known_secrets;
+mod passwords;
 mod private_data;
 mod private_key;
 mod redactor;

@@ -1,6 +1,7 @@
 //! Finds and replaces secret values in text, even if the text contains only a fragment of a value.
 
 use super::digests::{DigestScanner, SecretDigests};
+use super::passwords::find_passwords;
 use super::private_key::find_non_secret_ranges;
 use crate::model::SecretForm;
 use crate::words::{SecretSource, SecretText};
@@ -13,10 +14,10 @@ use std::ops::Range;
 /// Resources never print their secrets. But a secret may appear in the old content of a file or in the output of a
 /// tool, so every text is searched before it is sent.
 ///
-/// The search finds the whole value, with or without surrounding white space. It also finds each line of at least four
-/// bytes, and any fragment of at least eight bytes. Values that were escaped once or twice with a
-/// [`SecretForm`](crate::model::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are
-/// not found.
+/// The search finds the whole value, with or without surrounding white space. It also finds each line and each
+/// embedded password of at least four bytes, and any fragment of at least eight bytes. Values that were escaped once or
+/// twice with a [`SecretForm`](crate::model::SecretForm) are found too. Shorter fragments and other encodings, such as
+/// base64, are not found.
 ///
 /// In a private key, only the secret numbers are redacted. The other parts of the key are public, because they also
 /// occur in its certificate. In a line such as `db_password=…`, a fragment of the name alone is not redacted either.
@@ -145,7 +146,8 @@ impl SecretIndex {
         let owner = self.values.len();
         let public = find_non_secret_ranges(&text);
         let lines = secret_lines(&text, &public);
-        let mut whole: Vec<&str> = [text.as_str(), text.trim()].into_iter().chain(lines).collect();
+        let mut whole = vec![text.as_str(), text.trim()];
+        whole.extend(lines.iter().copied().chain(embedded_passwords(&lines)));
         whole.retain(|pattern| !pattern.is_empty());
         whole.sort_unstable();
         whole.dedup();
@@ -300,6 +302,11 @@ fn secret_lines<'t>(text: &'t str, public: &[Range<usize>]) -> Vec<&'t str> {
     lines.collect()
 }
 
+fn embedded_passwords<'t>(lines: &[&'t str]) -> Vec<&'t str> {
+    let passwords = lines.iter().copied().flat_map(find_passwords);
+    passwords.filter(|password| password.len() >= MIN_LINE_BYTES).collect()
+}
+
 /// Splits a line such as `db_password="VALUE"` into the text before the value, and the value. A name has no digits and
 /// only one case, unlike the start of a random password.
 fn split_setting(line: &str) -> Option<(&str, &str)> {
@@ -314,14 +321,15 @@ fn split_setting(line: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// Returns the texts by which a secret is recognized after its value is gone: its lines, the values of its settings,
-/// and their escaped spellings. The most important ones come first.
+/// Returns the texts by which a secret is recognized after its value is gone: its lines, its passwords, the values of
+/// its settings, and their escaped spellings. The most important ones come first.
 pub(super) fn recognizable_pieces(text: &str) -> Vec<String> {
     let lines = secret_lines(text, &find_non_secret_ranges(text));
     let values = lines.iter().filter_map(|line| Some(split_setting(line)?.1));
     let plain = lines
         .iter()
         .copied()
+        .chain(embedded_passwords(&lines))
         .chain(values.filter(|value| value.len() >= MIN_FRAGMENT_BYTES));
     let may_be_escaped = |piece: &&str| piece.contains(|c: char| !c.is_alphanumeric());
     let escaped = plain.clone().filter(may_be_escaped).flat_map(escaped_spellings);
@@ -342,6 +350,9 @@ fn escaped_spellings(text: &str) -> BTreeSet<String> {
         .flat_map(|once| forms().filter_map(move |form| form.try_escape(once)))
         .collect();
     spellings.extend(nested);
+    // Errors of kinds quote text with `{:?}`, which escapes control characters unlike JSON.
+    let quoted = format!("{text:?}");
+    spellings.extend(quoted.get(1..quoted.len() - 1).map(str::to_owned));
     spellings
 }
 
