@@ -150,9 +150,15 @@ fn reverted_runs_are_recorded(host: &Host<'_>) {
         let is_over = "cd /var/lib/mesos-iac && test ! -e undo/armed.json && flock lock true";
         eventually("the revert", TIMEOUT, || host.succeeds(is_over));
         let run = run_of(host, trigger);
+        // A boot needs no restart, and the next run has the restart in its own record.
+        let restart = if trigger == "guard" {
+            "restarted service[cron], "
+        } else {
+            ""
+        };
         assert_eq!(
             outcome(&run),
-            "reverted: changed file[/etc/release], unfinished command[pause]",
+            format!("reverted: changed file[/etc/release], {restart}unfinished command[pause]"),
             "{trigger}"
         );
         journal_entry(host, &run, "reverted");

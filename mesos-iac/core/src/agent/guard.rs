@@ -103,9 +103,7 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
         let messages = undo_log(&log, &*system, options, &mut |ledger| {
             take_back_and_record(state, ledger, &reruns)
         });
-        if let Some(summary) = messages.first() {
-            record_revert(&HistoryDirectory::new(state, !system.is_simulated()), summary);
-        }
+        record_revert(&HistoryDirectory::new(state, !system.is_simulated()), &messages);
         // A log that is still armed would revert and reboot again at each boot.
         needs_reboot =
             is_boot && messages.iter().any(|line| restores_early_file(line)) && matches!(log.armed(), Ok(None));

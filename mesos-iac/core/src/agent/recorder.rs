@@ -115,7 +115,13 @@ impl Recorder<'_> {
             Event::Waiting(wait) => self.log.append(LogEntry::Step(format!("waiting {wait}"))),
             Event::Armed(_) => self.log.append(LogEntry::Armed),
             &Event::TurnConfirmed { is_complete } => self.log.append(LogEntry::Confirmed { is_complete }),
-            Event::Noted(line) => record_revert(&self.directory, line),
+            Event::Noted(line) => {
+                record_revert(&self.directory, std::slice::from_ref(line));
+                // This run has reverted an earlier one.
+                if let Some(refresh) = refresh_of_revert(line) {
+                    self.log.append(refresh);
+                }
+            }
             Event::TurnReverted(turn) => {
                 let roles = format!("role={}", turn.roles.join(","));
                 let append = |action| self.log.append(LogEntry::Change(RecordedChange::new(action, &roles)));
@@ -160,18 +166,30 @@ impl Recorder<'_> {
     }
 }
 
-/// Marks the unconfirmed run as reverted if `line` is the summary of a revert by [`crate::converge::undo_log`].
-pub(super) fn record_revert(directory: &HistoryDirectory, line: &str) {
-    let Some(result) = line.strip_prefix("an earlier run was not confirmed over a new connection, ") else {
+/// Marks the unconfirmed run as reverted if `lines` start with the summary of [`crate::converge::undo_log`].
+pub(super) fn record_revert(directory: &HistoryDirectory, lines: &[String]) {
+    let summary = lines.first().map(String::as_str).unwrap_or_default();
+    let Some(result) = summary.strip_prefix("an earlier run was not confirmed over a new connection, ") else {
         return;
     };
     let is_complete = result.starts_with("so it was reverted");
     if is_complete || result.starts_with("and it could be reverted only in part") {
-        directory.close_unconfirmed_run(&LogEntry::Reverted {
+        let mut entries: Vec<_> = lines.iter().filter_map(|line| refresh_of_revert(line)).collect();
+        entries.push(LogEntry::Reverted {
             is_complete,
             time: now(),
         });
+        directory.close_unconfirmed_run(&entries);
     }
+}
+
+/// Returns the entry for a line of [`crate::converge::undo_log`] such as `restarted service[app]`.
+fn refresh_of_revert(line: &str) -> Option<LogEntry> {
+    let (verb, target) = line.split_once(' ')?;
+    let actions = [Action::Restarted, Action::Reloaded, Action::Reran];
+    let action = actions.into_iter().find(|action| action.name() == verb)?;
+    let target: ResourceId = target.parse().ok()?;
+    Some(LogEntry::Change(RecordedChange::new(action, target)))
 }
 
 fn to_change(event: &Event, entries: &HashMap<&ResourceId, &Entry>) -> Option<RecordedChange> {

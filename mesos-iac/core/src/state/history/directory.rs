@@ -118,10 +118,12 @@ impl HistoryDirectory {
     }
 
     /// Adds the confirmation or the revert to the run that awaits one.
-    pub(crate) fn close_unconfirmed_run(&self, entry: &LogEntry) {
+    pub(crate) fn close_unconfirmed_run(&self, entries: &[LogEntry]) {
         for path in self.list(OPEN_RUNS).unwrap_or_default() {
             if let Some(log) = self.reopen_patiently(&path).filter(RunLog::is_armed) {
-                log.append(entry.clone());
+                for entry in entries {
+                    log.append(entry.clone());
+                }
                 // A confirmation or a revert must not fail because of its record.
                 log.close().ok();
             }
