@@ -74,6 +74,43 @@ fn failed_check_counts_without_a_turn() {
 }
 
 #[test]
+fn drift_does_not_hide_a_failed_check() {
+    let lab = installed_lab();
+    fs::write(lab.path("hosts/app-3/etc/works"), "false").unwrap();
+    assert_verdict(&lab, "app-3", "app-3", "unhealthy", "a health check of app fails");
+    run(&lab, "status").expect(4);
+}
+
+#[test]
+fn partial_plan_calls_no_host_up_to_date() {
+    let (lab, plan) = (installed_lab(), "plan app-3 --only /etc/works");
+    let ran = run(&lab, &format!("{plan} --format json --detailed-exitcode")).expect(0);
+    assert_eq!(parse_json_lines(&ran).pop().unwrap()["states"]["app-3"], "unknown");
+    let page = run(&lab, &format!("{plan} --as html")).expect(0).stdout;
+    assert!(!page.contains("up to date"));
+}
+
+#[test]
+fn unchecked_load_balancer_leaves_its_servers_unknown() {
+    let lab = installed_lab();
+    let identity = |host| lab.path(&format!("hosts/{host}/.mesos-iac/state/identity.json"));
+    fs::copy(identity("db"), identity("lb")).unwrap();
+    assert_verdict(&lab, "lb,app-4", "app-4", "unknown", "lb was not checked");
+    let page = lab.run(&["show", "plan", "--as", "markdown"]).stdout;
+    assert_in_order(&page, &["1 could not be checked", "the host refused the plan"]);
+}
+
+#[test]
+fn saved_plan_names_unreachable_hosts() {
+    let fleet = Fleet::applied(1);
+    fleet.run_unreachable("plan web-1 -o plan").expect(5);
+    for language in ["text", "markdown", "html"] {
+        let shown = fleet.run_exactly(&format!("show plan --as {language}")).expect(0);
+        assert_in_order(&shown.stdout, &["the plan omits the host"]);
+    }
+}
+
+#[test]
 fn unreadable_turns_count_as_open() {
     let lab = installed_lab();
     fs::write(lab.path("hosts/app-3/.mesos-iac/state/turns.json"), "{").unwrap();

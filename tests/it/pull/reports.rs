@@ -428,3 +428,27 @@ fn doubtful_report_is_not_current() {
     assert_eq!(site.column("web-[0-2]", "state"), ["unknown"; 3]);
     assert_has(&site.status("--as html").expect(0).stdout, &["As of {time}, commit"]);
 }
+
+#[test]
+fn drift_does_not_hide_a_failed_check() {
+    let site = Simulation::published();
+    report_drift(&site);
+    site.report(1, News::UnhealthyRole("web"));
+    assert_eq!(site.column("web-1", "state"), ["unhealthy"]);
+    site.status("").expect(4);
+}
+
+#[test]
+fn unmet_condition_is_not_current() {
+    let site = Simulation::published();
+    let waits = json!({ "Waits": { "timeout": "1s", "answer": "nothing listens" } });
+    for (because, state) in [(json!("GuardNotRun"), "current"), (waits, "unknown")] {
+        let planned = json!({ "Unknown": { "doubt": "Whether", "because": because } });
+        let plan = json!({
+            "resources": [{ "id": { "kind": "core.wait-for", "key": "80" }, "planned": planned }],
+            "transactions": [], "refreshes": [], "orphans": [], "generation": 1,
+        });
+        site.report(1, News::Plan(serde_json::from_value(plan).unwrap()));
+        assert_eq!(site.column("web-1", "state"), [state]);
+    }
+}

@@ -28,7 +28,7 @@ use crate::fleet::{
     Stop, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, UnfitSecret};
-use crate::plan::{Plan, SavedPlan, lasting_text};
+use crate::plan::{Inspection, Plan, SavedPlan, lasting_text};
 use crate::report::{
     Declared, JsonReporter, Overview, Reporter, RunReporter, SandboxSummary, Tally, View, record_planned_turn,
 };
@@ -201,13 +201,17 @@ impl HostRun<'_> {
                     output.count_and_print(&note);
                 }
             }
+            if let Some(inspection) = self.report_unchecked_drains(&event) {
+                observe(&inspection);
+                output.count_and_print(&inspection);
+            }
             record_planned_turn(&mut saved_plan.batches, &event);
             let event = declared.complete(event);
             observe(&event);
             output.count_and_print(&event);
         })?;
 
-        saved_plan.inspections.clone_from(&output.verdicts.inspections);
+        saved_plan.inspections = output.verdicts.inspections_with_errors();
         let (mut verdict, written) = output.finish();
         if let PlanFileUsage::Write(file) = self.request.plan {
             saved_plan.stamp = Some(stamp().clone());
@@ -508,6 +512,27 @@ impl HostRun<'_> {
         Some(FleetEvent::Host {
             host: host.clone(),
             event: Event::Noted(lasting_text(&compiled.catalog, plan)?),
+        })
+    }
+
+    /// Returns an event that names the possible drains of a host, if `event` says that the host has no plan.
+    fn report_unchecked_drains(&self, event: &FleetEvent) -> Option<FleetEvent> {
+        let FleetEvent::HostFinished {
+            host,
+            result: HostResult::Failed(_),
+            ..
+        } = event
+        else {
+            return None;
+        };
+        let drains = &self.session.compiled.updates.get(host)?.drains;
+        let inspection = Inspection {
+            unchecked_drains: drains.iter().map(|rule| rule.target.host.clone()).collect(),
+            ..Inspection::default()
+        };
+        (self.request.mode == Mode::Plan && !inspection.is_empty()).then(|| FleetEvent::Host {
+            host: host.clone(),
+            event: Event::Inspected(Box::new(inspection)),
         })
     }
 

@@ -41,7 +41,11 @@ impl HostInspector<'_> {
                 continue;
             }
             self.check_role(update, &mut inspection);
-            if is_outdated && inspection.failed_checks.contains_key(&name()) {
+            // No new definition explains why the managed services have stopped.
+            if is_outdated
+                && inspection.failed_checks.contains_key(&name())
+                && self.role(update).health(false) != Health::Stopped
+            {
                 inspection.outdated_roles.insert(name());
             }
         }

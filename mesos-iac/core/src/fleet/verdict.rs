@@ -4,7 +4,7 @@
 use super::{FleetEvent, HostResult};
 use crate::converge::Event;
 use crate::model::ChangeCause;
-use crate::plan::{Because, Certainty, Doubt, Inspection, Plan, Planned, PlannedResource};
+use crate::plan::{Because, Certainty, Doubt, Inspection, Plan, Planned, PlannedResource, PlanningError};
 use crate::words::{HostName, ResourceId, fold_names, visible};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -64,6 +64,11 @@ impl HostState {
             .unwrap_or(Self::UpToDate)
     }
 
+    /// Returns the state of a host whose plan covers only the resources of `--only`, if there are any.
+    pub(crate) fn within(self, only: &[String]) -> Self {
+        judge(Some(self), (!only.is_empty()).then_some(Self::Unknown))
+    }
+
     pub(crate) fn is_failure(self) -> bool {
         self >= Self::Unhealthy
     }
@@ -90,13 +95,36 @@ impl Reason {
             format!("{holder} keeps the host out of service"),
         )
     }
+
+    fn possibly_drained_by(holder: &HostName) -> Self {
+        let text = format!("{holder} was not checked, and may keep the host out of service");
+        Self::new(HostState::Unknown, "unchecked", text)
+    }
+
+    fn of_error(error: PlanningError) -> Self {
+        let (state, subject, text) = match error {
+            PlanningError::Unreachable => (
+                HostState::Unreachable,
+                "unreachable",
+                "the plan omits the host, because the connection failed",
+            ),
+            PlanningError::Failed => (
+                HostState::Failed,
+                "failed",
+                "the host refused the plan, or its stored state is corrupt",
+            ),
+        };
+        Self::new(state, subject, text.to_owned())
+    }
 }
 
-/// Returns a reason for each finding. `planned` is the state that the differences alone give the host.
-pub(crate) fn list_reasons(inspection: &Inspection, planned: Option<HostState>) -> Vec<Reason> {
-    // A new field does not compile until it has a rule here. A takeover is already a difference.
+/// Returns a reason for each finding.
+pub(crate) fn list_reasons(inspection: &Inspection) -> Vec<Reason> {
+    // A new field does not compile until it has a rule here. A takeover is already a difference, and an unchecked drain
+    // counts on the other host.
     let Inspection {
         takeovers: _,
+        unchecked_drains: _,
         open_turns,
         failed_checks,
         outdated_roles,
@@ -104,17 +132,17 @@ pub(crate) fn list_reasons(inspection: &Inspection, planned: Option<HostState>) 
         drained_hosts,
         is_unconfirmed,
         is_locked,
+        error,
     } = inspection;
-    let mut reasons = Vec::new();
+    let mut reasons = Vec::from_iter(error.map(Reason::of_error));
     let mut add = |state, subject, text| reasons.push(Reason::new(state, subject, text));
     for (role, check) in failed_checks {
-        // Another finding may explain the failure, and then names the state.
-        let state = match planned {
-            _ if *is_locked => HostState::Unknown,
-            _ if open_turns.contains(role) => HostState::Unhealthy,
-            Some(HostState::Drifted) => HostState::Drifted,
-            _ if outdated_roles.contains(role) => HostState::Outdated,
-            _ => HostState::Unhealthy,
+        let state = if *is_locked {
+            HostState::Unknown
+        } else if outdated_roles.contains(role) && !open_turns.contains(role) {
+            HostState::Outdated
+        } else {
+            HostState::Unhealthy
         };
         let colon = if check.is_empty() { "" } else { ": " };
         add(
@@ -203,18 +231,34 @@ impl Verdicts {
         self.planned.insert(host.clone(), HostState::of(plan));
     }
 
-    /// Returns the reasons of the planned hosts that have any. A drain counts on both of its hosts.
+    /// Returns the inspections for a saved plan, with the errors of all hosts.
+    pub(crate) fn inspections_with_errors(&self) -> BTreeMap<HostName, Inspection> {
+        let mut inspections = self.inspections.clone();
+        for (host, state) in &self.errors {
+            inspections.entry(host.clone()).or_default().error = Some(match state {
+                HostState::Unreachable => PlanningError::Unreachable,
+                _ => PlanningError::Failed,
+            });
+        }
+        inspections
+    }
+
+    /// Returns the reasons of the inspected hosts that have any. A drain counts on both of its hosts.
     pub(crate) fn reasons(&self) -> BTreeMap<&HostName, Vec<Reason>> {
         let mut all = BTreeMap::new();
         for (host, inspection) in &self.inspections {
-            all.insert(host, list_reasons(inspection, self.planned.get(host).copied()));
+            all.insert(host, list_reasons(inspection));
         }
         for (holder, inspection) in &self.inspections {
             for host in &inspection.drained_hosts {
                 all.entry(host).or_default().push(Reason::drained_by(holder));
             }
+            for host in &inspection.unchecked_drains {
+                all.entry(host).or_default().push(Reason::possibly_drained_by(holder));
+            }
         }
-        all.retain(|host, reasons| !reasons.is_empty() && self.planned.contains_key(*host));
+        let has_error = |host| self.inspections.get(host).is_some_and(|found| found.error.is_some());
+        all.retain(|host, reasons| !reasons.is_empty() && (self.planned.contains_key(*host) || has_error(*host)));
         all
     }
 

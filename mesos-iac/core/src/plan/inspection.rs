@@ -21,10 +21,23 @@ pub struct Inspection {
     pub unchecked_roles: BTreeSet<String>,
     /// Hosts that this host keeps out of service.
     pub drained_hosts: BTreeSet<HostName>,
+    /// Hosts that this host may keep out of service. Set only if this host has no plan.
+    pub unchecked_drains: BTreeSet<HostName>,
     /// True if the host will revert an earlier run unless that run is confirmed.
     pub is_unconfirmed: bool,
     /// True if another run is in progress.
     pub is_locked: bool,
+    /// Set only in a saved plan, which lacks the events that report errors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<PlanningError>,
+}
+
+/// The reason why the plan of a host is missing or unreliable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PlanningError {
+    Unreachable,
+    Failed,
 }
 
 impl Inspection {

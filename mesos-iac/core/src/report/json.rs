@@ -153,7 +153,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             "agent_bytes": program,
             "message_bytes": messages,
         });
-        let (verdicts, states) = (&self.overview.verdicts, self.overview.verdicts.states());
+        let (verdicts, states) = (&self.overview.verdicts, self.overview.states());
         if matches!(self.command, "plan" | "status" | "pending") && !states.is_empty() {
             value["states"] = json!(states);
             value["reasons"] = json!(verdicts.reasons());

@@ -5,10 +5,11 @@ use super::markdown::format_as_code;
 use super::paint::Paint;
 use super::unfinished::UnfinishedWork;
 use crate::fleet::FleetEvent;
-use crate::fleet::verdict::Verdicts;
+use crate::fleet::verdict::{HostState, Verdicts};
 use crate::plan::PlannedBatch;
-use crate::words::visible;
+use crate::words::{HostName, visible};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 /// Information about a run as a whole: the `--only` selection, the planned batches, and the work that remains
@@ -42,6 +43,11 @@ impl Overview {
         record_planned_turn(&mut self.batches, event);
         self.undone.record(event);
         self.verdicts.record(event);
+    }
+
+    pub(super) fn states(&self) -> BTreeMap<&HostName, HostState> {
+        let states = self.verdicts.states().into_iter();
+        states.map(|(host, state)| (host, state.within(&self.only))).collect()
     }
 
     /// Returns whether every host has completed the run.

@@ -140,7 +140,9 @@ impl<'r> Review<'r> {
             title: format!("{} for {}", self.title, self.cluster),
             summary: self.summary(),
             notes: self.notes.iter().cloned().chain(partial).collect(),
-            hosts: states.map(|(host, state)| (host, state.label())).collect(),
+            hosts: states
+                .map(|(host, state)| (host, state.within(self.only).label()))
+                .collect(),
             entries: self.entries(),
             stamp: self.stamp,
             catalogs: self.catalogs,

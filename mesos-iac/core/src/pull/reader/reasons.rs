@@ -26,7 +26,7 @@ impl Report {
                 }
             }
         }
-        let mut reasons = list_reasons(&inspection, self.plan.as_ref().map(HostState::of));
+        let mut reasons = list_reasons(&inspection);
         if let Some(problem) = &self.problem {
             let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH];
             reasons.push(match failures.iter().any(|start| problem.starts_with(start)) {

@@ -4,7 +4,7 @@ use super::{format_age, format_time};
 use crate::fleet::verdict::{HostState, Reason, ResourceState, judge};
 use crate::model::run::turns::Health;
 use crate::model::{Diff, short_role_name};
-use crate::plan::{Certainty, Plan, Planned};
+use crate::plan::{Because, Certainty, Plan, Planned};
 use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row};
 use crate::pull::reader::reports::Received;
 use crate::report::detail::cut_text;
@@ -171,7 +171,6 @@ impl Assessment {
             .map(|(name, _)| cut_text(short_role_name(name), SHORT_TEXT_CHARACTERS))
             .collect();
         self.host.problem.clone_from(&report.problem);
-        self.drained_hosts.clone_from(&report.drained_hosts);
         (self.host.unchanged, self.host.omitted) = (report.unchanged, report.omitted);
         if report.omitted > 0 {
             self.remark(
@@ -312,6 +311,8 @@ impl<'h> Assessor<'h> {
                 format_age(lead)
             ),
         };
+        // A drain outlasts the silence of its holder.
+        result.drained_hosts.clone_from(&report.drained_hosts);
         if report.is_silent(now) {
             let text = if report.is_farewell {
                 "the host has stopped pulling".to_owned()
@@ -366,8 +367,11 @@ impl<'h> Assessor<'h> {
 fn judge_differences(plan: &Plan) -> HostState {
     let mut plan = plan.clone();
     plan.orphans.clear();
-    plan.resources
-        .retain(|resource| ResourceState::of(resource) != ResourceState::Unknown);
+    plan.resources.retain(|resource| {
+        // The condition of a `wait_for` was checked, and does not hold.
+        ResourceState::of(resource) != ResourceState::Unknown
+            || matches!(&resource.planned, Planned::Unknown { because, .. } if matches!(because, Because::Waits { .. }))
+    });
     plan.refreshes.retain(|refresh| refresh.certainty == Certainty::Pending);
     HostState::of(&plan)
 }
