@@ -4,7 +4,7 @@
 //! harmful.
 
 use super::differences::{Difference, differences};
-use crate::kinds::{Archive, Command, Directory, Edit, File, Package, Reboot, Service, Symlink};
+use crate::kinds::{Command, Directory, Edit, File, Package, Reboot, Service, Symlink};
 use crate::model::hooks::Prediction;
 use crate::model::registry::is_built_in;
 use crate::model::{Converge, Effect, Effects, Entry, Kind as _, ReadSystem, RefreshAction, Step};
@@ -87,7 +87,7 @@ impl Harm {
         let is_action = new.step().is_some() || id.is_observed_value() || id.kind.as_str() == Command::KIND;
         let is_exclusive = deletes_other_entries(&new.effects());
         let is_harmless = |one: &Difference<'_>| {
-            deletes_nothing(one, is_exclusive) && (is_new || !(is_unpacked_anew(id) || becomes_exact(one)))
+            deletes_nothing(one, is_exclusive) && (is_new || !(replaces_directory(new) || becomes_exact(one)))
         };
         let removal = if new.declares_absence() || sets("present=false absent=true") {
             Removal::Declared
@@ -113,7 +113,7 @@ impl Harm {
         if !is_built_in(&entry.id) || is_replaced_by_change(&entry.id, behavior) {
             harm.interruption = Interruption::Possible;
         }
-        let deletes = is_unpacked_anew(&entry.id) || deletes_other_entries(&behavior.effects());
+        let deletes = replaces_directory(behavior) || deletes_other_entries(&behavior.effects());
         if !is_built_in(&entry.id) || behavior.declares_absence() || deletes {
             harm.removal = Removal::Possible;
         }
@@ -247,9 +247,8 @@ fn is_replaced_by_change(id: &ResourceId, resource: &dyn Converge) -> bool {
     runs(resource) && id.kind.as_str() != Service::KIND
 }
 
-/// Returns whether each change replaces a whole directory.
-fn is_unpacked_anew(id: &ResourceId) -> bool {
-    id.kind.as_str() == Archive::KIND
+fn replaces_directory(resource: &dyn Converge) -> bool {
+    resource.prediction().is_some_and(Prediction::replaces_directory)
 }
 
 /// Returns whether a list gets its first value. The host may have other items, as a user may have other groups.

@@ -86,6 +86,12 @@ pub trait Prediction {
     fn moves_files(&self) -> bool {
         false
     }
+
+    /// Returns whether the change replaces a whole directory, and thereby deletes the files in it.
+    #[doc(hidden)]
+    fn replaces_directory(&self) -> bool {
+        false
+    }
 }
 
 /// Rules for `apply --prune`, in addition to [`Converge::inverse`](super::Converge::inverse).

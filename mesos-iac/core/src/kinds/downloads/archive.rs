@@ -235,6 +235,16 @@ impl Converge for Archive {
     fn compilation(&self) -> Option<&dyn Compilation> {
         Some(self)
     }
+
+    fn prediction(&self) -> Option<&dyn Prediction> {
+        Some(self)
+    }
+}
+
+impl Prediction for Archive {
+    fn replaces_directory(&self) -> bool {
+        true
+    }
 }
 
 impl Compilation for Archive {
