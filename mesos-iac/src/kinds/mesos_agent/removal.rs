@@ -15,7 +15,7 @@ fn is_agent_running(system: &dyn ReadSystem) -> bool {
     let mut units = SERVICE_NAMES
         .iter()
         .filter_map(|name| system.unit(&format!("{name}.service")).ok());
-    units.any(|unit| matches!(&*unit.active, "active" | "activating" | "auto-restart"))
+    units.any(|unit| unit.is_running() || unit.active == "auto-restart")
 }
 
 fn removal_error(reason: &str) -> Error {
