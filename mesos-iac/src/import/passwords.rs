@@ -9,8 +9,11 @@ use std::sync::LazyLock;
 pub(super) const PASSWORD_PLACEHOLDER: &str = "<hidden>";
 
 /// Substrings that indicate a secret if they occur anywhere in a name.
-const SECRET_SUBSTRINGS: [&str; 21] = [
+const SECRET_SUBSTRINGS: [&str; 24] = [
     "password",
+    "passwort",
+    "kennwort",
+    "passcode",
     "passwd",
     "passphrase",
     "secret",
@@ -43,7 +46,7 @@ const HARMLESS_PREFIXES: &str = "ask fastcgi grpc proxy scgi uwsgi";
 const ORDINARY_WORDS: &str = "bypass compass multipass";
 
 /// Words before `key` that make it a name or an index, as in `SORT_KEY`.
-const PLAIN_KEYS: &str = "cache dedup foreign group idempotency index label lookup order partition pub range routing row \
+const PLAIN_KEYS: &str = "cache dedup foreign group idempotency index label lookup order partition primary pub range routing row \
     shard sort tag topology";
 
 /// Last words that only distinguish several values of one sort, as in `signing_key_old`.
@@ -145,6 +148,10 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     }
     let has_last_word = match words[..] {
         [.., before, "key"] => !is_in(PLAIN_KEYS, before),
+        // Most lists of keys, such as `ssh_keys`, hold public ones.
+        [.., before, "keys"] => is_in("encryption recovery signing unseal", before),
+        // apt pins packages, and browsers pin certificates.
+        [.., before, "pin"] => is_in("admin card db hsm sim so user", before),
         [_, .., "auth"] | [.., "salt" | "shadow"] => true,
         _ => false,
     };

@@ -266,14 +266,16 @@ fn inputs_with_wrong_syntax_are_not_quoted() {
 
 #[test]
 fn names_of_secrets_are_read_word_by_word() {
-    let secrets = "db_pwd_2 ssh_pass1 adminpw pwd_root dbPass2 signing_key_old tls_key_v2 sshpass pass_prod userSSHKey";
+    let secrets = "db_pwd_2 ssh_pass1 adminpw pwd_root dbPass2 signing_key_old tls_key_v2 sshpass pass_prod userSSHKey \
+        db_pin mysql_passwort vault_unseal_keys";
     let mut variables: Vec<_> = secrets.split(' ').map(|name| (name, "made-up")).collect();
     variables.extend([
         ("PAGER_ROUTING_KEY", "made-up-0123456789abcdef"),
         ("SECRET_URI", "https://example.com/made-up/0123456789abcdef0123"),
     ]);
     let count = variables.len();
-    let plain = "SORT_KEY partitionKey CACHE_KEY TOKEN_URI TOKEN_ISSUER cache_bypass fastcgi_pass pass_through key1";
+    let plain = "SORT_KEY partitionKey CACHE_KEY TOKEN_URI TOKEN_ISSUER cache_bypass fastcgi_pass pass_through key1 \
+        primary_key ssh_keys apt_pin";
     variables.extend(plain.split(' ').map(|name| (name, "kept")));
     let variables: serde_json::Value = variables.into_iter().collect();
     let app = json!({ "id": "a", "cmd": "a", "env": variables }).to_string();
