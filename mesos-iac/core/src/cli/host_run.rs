@@ -515,7 +515,7 @@ impl HostRun<'_> {
         })
     }
 
-    /// Returns an event that names the possible drains of a host, if `event` says that the host has no plan.
+    /// Returns an event that names the possible drains of a host, if `event` leaves the host without a plan.
     fn report_unchecked_drains(&self, event: &FleetEvent) -> Option<FleetEvent> {
         let FleetEvent::HostFinished {
             host,
