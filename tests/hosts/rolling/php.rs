@@ -66,7 +66,8 @@ fn fatal_reload_fails_apply(host: &Host<'_>) {
 
 fn fatal_reload_fails_apply_on_a_busy_host(host: &Host<'_>) {
     install(host, "good");
-    // The daemon shares one processor with forty loops in its own cgroup, which end with it.
+    // The daemon shares one processor with forty loops in its own cgroup, which end with it. With its low
+    // priority, the reload outlasts the five seconds that a watch adds for a working process.
     host.sh(r#"main=$(systemctl show -P MainPID php8.2-fpm)
         processor=$(taskset -cp $main | sed 's/.*: //; s/[-,].*//')
         mkdir -p /run/systemd/system/php8.2-fpm.service.d
@@ -74,7 +75,7 @@ fn fatal_reload_fails_apply_on_a_busy_host(host: &Host<'_>) {
             timeout 120 sh -c "until grep -q ^pm.start_servers.=.8 /etc/php/8.2/fpm/pool.d/www.conf; do sleep 0.2; done
                 while :; do :; done" &
         done
-        exec /usr/sbin/php-fpm8.2 --nodaemonize' >/run/busy
+        exec nice -n 5 /usr/sbin/php-fpm8.2 --nodaemonize' >/run/busy
         printf '[Service]\nCPUAffinity=%s\nExecStart=\nExecStart=/bin/sh /run/busy\n' $processor \
             >/run/systemd/system/php8.2-fpm.service.d/busy.conf
         systemctl daemon-reload && systemctl restart php8.2-fpm"#);

@@ -7,6 +7,7 @@ use super::systemd::{AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Syste
 use super::trace::{self, Activity};
 use super::unit_details::into_texts;
 use crate::model::SystemError;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -20,6 +21,15 @@ const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 /// Limit on the time that a watch adds for a service that is busy or between two states.
 const MAX_EXTRA_TIME: Duration = Duration::from_secs(5);
+
+/// Processor time that a busy main process must get before the extra time can end.
+const MIN_WORK_TIME: Duration = Duration::from_secs(1);
+
+/// Limit on the further time in which a watch waits for a process that gets too little processor time.
+const MAX_STARVED_TIME: Duration = Duration::from_secs(60);
+
+/// Unit of the times in `/proc`.
+const TICK_MILLISECONDS: u64 = 10;
 
 /// Time in which systemd must bring back a service that the run did not touch. Some daemons exit on purpose when a
 /// server of theirs restarts, and their units wait up to a minute.
@@ -160,6 +170,7 @@ impl<'w> Watch<'w> {
         let is_start = matches!(self.disturbance, Disturbance::Start | Disturbance::StartAfterFailure);
         let (mut remaining, mut deadline) = (self.time, Instant::now() + self.time + MAX_EXTRA_TIME);
         let (mut has_ended, mut has_returned) = (false, false);
+        let mut first_times = BTreeMap::new();
         loop {
             let sample = self.sample()?;
             // A restart by hand resets the count.
@@ -181,7 +192,20 @@ impl<'w> Watch<'w> {
                 has_returned = true;
                 deadline = Instant::now() + remaining + MAX_EXTRA_TIME;
             }
-            let is_late = Instant::now() >= deadline;
+            // A process that has neither slept nor worked may not have read its configuration yet.
+            let is_starved = sample.main_process.is_some_and(|process| {
+                let Some(used) = processor_time(process) else {
+                    return false;
+                };
+                let worked = used.saturating_sub(*first_times.entry(process).or_insert(used));
+                let is_waiting = match sample.phase {
+                    Phase::Active => true,
+                    Phase::Loading => !is_sleeping(process),
+                    _ => false,
+                };
+                is_waiting && worked < MIN_WORK_TIME
+            });
+            let is_late = Instant::now() >= deadline + if is_starved { MAX_STARVED_TIME } else { Duration::ZERO };
             match sample.phase {
                 // Only the caller knows whether the started unit is meant to keep running.
                 Phase::Ended if is_start || self.may_end => return Ok(()),
@@ -281,13 +305,20 @@ impl Systemd {
 }
 
 fn age_of_process(process: u32) -> Option<Duration> {
-    /// Unit of the times in `/proc`.
-    const TICK_MILLISECONDS: u64 = 10;
     let read = |path: &str| Some(String::from_utf8_lossy(&std::fs::read(path).ok()?).into_owned());
     let stat = read(&format!("/proc/{process}/stat"))?;
     let started: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
     let now: u64 = read("/proc/uptime")?.split(' ').next()?.replace('.', "").parse().ok()?;
     Some(Duration::from_millis(now.checked_sub(started)? * TICK_MILLISECONDS))
+}
+
+/// Returns the processor time that a process has used.
+fn processor_time(process: u32) -> Option<Duration> {
+    let stat = std::fs::read(format!("/proc/{process}/stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    let ticks: u64 = times.map(|ticks| ticks.parse::<u64>().ok()).sum::<Option<_>>()?;
+    Some(Duration::from_millis(ticks * TICK_MILLISECONDS))
 }
 
 /// Returns `false` for a process that works, waits for a processor or a disk, or has ended.
