@@ -185,10 +185,11 @@ impl RunningProgram {
         self.wait()
     }
 
-    /// Waits until the program ends, for at most three minutes.
+    /// Waits until the program ends. The limit only ends a run that hangs: beside the other groups, a run that installs
+    /// two database servers takes about three minutes.
     #[track_caller]
     pub(crate) fn wait(self) -> FinishedRun {
-        self.wait_at_most(Duration::from_secs(180))
+        self.wait_at_most(Duration::from_secs(600))
     }
 
     /// Waits until the program ends. Panics after the time limit.
