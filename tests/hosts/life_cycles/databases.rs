@@ -65,10 +65,9 @@ fn ensure_servers_are_installed<'b>(host: &Host<'b>) -> Host<'b> {
 #[track_caller]
 fn assert_password_is_not_stored(host: &Host<'_>, log: &str, statement: &str) {
     host.sh(&format!("grep -q '{statement}' {log}"));
-    assert_eq!(
-        host.sh(&format!("grep -rl hunter2 {log} /var/lib/mesos-iac || true")),
-        ""
-    );
+    // A program that uploads itself has the same word in the commands of other cases.
+    let search = format!("grep -rl --exclude-dir=agents hunter2 {log} /var/lib/mesos-iac || true");
+    assert_eq!(host.sh(&search), "");
 }
 
 fn postgres_life_cycle(host: &Host<'_>) {
