@@ -20,6 +20,8 @@ pub(super) const CASES: &[Case] = &[
     ("runtime", |cx| declare_service(cx, service("runtime").enabled())),
     ("crash", |cx| declare_crashing_service(cx, "no")),
     ("crash-loop", |cx| declare_crashing_service(cx, "always")),
+    ("needs-token", declare_service_that_needs_a_token),
+    ("loop-stopped", |cx| declare_service(cx, service("looping").stopped())),
     ("late-crash", declare_service_that_crashes_late),
     ("silent-crash", |cx| declare_service_without_enabling(cx, "/bin/false")),
     ("not-enabled-ends", |cx| {
@@ -79,6 +81,19 @@ fn declare_service_with_unit(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> R
 fn declare_service_without_enabling(cx: &mut Cx<'_>, command: &str) -> Result<()> {
     let unit = cx.add(unit_file("loose").service("ExecStart", command));
     cx.add(service("loose").running().restart_on(unit));
+    Ok(())
+}
+
+/// Declares a service that ends after a second if `/run/token` is missing, and that systemd then restarts at once.
+fn declare_service_that_needs_a_token(cx: &mut Cx<'_>) -> Result<()> {
+    cx.add(
+        unit_file("looping")
+            .unit("StartLimitIntervalSec", "0")
+            .exec_start(["/bin/sh", "-c", "while sleep 1; do test -e /run/token || exit 1; done"])
+            .service("Restart", "always")
+            .service("RestartSec", "0"),
+    );
+    cx.add(service("looping").running());
     Ok(())
 }
 

@@ -22,6 +22,7 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
+    ("plan_notices_a_loop_of_restarts", plan_notices_a_loop_of_restarts),
     ("late_service_crash_fails_apply", late_service_crash_fails_apply),
     ("restart_error_shows_the_real_cause", restart_error_shows_the_real_cause),
     (
@@ -155,6 +156,28 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
     // first reset its failed state.
     host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
     host.apply("repaired");
+}
+
+fn plan_notices_a_loop_of_restarts(host: &Host<'_>) {
+    host.sh("touch /run/token");
+    host.apply("needs-token");
+    host.sh("rm /run/token; until test $(systemctl show -P NRestarts looping) -gt 0; do sleep 0.1; done");
+    let plan = host.program("needs-token").run_and_parse_report(&["plan"], 0);
+    assert_eq!(plan.planned_resources(), ["systemd: service[looping]"]);
+    host.assert_apply_fails("needs-token", "failed right after its start");
+    // One automatic restart is no loop.
+    host.sh(
+        "touch /run/token; systemctl restart looping; systemctl kill --signal=KILL looping
+        until test $(systemctl show -P NRestarts looping) -gt 0 && systemctl is-active looping; do sleep 0.1; done",
+    );
+    host.assert_converged("needs-token");
+    // Nor is a service stopped while it waits for its restart.
+    host.sh(
+        "sed -i s/RestartSec=0/RestartSec=600/ /etc/systemd/system/looping.service; systemctl daemon-reload
+        rm /run/token; until test $(systemctl show -P SubState looping) = auto-restart; do sleep 0.1; done",
+    );
+    host.apply("loop-stopped");
+    assert_ne!(host.sh("systemctl show -P SubState looping"), "auto-restart\n");
 }
 
 fn late_service_crash_fails_apply(host: &Host<'_>) {

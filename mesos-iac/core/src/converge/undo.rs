@@ -409,7 +409,7 @@ impl Rollback<'_> {
 fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;
     // During boot, stop even an inactive unit, because its start may already be queued.
-    let is_due = state.exists && (is_boot || state.is_running());
+    let is_due = state.exists && (is_boot || !state.is_stopped());
     if is_due {
         let action = if is_boot {
             UnitAction::QueueStop

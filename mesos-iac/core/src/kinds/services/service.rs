@@ -421,7 +421,7 @@ impl CurrentUnit<'_> {
     /// stops them too, unless another resource manages them. If `is_disabled` is set, the same applies to timers.
     fn compare_stopped(&self, is_disabled: bool, diff: &mut Diff) -> Result<()> {
         let details = self.details.as_ref();
-        if self.state.is_running() {
+        if !self.state.is_stopped() {
             if details.is_some_and(|details| !details.can_stop) {
                 let reason = "its unit file sets `RefuseManualStop=yes`";
                 return Err(unit_error("stop", &self.unit, reason));
@@ -697,7 +697,7 @@ impl Converge for Service {
         }
         let state = system.unit(&self.unit())?;
         let was_enabled = matches!(state.file_state.as_str(), "enabled" | "enabled-runtime");
-        Ok(!state.is_running() && (is_provider_created || !was_enabled))
+        Ok(state.is_stopped() && (is_provider_created || !was_enabled))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

@@ -28,6 +28,11 @@ impl UnitState {
             "active" | "reloading" | "activating" | "refreshing"
         )
     }
+
+    /// Returns whether the unit does not run, and systemd will not start it again by itself.
+    pub(crate) fn is_stopped(&self) -> bool {
+        !self.is_running() && self.active != "auto-restart"
+    }
 }
 
 /// Further properties of a unit, in addition to those in `UnitState`. They are reported by a running service manager.

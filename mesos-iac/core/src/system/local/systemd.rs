@@ -73,7 +73,8 @@ impl Systemd {
         let (load, mut active) = (into_text(load), into_text(active));
         // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
         // normally. Report `AUTO_RESTART_STATE` instead, so that callers can tell the difference.
-        if into_text(sub_state).starts_with(AUTO_RESTART_STATE) {
+        let sub_state = into_text(sub_state);
+        if sub_state.starts_with(AUTO_RESTART_STATE) || sub_state == "running" && self.is_in_restart_loop(name)? {
             AUTO_RESTART_STATE.clone_into(&mut active);
         }
         // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not

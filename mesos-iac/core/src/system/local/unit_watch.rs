@@ -287,6 +287,25 @@ impl<'w> Watch<'w> {
 }
 
 impl Systemd {
+    /// Returns whether systemd has just restarted a service that ends again within three seconds. Such a service is
+    /// active at most moments, so this waits until its process has ended or is old enough.
+    pub(super) fn is_in_restart_loop(&self, unit: &str) -> Result<bool> {
+        let names = ["NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
+        let [Some(restarts @ 1..), Some(process @ 1..)] = self.optional_properties(unit, names)?.map(into_number)
+        else {
+            return Ok(false);
+        };
+        while let Some(age) = age_of_process(process) {
+            if age >= WATCH_TIME_AFTER_FAILURE {
+                return Ok(false);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        // A restart by hand resets the count, and a daemon may hand over to another main process.
+        let [restarts_now, process_now] = self.optional_properties(unit, names)?.map(into_number);
+        Ok(process_now == Some(0) || restarts_now > Some(restarts))
+    }
+
     /// Returns the services that restart or reload with a unit, as `postgresql@15-main` does with `postgresql`. Each
     /// comes with whether a start of the unit starts it.
     pub(super) fn parts_of(&self, unit: &str) -> Result<Vec<(String, bool)>> {
