@@ -181,13 +181,33 @@ impl<'r> Removals<'r> {
         let uses = |(entry, effects): &&(&Entry, Effects)| match entry.as_kind::<Service>() {
             Some(service) => service.requires_unit_to_exist() && self.removes_unit(id, removal, entry, &service.unit()),
             None => {
-                lost.iter()
-                    .any(|part| effects.reads.contains(part) || is_account_of_unit(part, entry))
+                let is_needed = |part: &&Effect| {
+                    effects.reads.contains(part) || is_account_of_unit(part, entry) || self.keeps_owner(part, effects)
+                };
+                lost.iter().any(is_needed)
                     || paths.iter().any(|path| needs_path(path, entry, effects))
                     || gateways.iter().any(|top| uses_path_below(top, effects))
             }
         };
         present.iter().find(uses).map(|(entry, _)| *entry)
+    }
+
+    /// Returns whether an account owns a path of a resource that declares no other owner or group.
+    fn keeps_owner(&self, account: &Effect, effects: &Effects) -> bool {
+        let (Effect::User(name) | Effect::Group(name)) = account else {
+            return false;
+        };
+        let declares = |is_match: fn(&Effect) -> bool| effects.reads.iter().any(is_match);
+        let keeps_user = matches!(account, Effect::User(_)) && !declares(|it| matches!(it, Effect::User(_)));
+        // A user takes the group of the same name along.
+        let keeps_group = !declares(|it| matches!(it, Effect::Group(_)));
+        let entries = effects.writes.iter().filter_map(|effect| match effect {
+            Effect::Path(path) => self.system.entry(path).ok()?,
+            _ => None,
+        });
+        entries.into_iter().any(|entry| {
+            keeps_user && entry.owner.as_ref() == Some(name) || keeps_group && entry.group.as_ref() == Some(name)
+        })
     }
 
     fn is_link(&self, path: &AbsPath) -> bool {
