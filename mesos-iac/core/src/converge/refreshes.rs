@@ -95,6 +95,21 @@ impl<'c> Run<'c, '_> {
             .then(|| pending.clone())
     }
 
+    /// Returns the action of a pending refresh. The ledger keeps the strongest action that was ever requested, even by
+    /// a change that did not happen, so the triggers decide if all causes are from this run.
+    pub(super) fn pending_action(&self, entry: &Entry, pending: &OwedRefresh) -> RefreshAction {
+        let requested = |cause: &ResourceId| {
+            let targets = self.subscribers.targets_of(cause).into_iter();
+            let own = targets.filter(|(target, _)| target.id == entry.id);
+            own.map(|(_, action)| action).max()
+        };
+        let actions: Option<Vec<_>> = pending.because.keys().map(requested).collect();
+        let strongest = actions.into_iter().flatten().max();
+        strongest
+            .filter(|_| !self.recovered.contains(&entry.id))
+            .unwrap_or_else(|| pending.action_for(entry))
+    }
+
     /// Records in the journal that the refreshes at the end of the run are about to start. Writes all records in one
     /// batch, to save disk writes.
     pub(super) fn journal_delayed_refreshes(&mut self, catalog: &'c Catalog) {
@@ -111,7 +126,7 @@ impl<'c> Run<'c, '_> {
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_observed_values()
                     && self.is_refresh_selected(entry, refresh)
-                    && !self.is_refresh_excluded_by_plan(entry, refresh.action_for(entry))
+                    && !self.is_refresh_excluded_by_plan(entry, self.pending_action(entry, refresh))
                     && self.blocking_failure(entry, refresh.after_failure).is_none()
             })
         };
@@ -139,7 +154,7 @@ impl<'c> Run<'c, '_> {
             .get(&entry.id)
             .filter(|pending| pending.timing == timing)?
             .clone();
-        pending.action = pending.action_for(entry);
+        pending.action = self.pending_action(entry, &pending);
         let is_recovered = self.recovered.contains(&entry.id);
         if !self.is_refresh_selected(entry, &pending) {
             self.emit(refresh_finished_event(

@@ -168,7 +168,9 @@ impl<'c> Run<'c, '_> {
         while let Some(entry) = open.pop() {
             let pending = self.store.ledger().owed.get(&entry.id);
             let pending = pending.filter(|pending| self.is_refresh_selected(entry, pending));
-            if pending.is_some_and(|pending| !self.is_refresh_excluded_by_plan(entry, pending.action_for(entry))) {
+            if pending
+                .is_some_and(|pending| !self.is_refresh_excluded_by_plan(entry, self.pending_action(entry, pending)))
+            {
                 return true;
             }
             let causes = entry
