@@ -190,6 +190,8 @@ fn declare_indirect(cx: &mut Cx<'_>) {
     let schema = cx.add(file("/srv/schema").content(edited("schema", "a\n", |_| "b\n")));
     let migration = cx.add(command(["migrate"]).changed_if_output("applied").after(schema));
     cx.add(service("app").running().restart_on((linked, migration)));
+    let old_link = (!is_edit("forgotten")).then(|| cx.add(symlink("/srv/previous", "/srv/0").absent()));
+    cx.add(service("proxy").running().restart_on(Vec::from_iter(old_link)));
     let input = cx.add(file("/srv/input").content(edited("started", "a\n", |_| "b\n")));
     let generated = cx.add(command(["generate"]).refresh_only().rerun_on(input));
     cx.add(edited("started", service("cache").enabled(), |_| service("cache").running()).restart_on(generated));

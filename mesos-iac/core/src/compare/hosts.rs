@@ -14,8 +14,8 @@ use crate::kinds::Service;
 use crate::model::registry::is_built_in;
 use crate::model::run::turns::TurnStatus;
 use crate::model::{
-    AfterFailure, Catalog, Converge, DeclaredFacts, Diff, Effects, Entry, Kind as _, Ownership, ReadSystem, Reason,
-    RefreshAction, RemoteValue, Shown, Step, Subscription, Timing, ValueReader,
+    AfterFailure, Catalog, Converge, DeclaredFacts, Diff, Effects, Entry, Kind as _, KindRegistration, Ownership,
+    ReadSystem, Reason, RefreshAction, RemoteValue, Shown, Step, Subscription, Timing, ValueReader,
 };
 use crate::plan::{
     Because, Doubt, Plan, Planned, PlannedOrphan, PlannedResource, PredictedResult, Predictions, Properties,
@@ -371,13 +371,21 @@ impl<'c> HostPlanner<'c> {
             // A kind with rules for pruning may have found its inverse on the host.
             if orphan.is_removable || behavior.is_none_or(|behavior| behavior.pruning().is_some()) {
                 changes.record(&orphan.id, Harm::of_pruning(&orphan.id, behavior));
-                upstream.predictions.set_result(&orphan.id, PredictedResult::Open);
-                upstream
-                    .orphans
-                    .insert(index, behavior.map(Converge::effects).unwrap_or_default());
             } else {
                 changes.removals.push(orphan.id.clone());
+                // Otherwise, the host may still have the inverse of an earlier declaration.
+                let stays = |behavior: &dyn Converge| {
+                    behavior.effects().writes.is_empty()
+                        || KindRegistration::asks_to_keep(orphan.id.kind.as_str(), behavior)
+                };
+                if behavior.is_some_and(stays) {
+                    continue;
+                }
             }
+            upstream.predictions.set_result(&orphan.id, PredictedResult::Open);
+            upstream
+                .orphans
+                .insert(index, behavior.map(Converge::effects).unwrap_or_default());
         }
     }
 

@@ -2,9 +2,9 @@
 
 use super::executor::{Change, Run, check};
 use crate::kinds::Package;
-use crate::model::hooks::Pruning;
 use crate::model::{
-    Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, Shown, SystemError,
+    Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason, Result, Shown,
+    SystemError,
 };
 use crate::plan::call_kind_catching_panics;
 
@@ -41,17 +41,13 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Prevents pruning from deleting a file or copy that is declared with `.only_if_missing()`. Pruning deletes a file
-    /// by applying the inverse resource stored in the ledger, so this function clears that inverse.
-    pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
-        let is_kept = entry
-            .resource
-            .behavior()
-            .pruning()
-            .is_some_and(Pruning::writes_only_if_missing);
+    /// Prevents pruning from deleting an object that is now declared in a form that stays, such as a file with
+    /// `.only_if_missing()` or the default locale. Pruning applies the inverse in the ledger, so this clears it.
+    pub(super) fn clear_inverse_of_kept(&mut self, place: usize, entry: &Entry) {
+        let is_kept = || KindRegistration::asks_to_keep(entry.id.kind.as_str(), entry.resource.behavior());
         let owned = self.store.ledger().owned.get(&entry.id);
         let Some(ownership) = owned
-            .filter(|owned| is_kept && owned.inverse.is_some())
+            .filter(|owned| owned.inverse.is_some() && is_kept())
             .map(|owned| owned.ownership)
         else {
             return;

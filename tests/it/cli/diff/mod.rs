@@ -200,6 +200,13 @@ fn diff_finds_indirect_restarts_and_removals() {
     assert_eq!(rejections(("INDIRECT", "yes"), "user"), "");
 }
 
+/// The host may still have the inverse from the time when the link was declared as present.
+#[test]
+fn orphan_without_an_inverse_may_restart_its_watcher() {
+    let errors = rejections(("INDIRECT", "yes"), "forgotten");
+    assert!(errors.contains("service[proxy]"), "{errors}");
+}
+
 #[test]
 fn diff_follows_local_files() {
     let site = Site::saved();
