@@ -162,15 +162,7 @@ fn find_leftover(inverse: &dyn Resource, system: &dyn System) -> Option<AbsPath>
     if let Some(path) = rules.and_then(|rules| rules.leftover(system)) {
         return system.entry(&path).ok()?.map(|_| path);
     }
-    let edited = inverse
-        .behavior()
-        .effects()
-        .writes
-        .into_iter()
-        .find_map(|effect| match effect {
-            Effect::FilePart(path, _) => Some(path),
-            _ => None,
-        });
+    let edited = inverse.behavior().effects().edited_file();
     let file = edited.or_else(|| rules?.edited_file(system))?;
     system.read(&file).ok()??.trim_ascii().is_empty().then_some(file)
 }

@@ -86,11 +86,11 @@ fn edited_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPa
     resource.behavior().pruning()?.edited_file(system)
 }
 
-/// Returns whether one of the two resources has an [`edited_file`], and the other writes that file or a directory above
-/// it.
+/// Returns whether one of the two resources edits a file, and the other writes that file or a directory above it.
 pub(crate) fn share_edited_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
     [(one, other), (other, one)].into_iter().any(|(editor, writer)| {
-        edited_file(editor, system).is_some_and(|file| {
+        let file = edited_file(editor, system).or_else(|| editor.behavior().effects().edited_file());
+        file.is_some_and(|file| {
             let contains_file = |effect: &Effect| match effect {
                 Effect::Path(path) | Effect::FilePart(path, _) => is_within(&file, path, system),
                 _ => false,

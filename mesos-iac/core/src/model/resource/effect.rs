@@ -115,6 +115,14 @@ impl Effects {
             .write(Effect::FilePart(path, part.to_owned()))
     }
 
+    /// Returns the first file of which a part is written.
+    pub(crate) fn edited_file(&self) -> Option<AbsPath> {
+        self.writes.iter().find_map(|effect| match effect {
+            Effect::FilePart(path, _) => Some(path.clone()),
+            _ => None,
+        })
+    }
+
     /// Creates an empty set of effects.
     #[must_use]
     pub fn none() -> Self {
