@@ -195,7 +195,9 @@ impl Run<'_> {
                     .get(&object)
                     .is_none_or(|owner| state.objects.contains_key(&format!("user[{owner}]")))
             };
-            is_lost(&object) || has_owner(&self.before) && !has_owner(&self.after)
+            // A sandbox lacks the users that packages create.
+            let had_owner = self.before.owners.contains_key(&object) && has_owner(&self.before);
+            is_lost(&object) || had_owner && !has_owner(&self.after)
         });
         forbid("4: declared and kept resources work after pruning", self.host, broken)
     }

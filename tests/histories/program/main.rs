@@ -160,8 +160,17 @@ fn declared_resources() -> Result<Value> {
         .iter()
         .filter_map(|it| it.id.strip_prefix("file[/srv/link")?.get(..1));
     let has = |part: String| resources.iter().any(|it| it.id.contains(&part));
-    match linked.any(|slot| has(format!("[/srv/slot{slot}/app.conf")) || has(format!("[/srv/slot{slot}]"))) {
-        true => Err(Error::message("a file is managed under two names")),
+    if linked.any(|slot| has(format!("[/srv/slot{slot}/app.conf")) || has(format!("[/srv/slot{slot}]"))) {
+        return Err(Error::message("a file is managed under two names"));
+    }
+    // Nor does it know that a custom kind contradicts the owner of its file.
+    let is_contradicted = |slot: u8| {
+        let file = format!("[/srv/slot{slot}/app.conf]");
+        let is_owned = has(format!("file{file}")) || has(format!("copy{file}"));
+        has(format!("remark{file}")) && (is_owned || has(format!("synchronized-directory[/srv/slot{slot}]")))
+    };
+    match (0..2).any(is_contradicted) {
+        true => Err(Error::message("a file is managed as a whole, and edited")),
         false => Ok(json!(resources)),
     }
 }
