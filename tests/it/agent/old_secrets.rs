@@ -59,6 +59,17 @@ fn recorded_secrets_stay_hidden() {
     assert_rotation_is_hidden(&sandbox_with_secrets());
 }
 
+/// `digests-1` is the file that `sandbox_with_secrets` leaves with release 0.1.3. Never write it again.
+#[test]
+fn first_format_of_digests_is_read() {
+    let lab = Lab::of_cluster("ordinary");
+    run(&lab, "apply", "secrets", "other", 0);
+    fs::write(lab.path(DIGESTS), include_bytes!("digests-1")).unwrap();
+    fs::write(lab.path("hosts/secrets/srv/copy"), "moved\noldJSON\"qzx\n").unwrap();
+    let plan = run(&lab, "plan", "no-secrets", "new", 0);
+    assert!(plan.contains("-moved") && !plan.contains("damaged"), "{plan}");
+}
+
 #[test]
 fn secrets_of_earlier_releases_stay_hidden() {
     let lab = sandbox_with_secrets();
