@@ -22,6 +22,9 @@ pub(crate) const PULL_USER: &str = "mesos-iac-pull.service";
 const LOG_FILE: &str = "pushes.jsonl";
 const DECLARATIONS_FILE: &str = "declarations.json";
 
+/// Empty file whose time is that of the latest push with drains.
+const DRAINS_FILE: &str = "drains";
+
 /// Time for which a push waits for a pull. In a large cluster, some host is always checking for drift.
 const PUSH_PATIENCE: Duration = Duration::from_secs(60);
 
@@ -78,13 +81,17 @@ impl PushLog {
         Ok(FileLock::try_take(File::open(&self.directory)?)?.ok())
     }
 
-    /// Returns a value that changes when a run or a revert changes the host.
+    /// Returns a value that changes when a run, a drain or a revert changes the host.
     pub(crate) fn stamp(&self) -> [Option<SystemTime>; 2] {
-        let files = [
-            self.directory.join(LOG_FILE),
-            self.state.join(super::store::LEDGER_FILE),
-        ];
-        files.map(|file| fs::metadata(file).ok()?.modified().ok())
+        let modified = |file: PathBuf| fs::metadata(file).ok()?.modified().ok();
+        let [log, drains] = [LOG_FILE, DRAINS_FILE].map(|name| modified(self.directory.join(name)));
+        [log.max(drains), modified(self.state.join(super::store::LEDGER_FILE))]
+    }
+
+    /// Notes that a push may start or end a drain, which changes neither the log nor the ledger.
+    pub(crate) fn note_drains(&self) {
+        // After an error, the next check for drift reports the drains.
+        disk::replace_atomically(&self.directory.join(DRAINS_FILE), b"").ok();
     }
 
     pub(crate) fn append(&self, record: PushRecord) -> Result<(), StateError> {
