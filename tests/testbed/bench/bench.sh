@@ -11,6 +11,8 @@
 #             Also with a round trip of 50 ms, and on one host with ten services or after another program's writes
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
+#   release   on five hosts each: runs that change nothing, with release 0.1.2 and with the checkout. Also after the hosts
+#             have held 100 secrets. Needs the Git history
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
 #             debug build and no separate agent
@@ -26,7 +28,7 @@ readonly FIRST_RUNS=5 EDITS=7 IDLE_RUNS=15
 export MESOS_IAC_TESTBED_DURABLE=1
 
 case $FIGURE in
-    ten | profile | peers | edit) HOSTS=(bench-0-{0..9}) ;;
+    ten | profile | peers | release | edit) HOSTS=(bench-0-{0..9}) ;;
     kinds) HOSTS=(bench-files bench-kinds) ;;
     hundred)
         HOSTS=(bench-2-{0..99})
@@ -155,9 +157,6 @@ figure_ten() {
     measure_edits edit
     measure_idle_runs 'nothing to do' "${APPLY[@]}"
     measure_with_delay
-    quietly testbed controller env $(seq 0 99 | sed 's/.*/SECRET_&=password-&/') "${APPLY[@]}" --set secrets=100
-    quietly testbed controller "${APPLY[@]}" --prune
-    measure_idle_runs 'nothing to do, after 100 secrets' "${APPLY[@]}"
     ADDRESSES=${ADDRESSES%%,*}
     measure_after_foreign_writes
     export SERVICES=10
@@ -188,6 +187,48 @@ figure_peers() {
         measure edit $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
         on_hosts 'grep -qx rev=7 /etc/mesos-slave/flag49 && systemctl --quiet is-active mesos-slave'
         measure 'nothing to do' $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
+    done
+}
+
+# Builds today's workload and the agent with release 0.1.2, and sets APPLY_RELEASE. The tests of upgrades use the same
+# checkout.
+build_release() {
+    local checkout=target/tmp/releases/1ed8d685 program agent
+    mkdir -p $checkout
+    git archive 1ed8d685 | tar -x -C $checkout
+    cp -p "$SOURCE" $checkout/tests/testbed/bench
+    program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --release --example reference_workload)
+    # Cargo would join the aliases `agent` of both checkouts.
+    agent=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --profile agent --package mesos-iac \
+        --bin mesos-iac-agent --no-default-features --target x86_64-unknown-linux-gnu \
+        --config "target.x86_64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crt-static','-Crelocation-model=static']")
+    APPLY_RELEASE=("$program" apply "${OPTIONS[@]}" --agent "$agent")
+}
+
+# Arguments: COMMAND...
+hold_secrets() {
+    quietly testbed controller env $(seq 0 99 | sed 's/.*/SECRET_&=password-&/') "$@" --set secrets=100
+    quietly testbed controller "$@" --prune
+}
+
+figure_release() {
+    local case old new
+    build_release
+    build_optimized
+    old=("${APPLY_RELEASE[@]}" --limit 'bench-0-[0-4]') new=("${APPLY[@]}" --limit 'bench-0-[5-9]')
+    on_hosts 'systemctl stop cron'
+    quietly testbed controller "${old[@]}"
+    quietly testbed controller "${new[@]}"
+    for case in 'nothing to do' 'nothing to do, after 100 secrets'; do
+        if [[ $case == *secrets ]]; then
+            hold_secrets "${old[@]}"
+            hold_secrets "${new[@]}"
+        fi
+        sync
+        for ((run = 1; run <= 4 * IDLE_RUNS; run++)); do
+            measure "$case" 0.1.2 0 "${old[@]}" --detailed-exitcode
+            measure "$case" checkout 0 "${new[@]}" --detailed-exitcode
+        done
     done
 }
 
@@ -259,7 +300,7 @@ figure_edit() {
 }
 
 clean_up() {
-    if [[ $FIGURE =~ ten|peers|hundred && -s $SCRATCH/samples ]]; then "$FLEET" report "$SCRATCH/samples"; fi
+    if [[ $FIGURE =~ ten|peers|release|hundred && -s $SCRATCH/samples ]]; then "$FLEET" report "$SCRATCH/samples"; fi
     if [[ -e $SCRATCH/source ]]; then cp "$SCRATCH/source" "$SOURCE"; fi
     testbed down "${HOSTS[@]}"
     rm -rf "$SCRATCH"
