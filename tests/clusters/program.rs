@@ -28,7 +28,6 @@ mod os;
 mod php;
 mod plans;
 mod pulling;
-mod reports;
 mod secret_stores;
 mod server_roles;
 mod shop;
@@ -73,7 +72,6 @@ fn selected_cluster() -> Result<Cluster> {
         "php" => php::cluster(),
         "plans" => plans::cluster(),
         "pulling" => pulling::cluster(),
-        "reports" => reports::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
         "shop" => shop::cluster(),

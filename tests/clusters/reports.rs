@@ -124,7 +124,7 @@ impl Declares for Pooler {
     }
 }
 
-pub(crate) fn cluster() -> Result<Cluster> {
+fn cluster() -> Result<Cluster> {
     let count = std::env::var("REPORT_WEB_HOSTS").unwrap_or_else(|_| "46".to_owned());
     Cluster::new("shop")
         .set(RELEASE, "41")
@@ -136,4 +136,8 @@ pub(crate) fn cluster() -> Result<Cluster> {
         .hosts(hosts("db-[1-3]").role(Orders))
         .hosts(host("pooler").role(Pooler))
         .build()
+}
+
+fn main() -> std::process::ExitCode {
+    mesos_iac::main(cluster)
 }

@@ -1,4 +1,4 @@
-//! Sandboxes of the cluster `reports`. The tests in `tests/tools` use them too.
+//! Sandboxes of the example `reports`. The tests in `tests/tools` use them too.
 
 use crate::support::{Lab, ProgramOutput};
 use std::net::TcpListener;
@@ -14,7 +14,7 @@ impl Fleet {
     /// Creates a converged fleet. It has four hosts besides the web servers.
     pub(crate) fn applied(web_hosts: usize) -> Self {
         let fleet = Self {
-            lab: Lab::of_cluster("reports"),
+            lab: Lab::new("reports"),
             web_hosts,
         };
         fleet.run("apply").expect(0);
