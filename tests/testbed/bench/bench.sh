@@ -12,7 +12,7 @@
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
 #   release   on five hosts each: runs that change nothing, with release 0.1.2 and with the checkout. Also after the hosts
-#             have held 100 secrets. Needs the Git history
+#             have held 100 secrets. Uses debug builds, as `cargo run` does, with static agents. Needs the Git history
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
 #             debug build and no separate agent
@@ -197,7 +197,7 @@ build_release() {
     mkdir -p $checkout
     git archive 1ed8d685 | tar -x -C $checkout
     cp -p "$SOURCE" $checkout/tests/testbed/bench
-    program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --release --example reference_workload)
+    program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --example reference_workload)
     # Cargo would join the aliases `agent` of both checkouts.
     agent=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --profile agent --package mesos-iac \
         --bin mesos-iac-agent --no-default-features --target x86_64-unknown-linux-gnu \
@@ -214,8 +214,11 @@ hold_secrets() {
 figure_release() {
     local case old new
     build_release
-    build_optimized
-    old=("${APPLY_RELEASE[@]}" --limit 'bench-0-[0-4]') new=("${APPLY[@]}" --limit 'bench-0-[5-9]')
+    FLEET=$(executable_of cargo bench --bench fleet --no-run)
+    PROGRAM=$(executable_of cargo build --example reference_workload)
+    AGENT=$(executable_of cargo agent)
+    old=("${APPLY_RELEASE[@]}" --limit 'bench-0-[0-4]')
+    new=("$PROGRAM" apply "${OPTIONS[@]}" --agent "$AGENT" --limit 'bench-0-[5-9]')
     on_hosts 'systemctl stop cron'
     quietly testbed controller "${old[@]}"
     quietly testbed controller "${new[@]}"
