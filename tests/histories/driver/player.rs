@@ -124,6 +124,15 @@ impl Player<'_> {
                 self.check_status()?;
             }
             Step::Publish => {
+                // `publish` refuses a value that a host can only read after a run.
+                if self
+                    .definition
+                    .items
+                    .iter()
+                    .any(|item| item.generator == "remote-value")
+                {
+                    self.change(&format!("apply --limit={}", HOSTS[1]), ENDED)?;
+                }
                 self.change("publish --replace-pushed --roll-call=1m --wave-timeout=5m", ENDED)?;
                 self.published = Some((self.definition.clone(), self.project.rotations));
                 self.run("history --from=store", &[Some(0)])?;
@@ -205,7 +214,7 @@ impl Player<'_> {
             if has_succeeded { "succeeded" } else { "failed" }
         ));
         // A release leaves a host alone if its bundle is unchanged, even if the host has drifted.
-        let is_complete = !line.contains("--only") && (is_push || !self.is_disturbed);
+        let is_complete = !line.contains("--only") && !line.contains("--limit") && (is_push || !self.is_disturbed);
         let (lines, history) = (reports::lines(&output), self.read_history()?);
         for (index, (before, records)) in states.into_iter().zip(history).enumerate() {
             let host = HOSTS[index];
