@@ -1,14 +1,49 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::Package;
+use crate::kinds::{Package, Service};
 use crate::model::{
-    Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason, Result, Shown,
-    SystemError,
+    Catalog, Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason, Result,
+    Shown, SystemError,
 };
 use crate::plan::call_kind_catching_panics;
+use crate::words::ResourceId;
+use std::collections::HashSet;
+
+/// The declared services whose units were missing before the run installed a package. No edge need lead from such a
+/// service to its package.
+pub(super) struct NewUnits<'c> {
+    catalog: &'c Catalog,
+    services: HashSet<&'c ResourceId>,
+}
+
+impl<'c> NewUnits<'c> {
+    pub(super) fn new(catalog: &'c Catalog) -> Self {
+        Self {
+            catalog,
+            services: HashSet::new(),
+        }
+    }
+}
 
 impl<'c> Run<'c, '_> {
+    /// Records the missing units of services that are not managed yet, if the `changes` install a package.
+    pub(super) fn record_missing_units(&mut self, changes: &[Change<'c>]) {
+        let installs = |change: &Change<'c>| change.creates && change.entry.id.kind.as_str() == Package::KIND;
+        if !changes.iter().any(installs) {
+            return;
+        }
+        let catalog = self.new_units.catalog;
+        for entry in &catalog.entries {
+            if let Some(service) = entry.as_kind::<Service>()
+                && !self.store.ledger().owned.contains_key(&entry.id)
+                && self.system.unit(&service.unit()).is_ok_and(|state| !state.exists)
+            {
+                self.new_units.services.insert(&entry.id);
+            }
+        }
+    }
+
     /// Returns whether the change creates the resource, or modifies one that an earlier run created.
     pub(super) fn counts_as_created(&self, entry: &Entry, diff: &Diff) -> Result<bool> {
         match self.store.ledger().owned.get(&entry.id) {
@@ -25,6 +60,9 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether a run created the package or unit file that provides this resource.
     fn was_provider_created_by_run(&self, entry: &Entry) -> bool {
+        if self.new_units.services.contains(&entry.id) {
+            return true;
+        }
         let owned = &self.store.ledger().owned;
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
