@@ -214,7 +214,7 @@ hold_secrets() {
 figure_release() {
     local case old new
     build_release
-    FLEET=$(executable_of cargo bench --bench fleet --no-run)
+    FLEET=$(executable_of cargo build --bench fleet)
     PROGRAM=$(executable_of cargo build --example reference_workload)
     AGENT=$(executable_of cargo agent)
     old=("${APPLY_RELEASE[@]}" --limit 'bench-0-[0-4]')
