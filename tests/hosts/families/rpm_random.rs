@@ -11,6 +11,10 @@ pub(crate) const TESTS: &[Test] = &[
         next_run_finishes_killed_transaction,
     ),
     (
+        "run_closes_transaction_finished_by_hand",
+        run_closes_transaction_finished_by_hand,
+    ),
+    (
         "next_run_recovers_from_random_kills",
         next_run_recovers_from_random_kills,
     ),
@@ -141,6 +145,30 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
         host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
         assert_eq!(host.converge(PACKAGES_OF_EACH_RUN[step]).summary_number("changed"), 1);
         assert_eq!(host.sh(PRINT_STATE), expected[step]);
+    }
+}
+
+fn run_closes_transaction_finished_by_hand(host: &Host<'_>) {
+    const JOURNAL: &str = "/var/lib/mesos-iac/rpm-transaction.json";
+    let [install, upgrade, remove] = PACKAGES_OF_EACH_RUN;
+    for next_resources in [remove, "file=/etc/motd=a"] {
+        host.reset_packages_to("");
+        host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
+        host.program_with_resources(install).run(&["apply"], 0);
+        host.sh("touch /run/victim-pause");
+        let wait = "until pgrep -fx \"sleep 999\"; do sleep 0.1; done";
+        assert!(apply_and_kill(host, upgrade, wait, KILL_TOOL));
+        // The old version goes first. Otherwise rpm would take the new file for an edit, and overwrite the saved one.
+        host.sh("rm /run/victim-pause && rpm -e victim-1.0 && rpm -e --allmatches victim victim-data");
+        assert_eq!(
+            host.sh(&format!("test -e {JOURNAL} && cat /etc/victim.conf.rpmsave")),
+            "edited\n"
+        );
+        host.program_with_resources(next_resources).run(&["apply"], 0);
+        assert_eq!(
+            host.sh(&format!("test ! -e {JOURNAL} && cat /etc/victim.conf")),
+            "edited\n"
+        );
     }
 }
 

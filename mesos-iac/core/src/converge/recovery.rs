@@ -17,6 +17,12 @@ impl<'c> Run<'c, '_> {
         if self.store.broke_off() {
             self.set_phase("cleaning up after an interrupted run");
             self.clean_up_interrupted_run(catalog);
+        } else if let Err(error) = self.system.close_package_transaction() {
+            // A run outlives its killed package manager. A child of that program, or a person, may then make the
+            // remaining changes, so that no resource asks for the cleanup.
+            self.emit(Event::Noted(format!(
+                "cannot clean up after an interrupted package transaction: {error}"
+            )));
         }
         let was_unconfirmed = self.store.unconfirmed().is_some();
         self.revert_unconfirmed();

@@ -615,6 +615,15 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
+    /// Cleans up after a killed package manager, if no package of its transaction remains to be changed.
+    ///
+    /// # Errors
+    /// The transaction doesn't end in time, or a configuration file can't be restored.
+    #[doc(hidden)]
+    fn close_package_transaction(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Flushes all files written by `draft_file` and all earlier changes to disk, so that they survive a power failure.
     ///
     /// # Errors

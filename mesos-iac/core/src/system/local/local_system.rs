@@ -501,8 +501,8 @@ impl System for LocalSystem {
     fn sweep(&self, directories: &[AbsPath]) -> Result<()> {
         if self.root().place().is_none() {
             services_denied::remove_leftover_policy_script(&self.single_files)?;
-            self.rpm.iter().try_for_each(Rpm::clean_up_after_killed_run)?;
         }
+        self.close_package_transaction()?;
         for directory in directories {
             if self
                 .files
@@ -513,6 +513,13 @@ impl System for LocalSystem {
             }
         }
         Ok(())
+    }
+
+    fn close_package_transaction(&self) -> Result<()> {
+        match &self.rpm {
+            Some(rpm) if self.root().place().is_none() => rpm.close_transaction(),
+            _ => Ok(()),
+        }
     }
 
     fn sync(&self) -> Result<()> {

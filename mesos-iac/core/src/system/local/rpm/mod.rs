@@ -68,9 +68,9 @@ impl Rpm {
         })
     }
 
-    /// Waits for a transaction that a killed run left in progress. If that transaction succeeded, performs the
-    /// remaining cleanup.
-    pub(super) fn clean_up_after_killed_run(&self) -> Result<()> {
+    /// Waits for a transaction that a killed run left in progress. If none of its changes remains, performs the
+    /// cleanup.
+    pub(super) fn close_transaction(&self) -> Result<()> {
         if self.files.root().has_content(journal::FILE) {
             let lock = journal::lock()?;
             if Journal::has_succeeded(&self.files) || self.interrupted_changes()?.is_empty() {
