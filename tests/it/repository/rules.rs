@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 29] = [
+const LAYERS: [(&str, u8); 30] = [
     ("words", 0),
     ("file_access", 0),
     ("file_lock", 0),
     ("http", 0),
     ("network", 0),
+    ("os", 0),
     ("random", 0),
     ("model", 10),
     ("kinds", 10),

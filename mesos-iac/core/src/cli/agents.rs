@@ -4,7 +4,7 @@
 //! cluster definition.
 
 use super::agent_cache::{AgentCache, AgentExecutable};
-use super::built_agents::{BuiltAgents, native_architecture};
+use super::built_agents::{BuiltAgents, default_architecture};
 use super::environment::Environment;
 use super::error::CliError;
 use super::session::Session;
@@ -27,7 +27,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for standalone
 /// agents that support all `kinds` and were built from the same sources as this program. Without such an agent for the
-/// architecture of this machine, this program itself is uploaded.
+/// architecture of this machine, a program on Linux uploads itself.
 pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -43,11 +43,18 @@ pub(super) fn select_agents(
         for agent in &agents {
             tracing::debug!(agent = %agent.program.path().display(), "found an agent of `build-agent`");
         }
-        let is_native = |agent: &AgentExecutable| agent.program.elf().arch.0 == native_architecture();
-        if !agents.iter().any(is_native) {
+        let usual = default_architecture();
+        let is_usual = |agent: &AgentExecutable| agent.program.elf().arch.0 == usual;
+        if crate::os::IS_LINUX && !agents.iter().any(is_usual) {
             agents.push(native_agent(session, &cache, kinds)?);
         }
-        agents.sort_by_key(|agent| !is_native(agent));
+        if agents.is_empty() {
+            return Err(
+                CliError::usage("missing mesos-iac agent: this program does not run on Linux hosts")
+                    .with_hint("run `build-agent` once, with `--arch aarch64` for Arm hosts; or use `--agent FILE`"),
+            );
+        }
+        agents.sort_by_key(|agent| !is_usual(agent));
     }
     for path in named {
         let agent = cache.open_agent(path)?;

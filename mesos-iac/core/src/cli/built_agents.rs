@@ -17,8 +17,10 @@ pub(super) const ARCHITECTURES: [(&str, &str, &str); 4] = [
     ("ppc64le", "powerpc64le-unknown-linux-gnu", "powerpc64le-linux-gnu"),
 ];
 
-pub(super) fn native_architecture() -> &'static str {
+/// Returns the likely architecture of the hosts. That of a Mac says nothing about them.
+pub(super) fn default_architecture() -> &'static str {
     match std::env::consts::ARCH {
+        _ if !crate::os::IS_LINUX => "x86_64",
         "powerpc64" => "ppc64le",
         other => other,
     }

@@ -103,16 +103,6 @@ impl Environment {
         let _already = log.without_time().try_init();
     }
 
-    /// Returns the signals that were already ignored when the program started.
-    pub(super) fn ignored_signals() -> Vec<i32> {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-        let mask = mask
-            .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-            .unwrap_or_default();
-        (1..=64).filter(|number| mask >> (number - 1) & 1 == 1).collect()
-    }
-
     /// Writes a message to standard error.
     pub(super) fn print_to_stderr(text: &str) {
         // Ignore write errors, because there is nowhere else to report them.

@@ -553,14 +553,19 @@ impl HostRun<'_> {
 fn raise_open_file_limit(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
     const FILES_PER_HOST: u64 = 4;
+    /// macOS may reject a higher limit, although it reports no maximum.
+    const MACOS_LIMIT: u64 = 10_240;
     let mut limit = getrlimit(Resource::Nofile);
-    let raise = |current: u64| current.saturating_add(FILES_PER_HOST * hosts as u64);
-    limit.current = limit
-        .current
-        .map(|current| raise(current).min(limit.maximum.unwrap_or(u64::MAX)));
+    let Some(current) = limit.current else { return };
+    let needed = current.saturating_add(FILES_PER_HOST * hosts as u64);
     // Continue even if the limit cannot be raised. If the program later runs out of file descriptors, the affected
     // connection reports the error.
-    setrlimit(Resource::Nofile, limit).ok();
+    for wanted in [needed, needed.min(MACOS_LIMIT).max(current)] {
+        limit.current = Some(wanted.min(limit.maximum.unwrap_or(u64::MAX)));
+        if setrlimit(Resource::Nofile, limit).is_ok() {
+            return;
+        }
+    }
 }
 
 /// Filter that hides most events of supporting hosts. These hosts take part in the run only because a host that the

@@ -3,11 +3,8 @@
 use super::error::CliError;
 use super::revision::{run, without_git_variables};
 use crate::model::Sha256Digest;
-use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
-use rustix::io::Errno;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::mem::MaybeUninit;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::symlink;
 use std::path::{Component, Path, PathBuf};
@@ -263,27 +260,10 @@ impl OldTree {
     }
 
     /// Calls `work`, and also returns the changed paths of the real repository that any process has read meanwhile.
+    /// Returns no paths if the system cannot watch reads.
     pub(super) fn watch_reads<T>(&self, work: impl FnOnce() -> T) -> io::Result<(T, BTreeSet<PathBuf>)> {
-        let (watch, mut directories) = (
-            inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?,
-            BTreeMap::new(),
-        );
-        for directory in self.current.iter().filter(|path| !path.is_symlink() && path.is_dir()) {
-            directories.insert(inotify::add_watch(&watch, directory, WatchFlags::OPEN)?, directory);
-        }
-        let (result, mut paths, mut buffer) = (work(), BTreeSet::new(), [MaybeUninit::uninit(); 4096]);
-        let mut events = inotify::Reader::new(watch, &mut buffer);
-        loop {
-            let event = match events.next() {
-                Err(Errno::AGAIN) => break,
-                event => event?,
-            };
-            if event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
-                return Err(io::Error::other("too many files were read"));
-            }
-            let name = OsStr::from_bytes(event.file_name().unwrap_or_default().to_bytes());
-            paths.extend(directories.get(&event.wd()).map(|directory| directory.join(name)));
-        }
+        let directories = self.current.iter().filter(|path| !path.is_symlink() && path.is_dir());
+        let (result, mut paths) = crate::os::watch_opens(directories, work)?;
         paths.retain(|path| self.has_changed(path));
         Ok((result, paths))
     }

@@ -114,6 +114,12 @@ impl RevisionProgram {
             })
         };
         let (output, read) = attempt()?;
+        if !crate::os::IS_LINUX {
+            super::environment::Environment::print_to_stderr(
+                "warning: only Linux can check that the old program reads no current file by an absolute path; such \
+                 a read would hide the changes of that file\n",
+            );
+        }
         // An editor may have read the files by chance. The program reads them again.
         if !read.is_empty() {
             reject_current_files(&(&read & &attempt()?.1))?;

@@ -23,10 +23,9 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let stop = stop.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let entered = runtime.enter();
-    let ignored = Environment::ignored_signals();
     // Install no handler for a signal that was ignored when the program started, such as SIGHUP under `nohup`. The
     // signal then stays ignored.
-    let listen_to = |kind: SignalKind| match ignored.contains(&kind.as_raw_value()) {
+    let listen_to = |kind: SignalKind| match crate::os::is_ignored(kind.as_raw_value()) {
         true => Ok(None),
         false => signal(kind).map(Some),
     };

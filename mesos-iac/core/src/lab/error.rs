@@ -62,6 +62,9 @@ pub enum LabError {
     /// A file operation failed. Contains the action, the path and the cause.
     #[error("cannot {0} {path}: {2}", path = .1.display())]
     Io(&'static str, PathBuf, io::Error),
+    /// The program is not running on Linux.
+    #[error("the lab needs Linux, because its hosts are containers that share the kernel")]
+    NotLinux,
 }
 
 impl LabError {
@@ -69,6 +72,7 @@ impl LabError {
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::NotRoot => "run the program with `sudo`; `apply --sandbox DIR` works without root".to_owned(),
+            Self::NotLinux => "use `apply --sandbox DIR`, or run the program in a Linux virtual machine".to_owned(),
             Self::MissingTools(tools) => {
                 let mut packages: Vec<&str> = tools.iter().map(|tool| tool.1).collect();
                 packages.dedup();

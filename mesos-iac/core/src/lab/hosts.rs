@@ -93,7 +93,7 @@ impl Lab {
     /// The path is relative or contains special characters, or the program is not running as root.
     pub fn new(directory: impl AsRef<Path>) -> Result<Self> {
         machine::check_path("lab directory", directory.as_ref())?;
-        machine::require_root()?;
+        machine::require_root_on_linux()?;
         let directory = resolve_symlinks(directory.as_ref());
         machine::check_path("lab directory", &directory)?;
         Ok(Self {

@@ -1,14 +1,13 @@
-//! A private directory in memory for decrypted text.
+//! A private directory for decrypted text. On Linux, it is in memory.
 
 use super::{Result, Variables, file_error, random_name};
+use crate::os;
 use std::fs::{self, DirBuilder};
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-
-const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
 
 /// A directory that disappears when it is dropped, or when the program is killed.
 pub(crate) struct Scratch {
@@ -20,14 +19,22 @@ pub(crate) struct Scratch {
 impl Scratch {
     pub(crate) fn new(variables: Variables<'_>) -> Result<Self> {
         let name = format!("mesos-iac-{}", random_name()?);
-        let parents = [variables.path("XDG_RUNTIME_DIR"), Some("/dev/shm".into())];
-        let path = parents
-            .iter()
-            .flatten()
-            .filter(|parent| rustix::fs::statfs(*parent).is_ok_and(|system| system.f_type == TMPFS_MAGIC))
-            .map(|parent| parent.join(&name))
-            .find(|path| DirBuilder::new().mode(0o700).create(path).is_ok())
-            .ok_or("missing directory in memory for the decrypted text; set XDG_RUNTIME_DIR to a writable tmpfs")?;
+        let create = |parent: PathBuf| {
+            let path = parent.join(&name);
+            DirBuilder::new().mode(0o700).create(&path).map(|()| path)
+        };
+        let path = if os::IS_LINUX {
+            let parents = [variables.path("XDG_RUNTIME_DIR"), Some("/dev/shm".into())];
+            let mut parents = parents.into_iter().flatten().filter(|parent| os::is_in_memory(parent));
+            parents
+                .find_map(|parent| create(parent).ok())
+                .ok_or("missing directory in memory for the decrypted text; set XDG_RUNTIME_DIR to a writable tmpfs")?
+        } else {
+            // macOS mounts no tmpfs, but gives each user a private TMPDIR.
+            let parent = variables.path("XDG_RUNTIME_DIR").or_else(|| variables.path("TMPDIR"));
+            let parent = parent.unwrap_or_else(|| "/tmp".into());
+            create(parent.clone()).map_err(|error| file_error("create a directory in", &parent, &error))?
+        };
         // The second attempt removes the backup that an editor writes as its terminal closes.
         let script = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"#;
         let remover = Command::new("/bin/sh")

@@ -1,8 +1,10 @@
-//! Checks that prevent resources from escaping the sandbox or overwriting its internal files.
+//! Checks that prevent resources from escaping the sandbox, or overwriting its internal files or each other.
 
+use super::local::letter_case::{Spellings, describe_collision, ignores_case};
 use super::sandbox::SandboxError;
 use crate::model::{Catalog, Effect};
 use crate::words::AbsPath;
+use std::collections::HashMap;
 use std::fs::FileType;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -28,6 +30,39 @@ pub(super) fn reject_reserved_paths(catalog: &Catalog) -> Result<(), SandboxErro
                 return Err(SandboxError::Own {
                     resource: entry.id.clone(),
                 });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a host whose paths differ only in letter case, if the file system of the `sandboxes` ignores it.
+///
+/// # Errors
+/// Two declared paths collide, or the host collides with the directory of another one.
+pub(super) fn reject_case_collisions(sandboxes: &Path, catalog: &Catalog) -> Result<(), SandboxError> {
+    if !ignores_case(sandboxes) {
+        return Ok(());
+    }
+    let host = Path::new(catalog.host.as_str());
+    let fail = |why| SandboxError::Path {
+        path: sandboxes.join(host),
+        why,
+    };
+    Spellings::default().check(sandboxes, host).map_err(fail)?;
+    let reserved = Path::new("/").join(RESERVED_DIR);
+    let mut by_folded_path = HashMap::from([(reserved.to_string_lossy().into_owned(), reserved)]);
+    for entry in &catalog.entries {
+        for effect in entry.resource.behavior().effects().writes {
+            let (Effect::Path(path) | Effect::FilePart(path, _)) = effect else {
+                continue;
+            };
+            for path in path.as_path().ancestors() {
+                let folded = path.to_string_lossy().to_lowercase();
+                let first = by_folded_path.entry(folded).or_insert_with(|| path.to_owned());
+                if first != path {
+                    return Err(fail(describe_collision(first, path)));
+                }
             }
         }
     }

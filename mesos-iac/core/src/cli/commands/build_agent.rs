@@ -3,12 +3,13 @@
 
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
-use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, modification_time, native_architecture};
+use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, default_architecture, modification_time};
 use crate::cli::cargo_project::{Package, Project, cargo, output_of, tool};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
 use crate::model::registry::{self, is_own_library};
+use crate::os;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write as _;
@@ -22,9 +23,12 @@ const PROFILE: &str =
 /// Flags for a static executable. A fixed address saves the table of relocations, and its work at each start.
 const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static";
 
+/// The architectures for which Rust's musl target needs no C compiler.
+const MUSL_ARCHITECTURES: [&str; 2] = ["x86_64", "aarch64"];
+
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
-    /// Architecture of the hosts, as `uname -m` prints it [default: that of this machine]
+    /// Architecture of the hosts, as `uname -m` prints it [default: that of this machine; x86_64 on macOS]
     #[arg(long, value_parser = ARCHITECTURES.map(|(name, ..)| name))]
     arch: Option<String>,
 }
@@ -53,21 +57,36 @@ fn write_crate(project: &Project, directory: &Path, libraries: &BTreeMap<&str, &
     Ok(())
 }
 
-/// Makes `build` use the cross compiler of another architecture, and installs Rust's library for that architecture.
-fn prepare_cross_build(build: &mut Command, target: &str, toolchain: &str) -> Result<(), CliError> {
-    let (variable, linker) = (
-        format!("CARGO_TARGET_{}_LINKER", target.to_uppercase().replace('-', "_")),
-        format!("{toolchain}-gcc"),
-    );
-    if Environment::variable(&variable).is_none() {
-        if Command::new(&linker).arg("--version").output().is_err() {
-            let package = toolchain.replace('_', "-");
-            return Err(CliError::usage(format!("missing linker {linker}")).with_hint(format!(
-                "install it, on Debian or Ubuntu with `apt-get install --install-recommends gcc-{package}`, or name another one in {variable}"
-            )));
-        }
-        build.env(variable, linker);
+/// Makes `build` use a linker for the `architecture`, and returns the target to build. `gnu` is the target with glibc,
+/// which needs a C compiler for that architecture. Without one, a target with musl serves: Rust ships its C library and
+/// a linker.
+fn select_target(build: &mut Command, architecture: &str, gnu: &str, toolchain: &str) -> Result<String, CliError> {
+    let variable = |target: &str| format!("CARGO_TARGET_{}_LINKER", target.to_uppercase().replace('-', "_"));
+    if os::IS_LINUX && architecture == default_architecture() {
+        return Ok(gnu.to_owned());
     }
+    let compiler = format!("{toolchain}-gcc");
+    let has_compiler = Environment::variable(&variable(gnu)).is_some()
+        || os::IS_LINUX && Command::new(&compiler).arg("--version").output().is_ok();
+    let (target, linker) = if has_compiler {
+        (gnu.to_owned(), compiler.as_str())
+    } else if MUSL_ARCHITECTURES.contains(&architecture) {
+        (format!("{architecture}-unknown-linux-musl"), "rust-lld")
+    } else {
+        return Err(CliError::usage(format!("missing linker {compiler}")).with_hint(format!(
+            "install it, on Debian or Ubuntu with `apt-get install --install-recommends gcc-{}`, or name another one in {}",
+            toolchain.replace('_', "-"),
+            variable(gnu)
+        )));
+    };
+    if Environment::variable(&variable(&target)).is_none() {
+        build.env(variable(&target), linker);
+    }
+    install_standard_library(&target)?;
+    Ok(target)
+}
+
+fn install_standard_library(target: &str) -> Result<(), CliError> {
     let library = output_of(tool("RUSTC", "rustc").args(["--print", "target-libdir", "--target", target]))?;
     if !Path::new(String::from_utf8_lossy(&library).trim()).is_dir() {
         output_of(Command::new("rustup").args(["target", "add", target]))
@@ -90,7 +109,7 @@ pub(in crate::cli) fn build_agent(
     terminal: &OutputSettings<'_>,
     arguments: &BuildAgentArguments,
 ) -> Result<ExitCode, CliError> {
-    let architecture = arguments.arch.as_deref().unwrap_or_else(|| native_architecture());
+    let architecture = arguments.arch.as_deref().unwrap_or_else(|| default_architecture());
     let Some((_, target, toolchain)) = ARCHITECTURES.into_iter().find(|(name, ..)| *name == architecture) else {
         return Err(CliError::usage(format!("unsupported architecture {architecture}"))
             .with_hint("name that of the hosts with `--arch`"));
@@ -118,9 +137,7 @@ pub(in crate::cli) fn build_agent(
         return Err(error.with_hint("run `build-agent` in the Cargo project of this program"));
     }
     let mut build = cargo();
-    if architecture != native_architecture() {
-        prepare_cross_build(&mut build, target, toolchain)?;
-    }
+    let target = &select_target(&mut build, architecture, target, toolchain)?;
     let directory = project.target_directory.join("mesos-iac-agent");
     write_crate(&project, &directory, &libraries)?;
     build

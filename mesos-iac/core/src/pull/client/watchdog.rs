@@ -1,6 +1,5 @@
 //! Distinguishes long work from a hang. systemd watches a tick, and a worker watches itself.
 
-use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +31,7 @@ pub(super) fn keep_alive<T>(limit: Duration, work: impl FnOnce() -> T) -> T {
 
 fn notify(socket: &str) -> std::io::Result<usize> {
     let address = match socket.strip_prefix('@') {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
+        Some(name) => crate::os::abstract_address(name)?,
         None => SocketAddr::from_pathname(socket)?,
     };
     UnixDatagram::unbound()?.send_to_addr(b"WATCHDOG=1", &address)

@@ -4,8 +4,11 @@
 //! and their mode from their parent, so that operators can read and delete the reports of hosts.
 
 use super::{Store, StoreError, check_name, copy_limited, temporary_name};
+use crate::os;
 use crate::pull::format::ObjectKind;
-use rustix::fs::{AtFlags, Mode, OFlags, RenameFlags, mkdirat, openat, renameat, renameat_with, unlinkat};
+use rustix::fs::{
+    AtFlags, FileType, Mode, OFlags, RenameFlags, Stat, mkdirat, openat, renameat, renameat_with, statat, unlinkat,
+};
 use rustix::io::Errno;
 use std::fs::{File, Permissions};
 use std::io::{self, ErrorKind, Read, Write};
@@ -20,8 +23,7 @@ impl Store for Directory {
         let mut read = || {
             let (parent, last) = self.open_parent(name, false)?;
             // Opening a device can have effects, so look first. The flags cover an exchange after that.
-            let found = open_in(&parent, last, OFlags::PATH)?.metadata()?;
-            if !found.is_file() {
+            if !FileType::from_raw_mode(stat_in(&parent, last)?.st_mode).is_file() {
                 return Ok(Err(kind.error(format!("{name} is not a regular file")).into()));
             }
             copy_limited(open_in(&parent, last, OFlags::RDONLY)?, kind, target)
@@ -92,6 +94,11 @@ pub(super) fn open_in(parent: &File, name: &str, flags: OFlags) -> io::Result<Fi
     Ok(openat(parent, name, flags, Mode::RUSR | Mode::WUSR)?.into())
 }
 
+/// Returns the status of an entry without following a link.
+pub(super) fn stat_in(parent: &File, name: &str) -> io::Result<Stat> {
+    Ok(statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)?)
+}
+
 /// Copies the owner, the group and the bits `mask` of the mode, as far as the user and the file system allow it.
 pub(super) fn inherit(file: &File, parent: &File, mask: u32) -> io::Result<()> {
     let parent = parent.metadata()?;
@@ -108,7 +115,9 @@ pub(super) fn create_directory(parent: &File, name: &str) -> io::Result<File> {
     mkdirat(parent, &temporary, Mode::RWXU)?;
     inherit(&open_in(parent, &temporary, OFlags::DIRECTORY)?, parent, 0o3777)?;
     let renamed = match renameat_with(parent, &temporary, parent, name, RenameFlags::NOREPLACE) {
-        Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => renameat(parent, &temporary, parent, name),
+        Err(Errno::INVAL | Errno::NOSYS) => renameat(parent, &temporary, parent, name),
+        // The two errors differ on macOS.
+        Err(error) if [Errno::NOTSUP, Errno::OPNOTSUPP].contains(&error) => renameat(parent, &temporary, parent, name),
         renamed => renamed,
     };
     match renamed {
@@ -127,7 +136,7 @@ pub(super) fn replace(parent: &File, name: &str, content: &mut dyn Read, is_dura
         io::copy(content, &mut file)?;
         inherit(&file, parent, 0o644)?;
         if is_durable {
-            file.sync_all()?;
+            os::flush(&file)?;
         }
         renameat(parent, &temporary, parent, name)?;
         if is_durable { flush_directory(parent) } else { Ok(()) }
@@ -138,7 +147,7 @@ pub(super) fn replace(parent: &File, name: &str, content: &mut dyn Read, is_dura
 }
 
 fn flush_directory(directory: &File) -> io::Result<()> {
-    match rustix::fs::fsync(directory) {
+    match os::flush(directory) {
         // Some network file systems have no such request.
         Err(Errno::INVAL) => Ok(()),
         flushed => Ok(flushed?),

@@ -1,20 +1,22 @@
 //! The requests of operators to a store in a directory.
 
-use super::directory::{Directory, create_directory, inherit, open_in, replace};
+use super::directory::{Directory, create_directory, inherit, open_in, replace, stat_in};
 use super::{Backend, Body, Entry, Store as _, StoreError, Tag, Visitor, WriteMode, is_plain_name};
 use crate::file_lock::FileLock;
+use crate::os;
 use crate::pull::format::{Digest, ObjectKind, names};
-use rustix::fs::{AtFlags, Dir, OFlags, unlinkat};
-use std::fs::{self, File, Metadata, Permissions};
+use rustix::fs::{AtFlags, Dir, FileType, OFlags, Stat, unlinkat};
+use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::ops::ControlFlow;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 const LOCK_FILE: &str = "head.lock";
 /// Number of new objects that are flushed one by one. For more, one flush of the whole file system is faster.
-const MAX_SINGLE_FLUSHES: usize = 64;
+/// Only Linux has such a flush.
+const MAX_SINGLE_FLUSHES: usize = if os::IS_LINUX { 64 } else { usize::MAX };
 /// Number of directories above the deepest object.
 const MAX_DEPTH: usize = 3;
 
@@ -53,7 +55,7 @@ impl DirectoryBackend {
             let (root, name) = self.directory.open_parent(LOCK_FILE, true)?;
             if self.new_objects.swap(0, SeqCst) > MAX_SINGLE_FLUSHES {
                 // The error must not lead to a retry, which would succeed although data is lost.
-                rustix::fs::syncfs(&root).map_err(io::Error::other)?;
+                os::flush_file_system(&root).map_err(io::Error::other)?;
             }
             FileLock::try_take(
                 match open_in(&root, name, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL) {
@@ -97,7 +99,7 @@ impl Backend for DirectoryBackend {
             let (parent, last) = self.directory.open_parent(name, true)?;
             // The current head may name an existing object, so a power failure must not empty it.
             let is_durable = !matches!(mode, WriteMode::Deferred)
-                || metadata_in(&parent, last).is_ok()
+                || stat_in(&parent, last).is_ok()
                 || self.new_objects.fetch_add(1, SeqCst) < MAX_SINGLE_FLUSHES;
             match body {
                 Body::Bytes(bytes) => replace(&parent, last, &mut &*bytes, is_durable).map(|()| tag_of(bytes)),
@@ -111,7 +113,7 @@ impl Backend for DirectoryBackend {
         let found = self
             .directory
             .open_parent(name, false)
-            .and_then(|(parent, last)| metadata_in(&parent, last));
+            .and_then(|(parent, last)| stat_in(&parent, last));
         let found = found.map_err(|error| self.directory.error("read", name, &error))?;
         Ok(entry(name.to_owned(), &found))
     }
@@ -145,7 +147,7 @@ fn walk(directory: &File, prefix: &str, visit: Visitor<'_>) -> io::Result<Contro
     for item in Dir::read_from(directory)? {
         let last = item?.file_name().to_string_lossy().into_owned();
         let name = format!("{prefix}{last}");
-        let flow = metadata_in(directory, &last).and_then(|found| match found.is_dir() {
+        let flow = stat_in(directory, &last).and_then(|found| match FileType::from_raw_mode(found.st_mode).is_dir() {
             false if name != LOCK_FILE => Ok(visit(entry(name, &found))),
             true if is_plain_name(&last) && !super::is_temporary(&last) && prefix.matches('/').count() < MAX_DEPTH => {
                 walk(
@@ -166,15 +168,11 @@ fn walk(directory: &File, prefix: &str, visit: Visitor<'_>) -> io::Result<Contro
     Ok(ControlFlow::Continue(()))
 }
 
-fn metadata_in(parent: &File, name: &str) -> io::Result<Metadata> {
-    open_in(parent, name, OFlags::PATH)?.metadata()
-}
-
-fn entry(name: String, found: &Metadata) -> Entry {
+fn entry(name: String, found: &Stat) -> Entry {
     Entry {
         name,
-        time: found.mtime().try_into().unwrap_or(0),
-        bytes: found.len(),
+        time: found.st_mtime.try_into().unwrap_or(0),
+        bytes: found.st_size.try_into().unwrap_or(0),
     }
 }
 

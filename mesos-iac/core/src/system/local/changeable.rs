@@ -4,25 +4,26 @@ use super::errors::{kernel_error, path_error};
 use super::files::Files;
 use super::root::{Lookup, TrailingLink};
 use crate::model::{PathChange, SystemError};
+use crate::os::{self, Restrictions};
 use crate::words::AbsPath;
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, StatVfsMountFlags, StatxAttributes, StatxFlags};
+use rustix::fs::{FileType, StatVfsMountFlags};
 use rustix::io::Errno;
-use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd as _};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Properties of an existing path that can prevent changes.
 struct Obstacles {
-    attributes: StatxAttributes,
+    attributes: Restrictions,
     is_read_only: bool,
 }
 
 impl Obstacles {
     fn of(fd: impl AsFd + Copy) -> std::result::Result<Self, Errno> {
-        let attributes = match rustix::fs::statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::BASIC_STATS) {
-            Ok(found) => found.stx_attributes,
+        let attributes = match os::restrictions_of(fd) {
+            Ok(found) => found,
             // Assume no attributes if `statx` is unavailable, as on old kernels or under a system call filter.
-            Err(Errno::NOSYS | Errno::PERM) => StatxAttributes::empty(),
+            Err(Errno::NOSYS | Errno::PERM) => Restrictions::default(),
             Err(error) => return Err(error),
         };
         let file_system = match rustix::fs::fstatvfs(fd) {
@@ -39,18 +40,18 @@ impl Obstacles {
     }
 
     fn is_mount_point(&self) -> bool {
-        self.attributes.contains(StatxAttributes::MOUNT_ROOT)
+        self.attributes.is_mount_point
     }
 
     /// Returns the reason why `path` itself can't be changed, or `None` if nothing prevents a change.
     fn reason_unchangeable(&self, path: &AbsPath) -> Option<String> {
         if self.is_read_only {
             Some("the file system is read-only".to_owned())
-        } else if self.attributes.contains(StatxAttributes::IMMUTABLE) {
+        } else if self.attributes.is_immutable {
             Some(format!(
                 "{path} is immutable; to allow changes, run `chattr -i {path}` on the host"
             ))
-        } else if self.attributes.contains(StatxAttributes::APPEND) {
+        } else if self.attributes.is_append_only {
             Some(format!(
                 "{path} is append-only; to allow changes, run `chattr -a {path}` on the host"
             ))
@@ -76,9 +77,7 @@ impl Files {
         let entry = match dir_entry.kind() {
             None => None,
             Some(_) => {
-                let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-                let opened: OwnedFd =
-                    rustix::fs::openat(&dir_entry, &dir_entry.name, flags, Mode::empty()).map_err(failed)?;
+                let (opened, _) = os::open_entry(&dir_entry, &dir_entry.name).map_err(failed)?;
                 Some(Obstacles::of(&opened).map_err(failed)?)
             }
         };

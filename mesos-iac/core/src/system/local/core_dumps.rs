@@ -1,7 +1,7 @@
 //! Prevents core dumps of this program, because they could contain secrets. Child processes are not affected.
 
 use rustix::io::Errno;
-use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::sync::OnceLock;
 
 /// The original size limit for core dumps. Child processes are started with this limit.
@@ -17,7 +17,7 @@ static ORIGINAL_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 /// The kernel rejects the change.
 pub(crate) fn disable_core_dumps() -> Result<(), Errno> {
     let original = ORIGINAL_LIMIT.get_or_init(|| getrlimit(Resource::Core));
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    crate::os::forbid_dumps()?;
     setrlimit(Resource::Core, with_zero_soft_limit(original))
 }
 
@@ -48,7 +48,7 @@ mod tests {
     use crate::model::{ReadSystem as _, probe};
     use crate::system::local::LocalSystem;
     use crate::system::local::process::block_spawning;
-    use rustix::process::dumpable_behavior;
+    use rustix::process::{DumpableBehavior, dumpable_behavior};
 
     #[test]
     fn disables_core_dumps_only_for_this_process() {

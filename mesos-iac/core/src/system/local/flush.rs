@@ -13,7 +13,7 @@ pub(super) fn flush_local_file_systems() -> Result<(), SystemError> {
     for path in local_mount_points(&String::from_utf8_lossy(&table)) {
         // A file system that cannot be opened has been unmounted in the meantime.
         if let Ok(top) = std::fs::File::open(&path) {
-            rustix::fs::syncfs(top)
+            crate::os::flush_file_system(top)
                 .map_err(|error| SystemError::Other(format!("cannot flush the file system of {path}: {error}")))?;
         }
     }

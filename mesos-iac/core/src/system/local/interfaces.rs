@@ -2,7 +2,7 @@
 //! container, `/sys` may even show the interfaces of the outer machine.
 
 use crate::model::{DefaultRoute, InterfaceAddress, NetworkInterface};
-use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
+use rustix::net::{RecvFlags, SendFlags};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -129,7 +129,7 @@ impl Network {
 
 /// Returns all objects of a `kind`. The request has an empty filter of `filter_bytes`.
 fn dump<T>(kind: u16, filter_bytes: u8, parse: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
-    let socket = rustix::net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    let socket = crate::os::netlink_socket()?;
     let request = [
         &(16 + u32::from(filter_bytes)).to_ne_bytes()[..],
         &kind.to_ne_bytes(),

@@ -34,6 +34,7 @@ mod hardware;
 mod http;
 mod idle;
 mod interfaces;
+pub(super) mod letter_case;
 mod local_system;
 mod package_manager;
 #[cfg(test)]

@@ -52,7 +52,7 @@ impl Label {
     pub(super) fn set_at(&self, directory: impl AsFd, name: &str) -> Result<()> {
         let action = format!("set the SELinux label {} of", self.text);
         let failed = |error| kernel_error(&action, &self.path, error);
-        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let flags = crate::os::reference_flags() | OFlags::NOFOLLOW;
         let opened = rustix::fs::openat(directory, name, flags, Mode::empty()).map_err(failed)?;
         if FileType::from_raw_mode(rustix::fs::fstat(&opened).map_err(failed)?.st_mode) != self.kind {
             return Err(path_error(&action, &self.path, "another process replaced it"));

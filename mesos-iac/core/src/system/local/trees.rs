@@ -7,8 +7,9 @@ use super::errors::{kernel_error, path_error};
 use super::files::{Files, open_without_side_effects};
 use super::root::TrailingLink;
 use crate::model::{SystemError, TreeAttributes, TreeCount, join_relative_path};
+use crate::os;
 use crate::words::AbsPath;
-use rustix::fs::{AtFlags, Dir, FileType, Gid, IFlags, Mode, OFlags, Stat, Uid};
+use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid};
 use rustix::io::Errno;
 use std::ffi::{CStr, CString};
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
@@ -160,7 +161,7 @@ impl Files {
         };
         let entry = VisitedEntry {
             directory: dir_entry.as_fd(),
-            directory_stat: &rustix::fs::statat(&dir_entry, "", AtFlags::EMPTY_PATH).map_err(failed)?,
+            directory_stat: &os::stat_of(&dir_entry).map_err(failed)?,
             file_name: &CString::new(dir_entry.name.as_str()).map_err(|_| failed(Errno::INVAL))?,
             name: "",
             stat,
@@ -185,10 +186,11 @@ impl Files {
             }
             let uid = uid.filter(|uid| *uid != entry.stat.st_uid);
             let gid = gid.filter(|gid| *gid != entry.stat.st_gid);
-            let current = crate::words::Mode::new(entry.stat.st_mode & 0o7777).ok();
+            let bits = os::mode_of(entry.stat) & 0o7777;
+            let current = crate::words::Mode::new(bits).ok();
             let mode = desired.mode_for(current, entry.kind() == FileType::Directory, uid.or(gid).is_some());
             let mode = mode.map(crate::words::Mode::bits);
-            let is_same = uid.or(gid).is_none() && mode.is_none_or(|mode| mode == entry.stat.st_mode & 0o7777);
+            let is_same = uid.or(gid).is_none() && mode.is_none_or(|mode| mode == bits);
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
@@ -242,7 +244,7 @@ impl Files {
             if uid.or(gid).is_some() {
                 rustix::fs::fchown(&opened, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
             }
-            mode.map_or(Ok(()), |mode| rustix::fs::fchmod(&opened, Mode::from_raw_mode(mode)))
+            mode.map_or(Ok(()), |mode| rustix::fs::fchmod(&opened, os::mode_bits(mode)))
         };
         self.walk_differences(
             top,
@@ -292,12 +294,11 @@ impl Files {
     }
 
     pub(super) fn chattr_flags(&self, path: &AbsPath) -> Result<u32> {
-        let flags = self.access_chattr_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
-        Ok(flags.bits())
+        self.access_chattr_flags("read the attributes of", path, os::chattr_flags)
     }
 
     pub(super) fn set_chattr_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
-        let set = |opened| rustix::fs::ioctl_setflags(opened, IFlags::from_bits_retain(flags));
+        let set = |opened| os::set_chattr_flags(opened, flags);
         self.access_chattr_flags("set the attributes of", path, set)?;
         self.mark_path_unflushed(path, false)
     }

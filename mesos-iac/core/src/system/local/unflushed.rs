@@ -2,8 +2,8 @@
 
 use super::errors::kernel_error;
 use crate::model::SystemError;
+use crate::os;
 use crate::words::AbsPath;
-use rustix::fs::Advice;
 use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -34,8 +34,9 @@ impl Unflushed {
     /// Adds an open file or directory. `path` names it in errors.
     pub(super) fn add(&mut self, path: &AbsPath, file: impl AsFd) -> Result<(), Errno> {
         let stat = rustix::fs::fstat(&file)?;
-        let is_full = self.files.len() >= MAX_FILES && self.files.keys().any(|(device, _)| *device == stat.st_dev);
-        if let Entry::Vacant(new) = self.files.entry((stat.st_dev, stat.st_ino)) {
+        let device = os::device_of(&stat);
+        let is_full = self.files.len() >= MAX_FILES && self.files.keys().any(|(known, _)| *known == device);
+        if let Entry::Vacant(new) = self.files.entry((device, stat.st_ino)) {
             self.is_incomplete |= is_full;
             if !is_full {
                 new.insert((path.clone(), rustix::io::fcntl_dupfd_cloexec(file, 0)?));
@@ -48,7 +49,7 @@ impl Unflushed {
         if self.is_incomplete || self.files.len() > MANY_FILES && is_quiet() {
             let by_device: BTreeMap<_, _> = self.files.iter().map(|((device, _), file)| (device, file)).collect();
             return by_device.into_values().try_for_each(|(path, file)| {
-                rustix::fs::syncfs(file).map_err(|error| kernel_error("flush the file system of", path, error))
+                os::flush_file_system(file).map_err(|error| kernel_error("flush the file system of", path, error))
             });
         }
         let files: Vec<_> = self.files.into_values().collect();
@@ -56,7 +57,7 @@ impl Unflushed {
         // It also drops clean pages from the cache, so leave out large files, which gain nothing from it.
         for (_, file) in &files {
             if rustix::fs::fstat(file).is_ok_and(|stat| stat.st_size < 1 << 20) {
-                rustix::fs::fadvise(file, 0, None, Advice::DontNeed).ok();
+                os::start_write_back(file).ok();
             }
         }
         if files.len() <= MANY_FILES {

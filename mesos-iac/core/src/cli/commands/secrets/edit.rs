@@ -39,6 +39,13 @@ pub(super) fn edit(terminal: &OutputSettings<'_>, arguments: &EditArguments) -> 
     let error = |reason: String| CliError::usage(format!("cannot edit {source}: {reason}"));
     let file = EncryptedFile::open(address, VARIABLES).map_err(error)?;
     let result = if !arguments.reencrypt {
+        if !crate::os::IS_LINUX && non_empty_variable("XDG_RUNTIME_DIR").is_none() {
+            Environment::print_to_stderr(&format!(
+                "warning: the decrypted text is on the disk until the editor ends, in {}; to avoid that, set \
+                 XDG_RUNTIME_DIR to a RAM disk\n",
+                file.scratch.path().display()
+            ));
+        }
         file.check_writable().and_then(|()| edit_until_saved(&file))
     } else if address.store == Store::Age && file.exists() {
         save(&file, &file.text)
