@@ -69,6 +69,8 @@ pub(crate) fn groups() -> Vec<Group> {
         measured_group!(&some(&[1, 2, 6]), uploads:
             program_without_agent_uploads_itself,
             edited_program_uploads_no_agent,
+            program_finds_the_installed_agent,
+            host_with_xz_gets_a_smaller_upload,
         )
         .prepare(build_variants),
         measured_group!(&LAB_HOSTS[1..4], commands:

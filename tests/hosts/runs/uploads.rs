@@ -125,6 +125,60 @@ pub(crate) fn agent_of_other_version_is_not_selected(bed: &Bed) -> String {
     "an agent from other sources: ignored next to the program, used with a warning after `--agent`".to_owned()
 }
 
+pub(crate) fn program_finds_the_installed_agent(bed: &Bed) -> String {
+    let (host, directory) = (LAB_HOSTS[2], bed.path("installed"));
+    std::fs::create_dir_all(directory.join("bin")).unwrap();
+    let [program, agent] = ["lab", "bin/mesos-iac-agent"].map(|name| directory.join(name));
+    copy_program(&builds::clusters(), &program);
+    copy_program(builds::agent(), &agent);
+    let lab = lab_program(bed)
+        .with_executable(&program)
+        .without_agent()
+        .with_env_var("CARGO_HOME", directory.to_str().unwrap())
+        .limit(&[host]);
+    let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
+    remove_agents(bed, host);
+    assert!(!lab.run(&["apply"], 0).stderr.contains("build-agent"));
+    assert_eq!(bed.run_on(host, &format!("ls {AGENT_DIRECTORY}")).trim(), digest);
+
+    let mut change_digests = Command::new("sed");
+    change_digests
+        .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
+        .arg(&agent);
+    assert!(change_digests.status().unwrap().success());
+    let ran = lab.run(&["apply", "--format", "json"], 0);
+    let tenths = ran.parse_report().summary_number("agent_bytes").div_ceil(100_000);
+    ran.assert_output_contains(&format!("receives this program ({}.{} MB)", tenths / 10, tenths % 10))
+        .assert_output_contains("bin/mesos-iac-agent is from another version")
+        .assert_output_contains("`build-agent`");
+    assert!(
+        !lab.run(&["apply"], 0).stderr.contains("build-agent"),
+        "a run without an upload"
+    );
+    "the agent of `cargo install`: used if it has the same sources; otherwise a note names the size".to_owned()
+}
+
+pub(crate) fn host_with_xz_gets_a_smaller_upload(bed: &Bed) -> String {
+    const XZ: &str = "/usr/local/bin/xz";
+    let host = LAB_HOSTS[6];
+    let upload = || {
+        remove_agents(bed, host);
+        let report = lab_program(bed).limit(&[host]).run_and_parse_report(&["apply"], 0);
+        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 1);
+        report.summary_number("agent_bytes")
+    };
+    let gzip = upload();
+    bed.write_file(host, XZ, "755", &std::fs::read("/usr/bin/xz").unwrap());
+    let xz = upload();
+    assert!(xz < gzip * 3 / 4, "{xz} and {gzip}");
+    // This limit makes the real xz refuse the upload.
+    bed.run_on(host, &format!("mv {XZ} /opt/xz"));
+    bed.write_file(host, XZ, "755", b"#!/bin/sh\nexec /opt/xz --memlimit=1MiB \"$@\"\n");
+    assert_eq!(upload(), xz + gzip);
+    bed.run_on(host, &format!("rm {XZ} /opt/xz"));
+    format!("{gzip} bytes with gzip, {xz} with xz; gzip follows if xz fails")
+}
+
 pub(crate) fn concurrent_uploads_leave_one_complete_agent(bed: &Bed) -> String {
     let hosts = &LAB_HOSTS[1..5];
     let lab = lab_program(bed).limit(hosts);

@@ -9,6 +9,7 @@ mod history;
 mod input_types;
 mod inspect;
 mod limited;
+mod macos;
 mod many_hosts;
 mod mirrors;
 mod options;

@@ -231,7 +231,7 @@ fn pipe_in_sandbox_state_is_rejected() {
 }
 
 /// Applies `role` to a single host `a`, whose sandbox is under `directory`. Returns the errors and events as text.
-fn apply_role(directory: &Path, role: impl Role) -> String {
+pub(super) fn apply_role(directory: &Path, role: impl Role) -> String {
     let cluster = Cluster::new("x").hosts(host("a").role(role)).build().unwrap();
     let catalog = cluster.compile().unwrap().hosts.remove(0).catalog;
     let mut output = String::new();

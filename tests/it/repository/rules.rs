@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 30] = [
+const LAYERS: [(&str, u8); 31] = [
     ("words", 0),
+    ("controller_code", 0),
     ("file_access", 0),
     ("file_lock", 0),
     ("http", 0),
@@ -340,4 +341,17 @@ fn top_level_has_only_known_files() {
             "unexpected `{name}` at the top level"
         );
     }
+}
+
+#[test]
+fn only_the_module_os_asks_for_the_system() {
+    let mut files = rust_files(&repository().join("mesos-iac"));
+    files.retain(|file| !file.starts_with(repository().join(ENGINE_SOURCES).join("os")));
+    files.retain(|file| {
+        let text = fs::read_to_string(file).unwrap();
+        ["target_os", "os::linux"]
+            .iter()
+            .any(|word| without_tests(&text).contains(word))
+    });
+    assert_eq!(files, [] as [PathBuf; 0], "move the call to the module `os`");
 }

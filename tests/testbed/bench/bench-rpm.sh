@@ -15,7 +15,7 @@ if [[ $(testbed list) == *bench-* ]]; then
     echo "bench: hosts named bench-… exist: remove them with 'cargo testbed down NAME...' first" >&2
     exit 1
 fi
-PROGRAM=$(cargo build --quiet --release --example reference_workload --message-format json-render-diagnostics |
+PROGRAM=$(cargo build --quiet --profile bench --example reference_workload --message-format json-render-diagnostics |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -n 1)
 SCRATCH=$(mktemp -d)
 trap 'testbed down bench-{0,1}-{0..9}; rm -rf "$SCRATCH"' EXIT

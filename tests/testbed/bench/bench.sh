@@ -8,7 +8,9 @@
 # FIGURE selects the measurement:
 #
 #   ten       on ten hosts: first runs, runs after an edit of the definition, and runs that change nothing (default).
-#             Also with a round trip of 50 ms, and on one host with ten services or after another program's writes
+#             Also with a round trip of 50 ms, and on one host with ten services or after another program's writes.
+#             Each GROUP names a build: `default` follows Getting started, and `optimized` has an optimized program and
+#             the static agent
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
 #   release   on five hosts each: runs that change nothing, with release 0.1.2 and with the checkout. Also after the hosts
@@ -77,11 +79,29 @@ measure_floor() {
 }
 
 build_optimized() {
-    PROGRAM=$(executable_of cargo build --release --example "${1:-reference_workload}")
+    PROGRAM=$(executable_of cargo build --profile bench --example "${1:-reference_workload}")
     FLEET=$(executable_of cargo bench --bench fleet --no-run)
     AGENT=$(executable_of cargo agent)
     OPTIONS+=(--agent "$AGENT")
     APPLY=("$PROGRAM" apply "${OPTIONS[@]}")
+}
+
+# Installs mesos-iac, and builds the workload in a new project. The program has to find the installed agent.
+build_default() {
+    local root=$PWD/target/tmp/default-path project=$SCRATCH/reference-workload program
+    cargo install --quiet --locked --force --path mesos-iac --root "$root"
+    "$root/bin/mesos-iac" new "$project" >/dev/null 2>&1
+    cp "$SOURCE" "$project/src/main.rs"
+    cp -r "$HERE/templates" "$project"
+    program=$(cd "$project" && unset "${!CARGO_PROFILE_@}" && CARGO_TARGET_DIR=$root/target executable_of cargo build)
+    FLEET=$(executable_of cargo build --bench fleet)
+    APPLY=(env "CARGO_INSTALL_ROOT=$root" "$program" apply "${OPTIONS[@]:0:6}")
+}
+
+# Arguments: BUILD. Sets APPLY to the command of a build of `figure_ten`.
+select_build() {
+    local -n command=APPLY_$1
+    APPLY=("${command[@]}")
 }
 
 # Removes the workload and the state. Arguments: conditions for `find` that limit the files of the state.
@@ -95,33 +115,58 @@ measure_first_runs() {
     for ((run = 1; run <= FIRST_RUNS; run++)); do
         undo ! -name agents
         measure_floor "$1" first
-        undo
-        measure "$1" 'with upload, not watched' 0 "${APPLY[@]}" "${@:2}" --set watch=false
-        undo ! -name agents
-        measure "$1" 'not watched' 0 "${APPLY[@]}" "${@:2}" --set watch=false
-        undo ! -name agents
-        measure "$1" watched 0 "${APPLY[@]}" "${@:2}"
+        for build in "${BUILDS[@]}"; do
+            select_build "$build"
+            undo
+            on_hosts 'ln -s /opt/xz /usr/local/bin/xz'
+            measure "$1" "$build, upload with xz" 0 "${APPLY[@]}" "${@:2}" --set watch=false
+            on_hosts 'rm /usr/local/bin/xz'
+            undo
+            measure "$1" "$build, upload with gzip" 0 "${APPLY[@]}" "${@:2}" --set watch=false
+            undo ! -name agents
+            measure "$1" "$build" 0 "${APPLY[@]}" "${@:2}" --set watch=false
+            undo ! -name agents
+            measure "$1" "$build, watched" 0 "${APPLY[@]}" "${@:2}"
+        done
     done
 }
 
 # Arguments: CASE OPTION...
 measure_edits() {
+    local revision=0
+    for build in "${BUILDS[@]}"; do
+        select_build "$build"
+        quietly testbed controller "${APPLY[@]}" "${@:2}"
+    done
     for ((run = 1; run <= EDITS; run++)); do
         # systemd allows a service only five starts in ten seconds.
         on_hosts "systemctl reset-failed 'mesos-slave*'"
         measure_floor "$1" edit "1$run"
         sync
-        measure "$1" 'not watched' 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=2$run" --set watch=false
-        measure "$1" watched 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=3$run"
+        for build in "${BUILDS[@]}"; do
+            select_build "$build"
+            measure "$1" "$build" 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=2$((++revision))" --set watch=false
+            measure "$1" "$build, watched" 2 "${APPLY[@]}" "${@:2}" --detailed-exitcode --set "rev=2$((++revision))"
+        done
     done
 }
 
-# Arguments: CASE COMMAND...
+# Arguments: CASE
 measure_idle_runs() {
-    quietly testbed controller "${@:2}"
-    for ((run = 1; run <= IDLE_RUNS; run++)); do
+    for ((run = 0; run <= IDLE_RUNS; run++)); do
         measure_floor "$1" nothing
-        measure "$1" mesos-iac 0 "${@:2}" --detailed-exitcode
+        for build in "${BUILDS[@]}"; do
+            select_build "$build"
+            if [[ -n ${IS_DELAYED-} ]]; then
+                APPLY=("${APPLY[@]/inputs.toml/delayed.toml}")
+                APPLY=("${APPLY[@]/#"${OPTIONS[3]}"/$SCRATCH/known_hosts}")
+            fi
+            if ((run == 0)); then
+                quietly testbed controller "${APPLY[@]}"
+            else
+                measure "$1" "$build" 0 "${APPLY[@]}" --detailed-exitcode
+            fi
+        done
     done
 }
 
@@ -133,8 +178,7 @@ measure_with_delay() (
     trap "kill $!" EXIT
     sleep 1
     ADDRESSES=${ADDRESSES//198.18.0./127.0.0.} MESOS_IAC_TESTBED_KNOWN_HOSTS=$SCRATCH/known_hosts
-    measure_idle_runs 'nothing to do, round trip of 50 ms' "$PROGRAM" apply --inputs "$SCRATCH/delayed.toml" \
-        --known-hosts "$SCRATCH/known_hosts" "${OPTIONS[@]:4}"
+    IS_DELAYED=true measure_idle_runs 'nothing to do, round trip of 50 ms'
 )
 
 measure_after_foreign_writes() {
@@ -148,14 +192,39 @@ measure_after_foreign_writes() {
     done
 }
 
+# Arguments: BUILD...
+build_all() {
+    BUILDS=("$@")
+    for build; do
+        "build_$build"
+        local -n command=APPLY_$build
+        command=("${APPLY[@]}")
+    done
+}
+
+# Prints the size of each upload. The runs also store the compressed agents for the measured runs.
+print_uploads() {
+    local form
+    on_hosts "echo $(gzip </usr/bin/xz | base64 -w 0) | base64 -d | gunzip >/opt/xz && chmod 755 /opt/xz"
+    for build in "${BUILDS[@]}"; do
+        select_build "$build"
+        for form in xz gzip; do
+            undo
+            if [[ $form == xz ]]; then on_hosts 'ln -s /opt/xz /usr/local/bin/xz'; else on_hosts 'rm /usr/local/bin/xz'; fi
+            quietly testbed controller "${APPLY[@]}" --format json
+            echo "upload to a host: $build, $form: $(grep -m 1 agent_uploaded "$SCRATCH/output" | grep -o '"bytes":[0-9]*')"
+        done
+    done
+}
+
 figure_ten() {
-    build_optimized
+    if (($# == 0)); then set -- default optimized; fi
+    build_all "$@"
     on_hosts 'systemctl stop cron'
-    # This also stores the compressed agent, as `build-agent` does.
-    quietly testbed controller "${APPLY[@]}"
+    print_uploads
     measure_first_runs 'first run'
     measure_edits edit
-    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    measure_idle_runs 'nothing to do'
     measure_with_delay
     ADDRESSES=${ADDRESSES%%,*}
     measure_after_foreign_writes
@@ -166,7 +235,7 @@ figure_ten() {
 
 figure_profile() {
     tests/images/install.sh linux-perf
-    figure_ten
+    figure_ten "$@"
     echo 'processor milliseconds per run, on all hosts together'
     awk -F '\t' '$2 == "runs" { runs[$1]++; next } { samples[$0]++; samples[$1 "\tall"]++ }
         END { for (key in samples) { split(key, parts); printf "%s\t%.0f\n", key, samples[key] / runs[parts[1]] } }' "$SCRATCH/profile" |
@@ -176,12 +245,12 @@ figure_profile() {
 
 figure_peers() {
     local peer
-    build_optimized
+    build_all default
     "$HERE/peers/run.sh" install "$SCRATCH/venv"
     on_hosts 'apt-get install -y -qq --no-install-recommends python3 >/dev/null 2>&1'
     quietly testbed controller "${APPLY[@]}"
     measure_edits edit
-    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    measure_idle_runs 'nothing to do'
     for peer in ansible pyinfra; do
         quietly testbed controller "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 6
         measure edit $peer 0 "$HERE/peers/run.sh" $peer "$SCRATCH/venv" "$ADDRESSES" 7
@@ -236,8 +305,8 @@ figure_release() {
 }
 
 figure_hundred() {
-    build_optimized
-    measure_idle_runs 'nothing to do' "${APPLY[@]}"
+    build_all optimized
+    measure_idle_runs 'nothing to do'
 }
 
 # Arguments: HOST GROUP

@@ -5,8 +5,10 @@
 
 use super::agent_cache::{AgentCache, AgentExecutable};
 use super::built_agents::{BuiltAgents, default_architecture};
+use super::commands::build_and_store_agent;
 use super::environment::Environment;
 use super::error::CliError;
+use super::installed_agents::{AGENT_FILE_NAME, find_installed_agents, has_custom_agent_code};
 use super::session::Session;
 use crate::agent_main::agent_code_digest;
 use crate::fleet::{AgentProgram, AgentPrograms};
@@ -27,7 +29,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for standalone
 /// agents that support all `kinds` and were built from the same sources as this program. Without such an agent for the
-/// architecture of this machine, a program on Linux uploads itself.
+/// architecture of this machine, a program on Linux uploads itself. A program on macOS builds the first agent.
 pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -35,11 +37,20 @@ pub(super) fn select_agents(
 ) -> Result<AgentPrograms, CliError> {
     let user_cache = session.terminal.environment.cache_directory();
     let cache = AgentCache::new(user_cache.clone());
-    let mut agents = Vec::new();
+    let mut agents: Vec<AgentExecutable> = Vec::new();
     if named.is_empty() {
-        let built = user_cache.map(|directory| BuiltAgents::new(&directory).find(kinds));
-        agents.extend(built.iter().flatten().filter_map(|path| cache.open_agent(path).ok()));
-        agents.retain(|agent| agent.has_same_sources);
+        let find_built = || {
+            let paths = user_cache
+                .iter()
+                .flat_map(|directory| BuiltAgents::new(directory).find(kinds));
+            let built = paths.filter_map(|path| cache.open_agent(&path).ok());
+            built.filter(|agent| agent.has_same_sources).collect()
+        };
+        agents = find_built();
+        if agents.is_empty() && !crate::os::IS_LINUX {
+            build_first_agents(session)?;
+            agents = find_built();
+        }
         for agent in &agents {
             tracing::debug!(agent = %agent.program.path().display(), "found an agent of `build-agent`");
         }
@@ -49,10 +60,7 @@ pub(super) fn select_agents(
             agents.push(native_agent(session, &cache, kinds)?);
         }
         if agents.is_empty() {
-            return Err(
-                CliError::usage("missing mesos-iac agent: this program does not run on Linux hosts")
-                    .with_hint("run `build-agent` once, with `--arch aarch64` for Arm hosts; or use `--agent FILE`"),
-            );
+            return Err(missing_agent().with_hint("move the custom kinds to a library, such as src/lib.rs"));
         }
         agents.sort_by_key(|agent| !is_usual(agent));
     }
@@ -71,6 +79,30 @@ pub(super) fn select_agents(
     Ok(programs)
 }
 
+fn missing_agent() -> CliError {
+    CliError::usage("missing mesos-iac agent: this program does not run on Linux hosts")
+}
+
+/// Builds an agent for each architecture of the definition, if `cargo run` has started this program. Otherwise, the
+/// user expects no build, and the project may be elsewhere.
+fn build_first_agents(session: &Session<'_>) -> Result<(), CliError> {
+    if Environment::variable("CARGO_MANIFEST_DIR").is_none() {
+        return Err(missing_agent().with_hint("run `cargo run -- build-agent` in its project, or use `--agent FILE`"));
+    }
+    let hosts = session.cluster.hosts_and_pools().iter();
+    let declared = hosts.map(|host| {
+        host.declared_arch()
+            .map_or(default_architecture(), |arch| arch.0.as_str())
+    });
+    for architecture in declared.collect::<BTreeSet<_>>() {
+        Environment::print_to_stderr(&format!(
+            "note: building the mesos-iac agent for {architecture} hosts; later runs reuse it\n"
+        ));
+        build_and_store_agent(session.terminal.environment, architecture)?;
+    }
+    Ok(())
+}
+
 /// Returns an agent for the architecture of this machine: a standalone one if possible, or else this program.
 fn native_agent(
     session: &Session<'_>,
@@ -85,12 +117,39 @@ fn native_agent(
             return Ok(agent);
         }
     }
+    if !has_custom_agent_code() {
+        let mut installed = find_installed_agents()
+            .into_iter()
+            .filter_map(|path| cache.open_agent(&path).ok());
+        let is_native = |agent: &AgentExecutable| agent.program.elf().arch.0 == default_architecture();
+        if let Some(agent) = installed.find(|agent| agent.has_same_sources && is_native(agent)) {
+            tracing::debug!(agent = %agent.program.path().display(), "found an installed agent");
+            return Ok(agent);
+        }
+    }
     // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
     // opened, for example because another build has just removed it.
     let copy = ensure_stripped_copy(&own_path, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
-    let agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?;
+    let mut agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?;
+    agent.program.on_first_upload = Some(explain_own_upload);
     tracing::debug!(agent = %agent.program.path().display(), "using this program as the agent");
     Ok(agent)
+}
+
+/// Prints the size of this program as an agent, and how to get a smaller one.
+fn explain_own_upload(size: usize) {
+    let reason = match find_installed_agents().first() {
+        _ if has_custom_agent_code() => "it has custom kinds or agent commands".to_owned(),
+        Some(agent) => format!("{} is from another version of mesos-iac", agent.display()),
+        None => format!("no optimized {AGENT_FILE_NAME} is installed"),
+    };
+    let tenths = size.div_ceil(100_000);
+    Environment::print_to_stderr(&format!(
+        "note: each host without an agent receives this program ({}.{} MB), because {reason}; for a small agent, run \
+         `build-agent` once\n",
+        tenths / 10,
+        tenths % 10
+    ));
 }
 
 /// Returns whether `agent` was built from the same sources as this program (`own_path`). If not, prints a warning, but
@@ -124,7 +183,6 @@ fn find_agents_with_kinds(own_path: &Path, kinds: &BTreeSet<&str>) -> impl Itera
 
 /// Returns the possible paths of a kinds-only agent: a path next to this program, and the output path of `cargo agent`.
 fn candidate_agent_paths(own_path: &Path) -> Vec<PathBuf> {
-    const AGENT_FILE_NAME: &str = "mesos-iac-agent";
     let mut paths: Vec<PathBuf> = own_path
         .parent()
         .map(|directory| directory.join(AGENT_FILE_NAME))

@@ -19,6 +19,7 @@ mod history_source;
 mod host_run;
 mod in_lab;
 mod inputs_file;
+mod installed_agents;
 mod limited_compile;
 mod main_fn;
 mod metrics_file;

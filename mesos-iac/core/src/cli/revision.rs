@@ -115,7 +115,7 @@ impl RevisionProgram {
         };
         let (output, read) = attempt()?;
         if !crate::os::IS_LINUX {
-            super::environment::Environment::print_to_stderr(
+            Environment::print_to_stderr(
                 "warning: only Linux can check that the old program reads no current file by an absolute path; such \
                  a read would hide the changes of that file\n",
             );

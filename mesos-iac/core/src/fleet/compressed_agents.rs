@@ -10,23 +10,26 @@ use std::sync::Arc;
 /// Number of files that the directory keeps.
 const MAX_FILES: usize = 8;
 
-/// Returns the compressed agent with this digest, unless it is missing or damaged.
-pub(super) fn load(directory: &Path, digest: &str) -> Option<Arc<[u8]>> {
-    let file = fs::read(directory.join(digest)).ok()?;
-    let (checksum, compressed) = file.split_at_checked(digest.len())?;
+/// Number of hexadecimal digits at the start of each file.
+const CHECKSUM_LENGTH: usize = 64;
+
+/// Returns the compressed agent with this name, unless it is missing or damaged.
+pub(super) fn load(directory: &Path, name: &str) -> Option<Arc<[u8]>> {
+    let file = fs::read(directory.join(name)).ok()?;
+    let (checksum, compressed) = file.split_at_checked(CHECKSUM_LENGTH)?;
     (Sha256Digest::of(compressed).to_string().as_bytes() == checksum).then(|| compressed.into())
 }
 
 /// Stores a compressed agent behind its own checksum, and deletes the oldest files.
-pub(super) fn store(directory: &Path, digest: &str, compressed: &[u8]) -> io::Result<()> {
+pub(super) fn store(directory: &Path, name: &str, compressed: &[u8]) -> io::Result<()> {
     // A cluster program that serves as the agent contains its definition.
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let temporary = directory.join(format!("{digest}.{}", std::process::id()));
+    let temporary = directory.join(format!("{name}.{}", std::process::id()));
     fs::write(
         &temporary,
         [Sha256Digest::of(compressed).to_string().as_bytes(), compressed].concat(),
     )?;
-    fs::rename(temporary, directory.join(digest))?;
+    fs::rename(temporary, directory.join(name))?;
     let mut files: Vec<_> = fs::read_dir(directory)?.flatten().collect();
     files.sort_by_cached_key(|file| file.metadata().and_then(|metadata| metadata.modified()).ok());
     files

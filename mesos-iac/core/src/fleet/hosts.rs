@@ -1,16 +1,17 @@
 use super::access::{Access, Login};
 use super::bootstrap;
 use super::confirmation::{retry_within, test_connection};
-use super::conversation::{AgentReader, Listener, StartResponse, capture_start_failure, send};
+use super::conversation::{AgentReader, Listener, StartResponse, UploadRequest, capture_start_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
+use super::packing::Packing;
 use super::program::{AgentProgram, AgentPrograms};
 use super::reboot::HostReboot;
 use super::relay::CoordinatorRelay;
 use super::stop::Stop;
 use super::sudo::sudo_hint;
-use super::upload::upload;
+use super::upload::install_agent;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Request, encode_requests};
 use crate::converge::{Event, Wait, WaitReason};
@@ -353,7 +354,10 @@ impl<'a> HostRun<'a> {
             match self.run_agent(channel, &program, &requests).await? {
                 AgentOutcome::Damaged(error) if is_uploaded => return Err(error),
                 AgentOutcome::Damaged(error) => {
-                    upload_time += self.upload_agent(&login, &program).await.map_err(|_| error)?;
+                    upload_time += self
+                        .upload_agent(&login, &program, Packing::Gzip)
+                        .await
+                        .map_err(|_| error)?;
                     is_uploaded = true;
                 }
                 AgentOutcome::Finished(result) => {
@@ -388,13 +392,13 @@ impl<'a> HostRun<'a> {
                 AgentOutcome::Missing(_) if is_uploaded => {
                     return Err(HostError::Upload("the agent is missing after the upload".into()));
                 }
-                AgentOutcome::Missing(arch) => {
+                AgentOutcome::Missing(UploadRequest { arch, packing }) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
                     // `program` is not installed on the host, and the host has reported its architecture. If `program`
                     // is the right agent for that architecture, upload it. Otherwise, switch to `suitable` and try it
                     // without an upload first, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
-                        upload_time += self.upload_agent(&login, &suitable).await?;
+                        upload_time += self.upload_agent(&login, &suitable, packing).await?;
                         is_uploaded = true;
                     }
                     (program, has_switched) = (suitable, true);
@@ -475,7 +479,7 @@ impl<'a> HostRun<'a> {
                 };
                 diagnose_start_failure(error, rest, program).await
             }
-            StartResponse::Missing(arch) => Ok(AgentOutcome::Missing(arch)),
+            StartResponse::Missing(request) => Ok(AgentOutcome::Missing(request)),
             StartResponse::Agent => {
                 self.sent.messages.fetch_add(requests.len() as u64, Ordering::Relaxed);
                 drop(stderr);
@@ -555,9 +559,14 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<Duration, HostError> {
+    async fn upload_agent(
+        &self,
+        login: &Login<'_>,
+        program: &Arc<AgentProgram>,
+        packing: Packing,
+    ) -> Result<Duration, HostError> {
         let started = Instant::now();
-        let bytes = install_agent(login, program, self.options.silence).await?;
+        let bytes = install_agent(login, program, packing, self.options.silence).await?;
         self.sent.program.fetch_add(bytes, Ordering::Relaxed);
         emit(
             self.events,
@@ -572,7 +581,7 @@ impl<'a> HostRun<'a> {
 
 enum AgentOutcome {
     Finished(HostResult),
-    Missing(Arch),
+    Missing(UploadRequest),
     /// The stored agent crashed, or is no program. Another upload may repair it.
     Damaged(HostError),
 }
@@ -678,31 +687,4 @@ pub(super) fn start_failure_hint(output: &str, code: Option<u32>, program: &Agen
     } else {
         None
     }
-}
-
-/// Uploads an agent, and returns the number of bytes sent.
-pub(super) async fn install_agent(
-    login: &Login<'_>,
-    program: &Arc<AgentProgram>,
-    silence: Duration,
-) -> Result<u64, HostError> {
-    let uncompressed = Arc::clone(program);
-    let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
-        .await
-        .map_err(|error| HostError::Panicked(error.to_string()))?
-        .map_err(HostError::Upload)?;
-    let unique = format!("{}-{:x}", std::process::id(), unique_number());
-    let script = bootstrap::agent_upload_script(program.digest(), &unique);
-    let channel = login.run_as_root(&script).await?;
-    upload(channel, &compressed, silence).await?;
-    Ok(compressed.len() as u64)
-}
-
-/// Returns a number that is unique among all uploads of this process.
-fn unique_number() -> u128 {
-    static COUNT: AtomicU64 = AtomicU64::new(0);
-    let now = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .map_or(0, |since| since.as_nanos());
-    now << 16 | u128::from(COUNT.fetch_add(1, Ordering::Relaxed))
 }

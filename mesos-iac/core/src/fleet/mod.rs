@@ -16,6 +16,7 @@ mod error;
 mod event;
 mod hosts;
 mod mirrors;
+mod packing;
 mod program;
 mod reboot;
 mod relay;

@@ -1,14 +1,13 @@
 use super::compressed_agents;
 use super::elf::{Elf, ElfError};
+use super::packing::Packing;
 use crate::model::{Arch, Sha256Digest};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufRead as _, Read as _, Write as _};
+use std::io::{self, BufRead as _, Read as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 
 /// Number of bytes to read from the start of an executable to get its headers.
 const HEADER_BYTES: u64 = 64 * 1024;
@@ -18,12 +17,17 @@ const HEADER_BYTES: u64 = 64 * 1024;
 pub struct AgentProgram {
     path: PathBuf,
     bytes: Vec<u8>,
-    /// Open file from which to read the rest of the executable. `None` if `bytes` holds the whole executable, not just
+    /// Open file from which to read the whole executable. `None` if `bytes` holds the whole executable, not just
     /// the header.
     rest: Option<File>,
     digest: String,
     elf: Elf,
     compressed: OnceLock<Result<Arc<[u8]>, String>>,
+    /// `None` inside if xz is missing or fails.
+    compressed_with_xz: OnceLock<Option<Arc<[u8]>>>,
+    /// Receives the size of the first upload, before it starts.
+    pub(crate) on_first_upload: Option<fn(usize)>,
+    first_upload: Once,
     /// Directory that keeps compressed agents between runs.
     pub(crate) cache: Option<PathBuf>,
     /// True if the agent is known to be built from the same library sources as this program.
@@ -127,6 +131,9 @@ impl AgentProgram {
             digest: digest.to_string(),
             elf,
             compressed: OnceLock::new(),
+            compressed_with_xz: OnceLock::new(),
+            on_first_upload: None,
+            first_upload: Once::new(),
             cache: None,
             has_same_sources: false,
         })
@@ -175,32 +182,52 @@ impl AgentProgram {
     pub fn compressed(&self) -> Result<Arc<[u8]>, String> {
         self.compressed
             .get_or_init(|| {
-                self.load_or_compress()
+                self.load_or_compress(Packing::Gzip)
                     .map_err(|error| ProgramError::unreadable(&self.path, &error).to_string())
             })
             .clone()
     }
 
-    fn load_or_compress(&self) -> io::Result<Arc<[u8]>> {
-        let Some(directory) = &self.cache else {
-            return self.compress();
+    /// Returns the executable compressed with xz, if this machine can do that.
+    pub(crate) fn compressed_with_xz(&self) -> Option<Arc<[u8]>> {
+        let compress = || {
+            self.load_or_compress(Packing::Xz)
+                .inspect_err(|error| tracing::debug!(%error, "cannot compress the agent with xz"))
+                .ok()
         };
-        if let Some(compressed) = compressed_agents::load(directory, &self.digest) {
+        self.compressed_with_xz.get_or_init(compress).clone()
+    }
+
+    /// Announces that `size` bytes of this executable are about to be uploaded.
+    pub(crate) fn announce_upload(&self, size: usize) {
+        if let Some(announce) = self.on_first_upload {
+            self.first_upload.call_once(|| announce(size));
+        }
+    }
+
+    fn load_or_compress(&self, packing: Packing) -> io::Result<Arc<[u8]>> {
+        let Some(directory) = &self.cache else {
+            return self.compress(packing);
+        };
+        let name = [&self.digest, packing.extension()].concat();
+        if let Some(compressed) = compressed_agents::load(directory, &name) {
             return Ok(compressed);
         }
-        let compressed = self.compress()?;
+        let compressed = self.compress(packing)?;
         // Without a stored copy, the next upload only takes longer.
-        compressed_agents::store(directory, &self.digest, &compressed).ok();
+        compressed_agents::store(directory, &name, &compressed).ok();
         Ok(compressed)
     }
 
-    fn compress(&self) -> io::Result<Arc<[u8]>> {
-        let Some(rest) = &self.rest else {
-            return gzip(&self.bytes);
+    fn compress(&self, packing: Packing) -> io::Result<Arc<[u8]>> {
+        let Some(file) = &self.rest else {
+            return Ok(packing.compress(&self.bytes, &self.elf.arch)?.into());
         };
-        let bytes = [self.bytes.as_slice(), &read_up_to(rest, u64::MAX)?].concat();
+        let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
+        // Another thread may read the file for the other form, so leave its position alone.
+        file.read_exact_at(&mut bytes, 0)?;
         match Sha256Digest::of(&bytes).to_string() == self.digest {
-            true => gzip(&bytes),
+            true => Ok(packing.compress(&bytes, &self.elf.arch)?.into()),
             false => Err(io::Error::other("the file changed during the run")),
         }
     }
@@ -210,12 +237,6 @@ fn read_up_to(file: &File, limit: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(usize::try_from(file.metadata()?.len().min(limit)).unwrap_or_default());
     file.take(limit).read_to_end(&mut bytes)?;
     Ok(bytes)
-}
-
-fn gzip(bytes: &[u8]) -> io::Result<Arc<[u8]>> {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 2), Compression::new(6));
-    encoder.write_all(bytes)?;
-    Ok(encoder.finish()?.into())
 }
 
 /// The available agents, one for each architecture.

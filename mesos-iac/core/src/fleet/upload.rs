@@ -1,10 +1,15 @@
 //! Uploads agents to hosts. An upload times out if the partly uploaded file on the host stops growing for longer than
 //! the response timeout.
 
-use super::bootstrap::{UPLOAD_DONE_MARKER, UPLOAD_PROGRESS_MARKER};
+use super::access::Login;
+use super::bootstrap::{UPLOAD_DONE_MARKER, UPLOAD_PROGRESS_MARKER, agent_upload_script};
 use super::error::HostError;
+use super::packing::Packing;
+use super::program::AgentProgram;
 use crate::transport::Channel;
 use crate::words::HumanDuration;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -12,12 +17,60 @@ use tokio::time::{Instant, timeout, timeout_at};
 /// Maximum number of bytes to keep per stream (standard output and standard error).
 const MAX_OUTPUT: usize = 4096;
 
+/// Uploads an agent, in the form `preferred` if that works. Returns the number of bytes sent.
+pub(super) async fn install_agent(
+    login: &Login<'_>,
+    program: &Arc<AgentProgram>,
+    preferred: Packing,
+    silence: Duration,
+) -> Result<u64, HostError> {
+    let send = async |packing, compressed: &[u8]| {
+        program.announce_upload(compressed.len());
+        let unique = format!("{}-{:x}", std::process::id(), unique_number());
+        let script = agent_upload_script(program.digest(), packing, &unique);
+        upload(login.run_as_root(&script).await?, compressed, silence).await
+    };
+    let mut sent = 0;
+    if preferred == Packing::Xz
+        && let Some(compressed) = in_background(program, AgentProgram::compressed_with_xz).await?
+    {
+        sent = compressed.len() as u64;
+        match send(Packing::Xz, &compressed).await {
+            // The host's xz may lack the filter or the memory, as that of BusyBox can.
+            Err(HostError::Upload(reason)) => tracing::debug!(reason, "repeating the upload with gzip"),
+            result => return result.map(|()| sent),
+        }
+    }
+    let compressed = in_background(program, AgentProgram::compressed).await?;
+    let compressed = compressed.map_err(HostError::Upload)?;
+    send(Packing::Gzip, &compressed).await?;
+    Ok(sent + compressed.len() as u64)
+}
+
+async fn in_background<T: Send + 'static>(
+    program: &Arc<AgentProgram>,
+    work: fn(&AgentProgram) -> T,
+) -> Result<T, HostError> {
+    let program = Arc::clone(program);
+    let result = tokio::task::spawn_blocking(move || work(&program)).await;
+    result.map_err(|error| HostError::Panicked(error.to_string()))
+}
+
+/// Returns a number that is unique among all uploads of this process.
+fn unique_number() -> u128 {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    let now = std::time::SystemTime::now()
+        .duration_since(std::time::UNIX_EPOCH)
+        .map_or(0, |since| since.as_nanos());
+    now << 16 | u128::from(COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
 /// Sends an agent to the upload script on a host, and waits until the agent is installed.
 ///
 /// # Errors
 /// [`HostError::Stalled`] if the uploaded file does not grow within the response timeout. [`HostError::Upload`], which
 /// contains the host's output, if the agent cannot be installed. [`HostError::Transport`] if the connection is lost.
-pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout: Duration) -> Result<(), HostError> {
+async fn upload(channel: Channel, compressed: &[u8], response_timeout: Duration) -> Result<(), HostError> {
     let Channel {
         mut stdin,
         stdout,

@@ -27,7 +27,9 @@ pub(crate) fn netlink_socket() -> Result<OwnedFd> {
 }
 
 pub(crate) fn abstract_address(name: &str) -> std::io::Result<SocketAddr> {
-    return_on_linux!(std::os::linux::net::SocketAddrExt::from_abstract_name(name));
+    return_on_linux!(<SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(
+        name
+    ));
     Err(Errno::NOSYS.into())
 }
 

@@ -129,12 +129,17 @@ impl KindName {
     /// The name is invalid. A valid name has at least two words joined by dots. Each word starts with a lower-case
     /// letter, and contains only lower-case letters, digits, `-` and `_`.
     pub fn new(name: &str) -> Result<Self, NameError> {
-        let is_word = |w: &str| {
-            w.starts_with(|c: char| c.is_ascii_lowercase())
-                && w.bytes()
-                    .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-' || b == b'_')
-        };
-        if name.split('.').count() < 2 || !name.split('.').all(is_word) {
+        // Each lookup of a resource comes here, and `split` is slow in a debug build.
+        let (mut is_valid, mut has_dot, mut starts_word) = (true, false, true);
+        for byte in name.as_bytes() {
+            is_valid &= matches!(
+                (byte, starts_word),
+                (b'a'..=b'z', _) | (b'0'..=b'9' | b'-' | b'_' | b'.', false)
+            );
+            starts_word = *byte == b'.';
+            has_dot |= starts_word;
+        }
+        if !is_valid || !has_dot || starts_word {
             let reason = "expected `owner.kind` in lower case, such as `hdfs.dir`";
             return Err(NameError::new("kind", name, reason));
         }

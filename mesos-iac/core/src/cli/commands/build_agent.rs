@@ -29,6 +29,7 @@ const MUSL_ARCHITECTURES: [&str; 2] = ["x86_64", "aarch64"];
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
     /// Architecture of the hosts, as `uname -m` prints it [default: that of this machine; x86_64 on macOS]
+    #[expect(clippy::doc_markdown, reason = "the text is shown as help")]
     #[arg(long, value_parser = ARCHITECTURES.map(|(name, ..)| name))]
     arch: Option<String>,
 }
@@ -110,12 +111,32 @@ pub(in crate::cli) fn build_agent(
     arguments: &BuildAgentArguments,
 ) -> Result<ExitCode, CliError> {
     let architecture = arguments.arch.as_deref().unwrap_or_else(|| default_architecture());
+    let path = build_and_store_agent(terminal.environment, architecture)?;
+    match terminal.format {
+        Format::Json => writeln!(
+            std::io::stdout(),
+            "{}",
+            serde_json::json!({ "arch": architecture, "agent": path })
+        )?,
+        Format::Human => writeln!(
+            std::io::stdout(),
+            "built the agent for {architecture}: {}",
+            path.display()
+        )?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Builds the agent for an architecture, and returns its path in the user's cache.
+pub(in crate::cli) fn build_and_store_agent(
+    environment: &Environment,
+    architecture: &str,
+) -> Result<PathBuf, CliError> {
     let Some((_, target, toolchain)) = ARCHITECTURES.into_iter().find(|(name, ..)| *name == architecture) else {
         return Err(CliError::usage(format!("unsupported architecture {architecture}"))
             .with_hint("name that of the hosts with `--arch`"));
     };
-    let cache = terminal
-        .environment
+    let cache = environment
         .cache_directory()
         .ok_or_else(|| CliError::usage("missing cache directory").with_hint("set HOME or XDG_CACHE_HOME"))?;
     let project =
@@ -160,8 +181,9 @@ pub(in crate::cli) fn build_agent(
         let error = CliError::usage("the project has another version of mesos-iac than this program");
         return Err(error.with_hint("build this program again, or run `cargo run -- build-agent`"));
     }
-    // A stored copy saves the first upload this work.
+    // Stored copies save the first upload this work.
     agent.program.compressed().map_err(CliError::failed)?;
+    agent.program.compressed_with_xz();
     let kinds = list_kinds(&executable, &crates, &libraries)?;
     let omitted: Vec<&str> = crates.into_keys().filter(|kind| !kinds.contains(*kind)).collect();
     if !omitted.is_empty() {
@@ -181,20 +203,7 @@ pub(in crate::cli) fn build_agent(
         .into_iter()
         .filter_map(|file| Some((file.clone(), modification_time(&file)?)))
         .collect();
-    let path = BuiltAgents::new(&cache).store(architecture, &executable, &Contents { kinds, sources })?;
-    match terminal.format {
-        Format::Json => writeln!(
-            std::io::stdout(),
-            "{}",
-            serde_json::json!({ "arch": architecture, "agent": path })
-        )?,
-        Format::Human => writeln!(
-            std::io::stdout(),
-            "built the agent for {architecture}: {}",
-            path.display()
-        )?,
-    }
-    Ok(ExitCode::SUCCESS)
+    Ok(BuiltAgents::new(&cache).store(architecture, &executable, &Contents { kinds, sources })?)
 }
 
 /// Returns the kinds of an agent. The agent cannot be asked, because it may be built for another architecture. A

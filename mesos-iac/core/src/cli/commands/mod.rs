@@ -33,7 +33,7 @@ mod store;
 mod trust;
 
 pub(super) use apply::{ApplyArguments, apply};
-pub(super) use build_agent::{BuildAgentArguments, build_agent};
+pub(super) use build_agent::{BuildAgentArguments, build_agent, build_and_store_agent};
 pub(super) use check::{CheckArguments, check, print_compile_errors};
 pub(super) use deploy::{DeployArguments, deploy};
 pub(super) use diff::{DiffArguments, diff};

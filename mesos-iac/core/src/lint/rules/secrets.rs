@@ -3,6 +3,7 @@ use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::model::{Content, Level, Lint};
 use std::any::Any;
+use std::sync::LazyLock;
 
 /// Lint for a secret that every user of a host can read.
 pub static SECRET_READABLE: Lint = Lint {
@@ -69,16 +70,20 @@ fn check_secrets(cx: &LintCx<'_>) {
         }
         for file in host.files() {
             let is_begin = |line: &str| line.contains("-----BEGIN ") && line.contains("PRIVATE KEY-----");
-            if let Some(line) = file.text.lines().position(is_begin) {
+            if file.text.contains("-----BEGIN ")
+                && let Some(line) = file.text.lines().position(is_begin)
+            {
                 let message = format!("{} contains a private key in line {}", file.path, line + 1);
                 let finding = PRIVATE_KEY_IN_DEFINITION.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("load the key from a file or command at run time: `Secret::from_file(…)`"));
             }
-            let known = file
-                .text
-                .lines()
-                .enumerate()
-                .find_map(|(number, line)| Some((number + 1, find_default_credentials(line)?)));
+            // Splitting lines into words is slow in a debug build.
+            let lines = file.text.contains(':').then(|| file.text.lines().enumerate());
+            let mut lines = lines
+                .into_iter()
+                .flatten()
+                .filter(|(_, line)| may_have_default_credentials(line));
+            let known = lines.find_map(|(number, line)| Some((number + 1, find_default_credentials(line)?)));
             if let Some((line, pair)) = known {
                 let message = format!("line {line} of {} contains `{pair}`", file.path);
                 let finding = DEFAULT_PASSWORD.finding(message).on(host.name()).of(file.id);
@@ -86,6 +91,22 @@ fn check_secrets(cx: &LintCx<'_>) {
             }
         }
     }
+}
+
+/// Returns whether the text around some colon of a line is a well-known pair.
+fn may_have_default_credentials(line: &str) -> bool {
+    static PAIRS: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
+        DEFAULT_CREDENTIALS
+            .iter()
+            .filter_map(|pair| pair.split_once(':'))
+            .collect()
+    });
+    line.match_indices(':').any(|(index, _)| {
+        let (before, after) = (&line[..index], &line[index + 1..]);
+        PAIRS
+            .iter()
+            .any(|(user, password)| after.starts_with(password) && before.ends_with(user))
+    })
 }
 
 /// Returns the first well-known `user:password` pair in a line. The pair must be a separate word or the login part of a

@@ -58,7 +58,8 @@ const ASCII_REPLACEMENTS: [(char, &str); 7] = [
 
 fn check_text(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for file in host.files() {
+        // Checks of whole files come first, because loops over lines are slow in a debug build.
+        for file in host.files().iter().filter(|file| !file.text.is_ascii()) {
             // Search all lines, because an included template can put a byte-order mark in the middle of the file.
             if let Some(line) = file.text.split('\n').position(|line| line.contains('\u{feff}')) {
                 let message = format!("line {} of {} contains a byte-order mark", line + 1, file.path);
@@ -72,12 +73,14 @@ fn check_text(cx: &LintCx<'_>) {
             .filter(|file| file.path.starts_with("/etc/") || file.text.starts_with("#!"))
         {
             // Use `split('\n')`, because `lines()` would remove the `\r`.
-            if let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r')) {
+            if file.text.contains('\r')
+                && let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r'))
+            {
                 let message = format!("line {} of {} ends with `\\r\\n`", line + 1, file.path);
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            if !file.path.starts_with("/etc/") {
+            if !file.path.starts_with("/etc/") || file.text.is_ascii() {
                 continue;
             }
             // Look for typographic characters, such as curly quotes and long dashes. Skip comment lines, where such

@@ -7,7 +7,9 @@ use crate::roles::Version;
 use crate::roles::flags::{Agent, Facts, Master, Span, facts};
 pub(in crate::roles::lints) use crate::roles::mesos::Daemon;
 use crate::words::ResourceId;
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::LazyLock;
 
 /// The configuration of a Mesos daemon on a host.
 #[derive(Debug)]
@@ -117,10 +119,12 @@ impl Daemon {
 
     /// Finds a flag by its current or former name.
     pub(crate) fn find_flag(self, name: &str) -> Option<&'static Facts> {
-        let has_name = |facts: &&Facts| has_name(facts, name);
+        type Index = LazyLock<BTreeMap<&'static str, &'static Facts>>;
+        static OF_MASTER: Index = LazyLock::new(|| index_by_name(&mut facts::<Master>()));
+        static OF_AGENT: Index = LazyLock::new(|| index_by_name(&mut facts::<Agent>()));
         match self {
-            Self::Master => facts::<Master>().find(has_name),
-            Self::Agent => facts::<Agent>().find(has_name),
+            Self::Master => OF_MASTER.get(name).copied(),
+            Self::Agent => OF_AGENT.get(name).copied(),
         }
     }
 
@@ -141,9 +145,20 @@ impl Daemon {
     }
 }
 
-fn has_name(facts: &Facts, name: &str) -> bool {
-    let old_names = [facts.former(), facts.deprecated_name()];
-    facts.name() == name || old_names.into_iter().flatten().any(|(old, _)| old == name)
+/// Returns the current name of a flag, and its old ones.
+fn names_of(facts: &Facts) -> impl Iterator<Item = &'static str> {
+    let old_names = [facts.former(), facts.deprecated_name()].into_iter().flatten();
+    old_names.map(|(old, _)| old).chain([facts.name()])
+}
+
+fn index_by_name(flags: &mut dyn Iterator<Item = &'static Facts>) -> BTreeMap<&'static str, &'static Facts> {
+    let mut index = BTreeMap::new();
+    for facts in flags {
+        for name in names_of(facts) {
+            index.entry(name).or_insert(facts);
+        }
+    }
+    index
 }
 
 impl fmt::Display for Daemon {
@@ -296,12 +311,12 @@ impl<'c> MesosDaemonConfig<'c> {
     /// Returns the setting that determines the value of a flag. Old names of a renamed flag also match. The command
     /// line overrides environment variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {
-        let facts = self.daemon.find_flag(name);
+        let names: Vec<&str> = match self.daemon.find_flag(name) {
+            Some(facts) => names_of(facts).collect(),
+            None => vec![name],
+        };
         let find = |channel| {
-            let matches = move |setting: &&Setting<'_>| {
-                let is_flag = setting.name == name || facts.is_some_and(|facts| has_name(facts, &setting.name));
-                setting.channel == channel && is_flag
-            };
+            let matches = |setting: &&Setting<'_>| setting.channel == channel && names.contains(&setting.name.as_str());
             self.settings.iter().rfind(matches)
         };
         find(FlagChannel::CommandLine).or_else(|| find(FlagChannel::Environment))

@@ -1,0 +1,78 @@
+//! Tests what a controller on macOS does differently. `tests/macos/run.sh` selects its code and provides its volume.
+
+use super::sandbox::apply_role;
+use crate::support::Lab;
+use mesos_iac::prelude::*;
+use std::fs;
+
+#[derive(Role, Clone)]
+#[role(name = "files-at")]
+struct FilesAt(&'static [&'static str]);
+
+impl Declares for FilesAt {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        for path in self.0 {
+            cx.add(file(*path).content(*path));
+        }
+        Ok(())
+    }
+}
+
+#[test]
+#[ignore = "needs the code for macOS"]
+fn portable_lab_names_the_alternative() {
+    let ran = Lab::new("stacki_mesos").run(&["lab", "up"]).expect(1);
+    assert!(
+        ran.stderr.contains("the lab needs Linux") && ran.stderr.contains("--sandbox"),
+        "{ran}"
+    );
+}
+
+#[test]
+#[ignore = "needs the code for macOS"]
+fn portable_program_never_uploads_itself() {
+    let ran = Lab::new("stacki_mesos").run(&["plan"]).expect(1);
+    assert!(
+        ran.stderr.contains("missing mesos-iac agent") && ran.stderr.contains("build-agent"),
+        "{ran}"
+    );
+}
+
+#[test]
+#[ignore = "needs a TMPDIR that ignores letter case"]
+fn caseless_sandbox_rejects_colliding_paths() {
+    for paths in [
+        &["/etc/motd", "/etc/MOTD"][..],
+        &["/etc/App/a", "/etc/app/b"],
+        &["/.Mesos-IAC/a"],
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let output = apply_role(directory.path(), FilesAt(paths));
+        assert!(output.contains("differ only in letter case"), "{output}");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "{paths:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs a TMPDIR that ignores letter case"]
+fn caseless_sandbox_keeps_file_of_an_earlier_run() {
+    for renamed in [&["/etc/App/MOTD"], &["/etc/app/motd"]] {
+        let directory = tempfile::tempdir().unwrap();
+        assert!(!apply_role(directory.path(), FilesAt(&["/etc/App/motd"])).contains("letter case"));
+        let output = apply_role(directory.path(), FilesAt(renamed));
+        assert!(output.contains("differ only in letter case"), "{output}");
+        assert_eq!(
+            fs::read(directory.path().join("a/etc/App/motd")).unwrap(),
+            b"/etc/App/motd"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs a TMPDIR that ignores letter case"]
+fn caseless_sandbox_rejects_directory_of_another_host() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir(directory.path().join("A")).unwrap();
+    let output = apply_role(directory.path(), FilesAt(&["/etc/motd"]));
+    assert!(output.contains("differ only in letter case"), "{output}");
+}

@@ -1,0 +1,33 @@
+#!/bin/bash
+# Watches the size of the agents, which each host receives after each upgrade. Builds the one that Getting started
+# installs, and the static one. Raise a limit only if a feature is worth its bytes, and then update the figures in
+# docs/reference/measurements.md.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+place=$(mktemp -d)
+trap 'rm -rf "$place"' EXIT
+result=0
+
+# Arguments: NAME FILE LIMIT_OF_FILE LIMIT_OF_GZIP LIMIT_OF_XZ, in kilobytes
+weigh() {
+    local forms=(file gzip xz) limits=("${@:3}") index size
+    local commands=(cat 'gzip -6' 'xz --check=crc32 --threads=2 --block-size=8MiB --x86 --lzma2=preset=6')
+    for index in 0 1 2; do
+        size=$(($(${commands[index]} <"$2" | wc -c) / 1000))
+        printf '%-16s %-5s %6d kB, limit %6d kB\n' "$1" "${forms[index]}" $size "${limits[index]}"
+        if ((size > limits[index])); then
+            echo "weight: the $1 is too large" >&2
+            result=1
+        fi
+    done
+}
+
+cargo install --quiet --locked --path mesos-iac --root "$place"
+cargo agent --quiet
+weigh 'installed agent' "$place/bin/mesos-iac-agent" 15000 6700 4500
+weigh 'static agent' target/x86_64-unknown-linux-gnu/agent/mesos-iac-agent 14500 6600 4500
+if readelf --dynamic "$place/bin/mesos-iac-agent" | grep NEEDED | grep -v '\[\(libc\|libm\|ld-linux[^.]*\)\.so'; then
+    echo 'weight: the installed agent needs more than the C library' >&2
+    result=1
+fi
+exit $result
