@@ -2,6 +2,7 @@
 //! as the agent if their first argument is an agent command, such as `agent` or `guard`.
 
 use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
+use crate::collect::CollectTree as _;
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
 use crate::pull::client;
 use crate::state::STATE_DIRECTORY;
@@ -61,7 +62,7 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
 pub(crate) fn agent_code_digest() -> Option<u64> {
     let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()
         .map(|library| (library.name, library.digest))
-        .collect();
+        .collect_tree();
     let commands = inventory::iter::<AgentCommand>().map(|command| command.module);
     let mut items = registry::kind_type_names().chain(commands);
     let is_known = |path: &str| path.split("::").next().is_some_and(|name| libraries.contains_key(name));

@@ -6,6 +6,7 @@ use super::labels::{HostNames, is_host_name, label_value_enables_port};
 use super::not_served::NotServed;
 use super::options::Options;
 use super::tasks::{Tasks, add_service_port};
+use mesos_iac_core::__private::CollectTree as _;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -123,7 +124,7 @@ impl AppsResponse {
     /// Removes from `tasks` the service ports that the app's labels exclude. Also removes the ports that HAProxy cannot
     /// serve: UDP ports, and ports that are not published on the Mesos agent.
     pub(super) fn remove_unserved_ports(&self, tasks: &mut Tasks, options: &Options) {
-        let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
+        let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect_tree();
         let skipped = &mut tasks.skipped;
         tasks.services.retain(|service| {
             let Some(app) = apps.get(&service.app) else {

@@ -3,6 +3,7 @@ use super::labels::{HostNames, is_host_name};
 use super::not_served::NotServed;
 use super::options::{Options, Timeout};
 use super::tasks::{ServicePort, Tasks};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
@@ -152,7 +153,7 @@ impl ConfigWriter<'_> {
                     .into_iter()
                     .map(move |name| (name, service))
             })
-            .collect();
+            .collect_tree();
         // Record which apps request each host name in a label. If several apps request the same name, no app gets it.
         // This rule prevents a new app from taking over the traffic of an existing app.
         let mut claims = BTreeMap::<&str, BTreeSet<&str>>::new();

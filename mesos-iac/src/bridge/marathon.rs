@@ -7,6 +7,7 @@ use super::labels::HostNames;
 use super::options::Options;
 use super::tasks::{Tasks, parse_tasks};
 use crate::words::{AbsPath, SecretText};
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_core::internal::http::{Deadline, Request, Response, send};
 use mesos_iac_core::internal::visible;
 use std::collections::BTreeMap;
@@ -136,7 +137,7 @@ fn read_logins(config: &BridgeConfig) -> Result<BTreeMap<SocketAddr, Login>, Bri
         };
         Ok((*address, login))
     };
-    config.credentials.iter().map(read).collect()
+    config.credentials.iter().map(read).collect_tree()
 }
 
 /// Parses the content of a credentials file. Error messages do not repeat the content, because it is secret.

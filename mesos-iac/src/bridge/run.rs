@@ -4,6 +4,7 @@ use super::not_served::NotServed;
 use super::state::{Lock, State, file_error, replace_atomically, temporary_path, write_new_file};
 use super::{BridgeError, marathon};
 use crate::words::CommandLine;
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_core::internal::{hex, visible};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -160,7 +161,10 @@ fn listening_ports() -> BTreeSet<u16> {
         // Treat an unreadable file as empty: `/proc/net/tcp6` does not exist on kernels without IPv6.
         std::fs::read_to_string(table).unwrap_or_default()
     });
-    tables.iter().flat_map(|table| parse_listening_ports(table)).collect()
+    tables
+        .iter()
+        .flat_map(|table| parse_listening_ports(table))
+        .collect_tree()
 }
 
 /// Returns the ports of the listening sockets in `table`, which has the format of `/proc/net/tcp`.
@@ -172,7 +176,7 @@ fn parse_listening_ports(table: &str) -> BTreeSet<u16> {
         let (_, port) = fields.next()?.rsplit_once(':')?;
         (fields.nth(1)? == LISTEN_STATE).then(|| u16::from_str_radix(port, 16).ok())?
     };
-    table.lines().skip(1).filter_map(port).collect()
+    table.lines().skip(1).filter_map(port).collect_tree()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::site::{AttributeType, SiteFields, append_set_calls, list_expression};
 use super::{Conversion, Data, Outcome, Variable, without_zero_fraction};
 use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Names of Ansible's connection variables, as pairs of synonyms. If a host sets both names of a pair, the first
@@ -48,7 +49,7 @@ pub fn convert(inventory: &Inventory) -> Conversion {
     for name in members
         .iter()
         .filter_map(|member| member.appliance)
-        .collect::<BTreeSet<_>>()
+        .collect_tree::<BTreeSet<_>>()
     {
         let mut appliance_members: Vec<_> = members
             .iter_mut()
@@ -192,7 +193,7 @@ impl<'a> Importer<'a> {
             .variables(entry)
             .into_values()
             .flat_map(|variable| Setting::flatten(variable, ""));
-        let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name.clone(), setting)).collect();
+        let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name.clone(), setting)).collect_tree();
         for names in CONNECTION_VARIABLES {
             let [preferred, other] = names.map(|name| settings.remove(name));
             let Some(setting) = preferred.or(other) else { continue };
@@ -265,7 +266,7 @@ impl<'a> Importer<'a> {
         {
             self.program
                 .record_item_at(&group.at, format!("group {}", group.name), Outcome::Carried);
-            let names: BTreeSet<&String> = self.inventory.members(group).map(|host| &host.name).collect();
+            let names: BTreeSet<&String> = self.inventory.members(group).map(|host| &host.name).collect_tree();
             let in_group: Vec<_> = members
                 .iter_mut()
                 .filter(|member| names.contains(&member.entry.name))

@@ -6,6 +6,7 @@ use super::{Conversion, Outcome, SourceItem};
 use crate::lint;
 use crate::model::{ClusterBuilder, Code, Error, Problem, Problems};
 use crate::words::{Location, Secret};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::Ipv4Addr;
@@ -157,7 +158,7 @@ impl Program {
         let errors: BTreeSet<String> = problems
             .iter()
             .map(|problem| hide_passwords(&problem.message))
-            .collect();
+            .collect_tree();
         let body = match self.statements.is_empty() {
             true => format!("Cluster::new({name:?}).build()"),
             false => format!(

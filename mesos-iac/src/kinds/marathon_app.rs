@@ -5,6 +5,7 @@ use super::http_api::{
 use super::json_state::{compare, fill_in_current_values, format_for_diff, superseded_fields, to_pretty_json};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use crate::words::HumanDuration;
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
@@ -272,7 +273,7 @@ impl MarathonApp {
                     .flatten()
                     .filter_map(|deployment| deployment["id"].as_str().map(|id| redact_and_shorten(id, system)))
                     .take(MAX_ITEMS_IN_ERROR)
-                    .collect();
+                    .collect_tree();
                 let ids: Vec<String> = ids.into_iter().collect();
                 let deployments = match ids.as_slice() {
                     [] => "another deployment".to_owned(),

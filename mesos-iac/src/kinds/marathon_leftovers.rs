@@ -2,6 +2,7 @@ use super::http_api::{HttpApi, expect_json};
 use super::marathon_app::MarathonApp;
 use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, Shown, System};
 use crate::words::HumanDuration;
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -55,7 +56,7 @@ impl Converge for MarathonLeftovers {
             .filter(|app| app["labels"][&self.label].as_str() == Some(self.value.as_str()))
             .filter_map(|app| app["id"].as_str())
             .filter(|id| !self.keep.contains(*id))
-            .collect();
+            .collect_tree();
         let mut diff = Diff::new();
         for id in leftovers {
             diff.push(id, "running", Shown::Absent);

@@ -5,6 +5,7 @@ use super::firewall::has_firewall;
 use crate::lint::{Level, Lint, LintCx, LintHost};
 use crate::prelude::*;
 use crate::{lint_rule, nearest};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -229,7 +230,7 @@ impl<'w> Clients<'w> {
                 ))
             })
         };
-        clients.map(parse).collect()
+        clients.map(parse).collect_tree()
     }
 }
 
@@ -245,7 +246,10 @@ lint_rule!(check_clients => [&UNKNOWN_SERVICE]);
 
 fn check_clients(cx: &LintCx<'_>) {
     let ports = cx.hosts().iter().flat_map(LintHost::endpoints::<Port>);
-    let offered: BTreeSet<&str> = ports.map(Port::service).chain([Exporter::SERVICE, "ssh"]).collect();
+    let offered: BTreeSet<&str> = ports
+        .map(Port::service)
+        .chain([Exporter::SERVICE, "ssh"])
+        .collect_tree();
     for host in cx.hosts() {
         for Client { service } in host.endpoints::<Client>() {
             if !offered.contains(&**service) {

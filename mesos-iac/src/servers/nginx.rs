@@ -3,6 +3,7 @@
 use super::checks::{check_line, check_port, check_word, is_debian};
 use super::endpoints::{Client, Port, addresses_of};
 use crate::prelude::*;
+use mesos_iac_core::__private::CollectTree as _;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -356,7 +357,7 @@ impl Declares for Nginx {
         let ports = sites
             .iter()
             .flat_map(Site::ports)
-            .collect::<std::collections::BTreeSet<_>>();
+            .collect_tree::<std::collections::BTreeSet<_>>();
         let unit = ports
             .into_iter()
             .fold(service("nginx"), crate::ServiceBuilder::listens_on);

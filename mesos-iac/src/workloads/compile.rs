@@ -6,6 +6,7 @@ use super::marathon::{Constraint, Placement, placement};
 use crate::kinds::mesos_agent::Scalar;
 use crate::model::{Code, Edge, Entry, Problem, Problems, Reason, Resource, nearest};
 use crate::words::{Location, NameError, ResourceId};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A workload and the names of the workloads that it depends on.
@@ -66,7 +67,7 @@ pub(super) fn sort_by_dependencies(
     dependencies: &[BTreeSet<usize>],
     problems: &mut Problems,
 ) -> Vec<usize> {
-    let mut remaining: BTreeSet<usize> = (0..items.len()).collect();
+    let mut remaining: BTreeSet<usize> = (0..items.len()).collect_tree();
     let mut order = Vec::new();
     while let Some(next) = remaining
         .iter()
@@ -205,7 +206,7 @@ pub(super) fn candidate_agents<'a>(
     placement: &Placement,
     agents: &'a [AgentView],
 ) -> impl Iterator<Item = &'a AgentView> {
-    let hosts: BTreeSet<&String> = placement.fits.iter().chain(&placement.not_checked).collect();
+    let hosts: BTreeSet<&String> = placement.fits.iter().chain(&placement.not_checked).collect_tree();
     agents.iter().filter(move |agent| hosts.contains(&agent.host))
 }
 

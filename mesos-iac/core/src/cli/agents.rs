@@ -11,6 +11,7 @@ use super::error::CliError;
 use super::installed_agents::{AGENT_FILE_NAME, find_installed_agents, has_custom_agent_code};
 use super::session::Session;
 use crate::agent_main::agent_code_digest;
+use crate::collect::CollectTree as _;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
@@ -94,7 +95,7 @@ fn build_first_agents(session: &Session<'_>) -> Result<(), CliError> {
         host.declared_arch()
             .map_or(default_architecture(), |arch| arch.0.as_str())
     });
-    for architecture in declared.collect::<BTreeSet<_>>() {
+    for architecture in declared.collect_tree::<BTreeSet<_>>() {
         Environment::print_to_stderr(&format!(
             "note: building the mesos-iac agent for {architecture} hosts; later runs reuse it\n"
         ));

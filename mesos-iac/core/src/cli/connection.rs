@@ -4,6 +4,7 @@ use super::args::{ConnectionArguments, TransportMethod};
 use super::environment::Environment;
 use super::error::CliError;
 use super::password::sudo_password;
+use crate::collect::CollectTree as _;
 use crate::fleet::{Access, AgentPrograms, FleetOptions, HostTask, Stop};
 use crate::model::Host;
 use crate::transport::{Route, SshConfig, SshConfigError, SshOptions, Target};
@@ -141,7 +142,7 @@ pub(super) fn prepare_access_unchecked(
     Ok(Access {
         routes: names
             .zip(resolve_routes(environment, connection, file, &remote)?)
-            .collect(),
+            .collect_tree(),
         local: local.first().map(|host| host.name().clone()),
         password: sudo_password(connection)?,
         ..Access::default()

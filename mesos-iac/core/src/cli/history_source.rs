@@ -11,6 +11,7 @@ use super::session::{OutputSettings, Session};
 use super::store_source::StoreSource;
 use crate::agent::history_request::{HistoryAnswer, HistoryRequest, encode_hello};
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
@@ -93,7 +94,7 @@ pub(super) fn read_stored_runs(
         hint: Some(STORE_HINT.to_owned()),
         is_unreachable: false,
     };
-    Ok(problems.into_iter().map(problem).collect())
+    Ok(problems.into_iter().map(problem).collect_tree())
 }
 
 /// Prints the problems of [`read_stored_runs`] to standard error, and returns the exit code.

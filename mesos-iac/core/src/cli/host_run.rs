@@ -19,6 +19,7 @@ use crate::agent::history_request::{HistoryRequest, encode_hello};
 use crate::agent::{
     FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, deflate_frames, encode_requests, kinds_digest,
 };
+use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
@@ -333,7 +334,7 @@ impl HostRun<'_> {
             .roster
             .supporting_hosts()
             .map(|host| host.name().clone())
-            .collect();
+            .collect_tree();
         let stop = &stop.clone().with_supporting_hosts(supporting.clone());
         let mut filter = SupportingHostFilter::default();
         let on_event = &mut |event: FleetEvent| match supporting.contains(event.host()) {
@@ -349,7 +350,7 @@ impl HostRun<'_> {
             mode: self.request.mode,
             options: participants
                 .map(|host| (host.name(), self.options_for_host(host)))
-                .collect(),
+                .collect_tree(),
             secrets: &hosts.secrets,
             origin: hosts.origin.as_ref(),
             stop,
@@ -370,7 +371,7 @@ impl HostRun<'_> {
             .iter()
             .map(Participant::catalog_with_update_resources)
             .collect();
-        let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect();
+        let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect_tree();
         let options = FleetOptions {
             agents: select_agents(self.session, &self.target.agent, &kinds)?,
             stop: stop.clone(),
@@ -527,7 +528,7 @@ impl HostRun<'_> {
         };
         let drains = &self.session.compiled.updates.get(host)?.drains;
         let inspection = Inspection {
-            unchecked_drains: drains.iter().map(|rule| rule.target.host.clone()).collect(),
+            unchecked_drains: drains.iter().map(|rule| rule.target.host.clone()).collect_tree(),
             ..Inspection::default()
         };
         (self.request.mode == Mode::Plan && !inspection.is_empty()).then(|| FleetEvent::Host {

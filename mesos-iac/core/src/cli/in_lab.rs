@@ -5,6 +5,7 @@ use super::commands::StoreCommand;
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::lab::{DEFAULT_HOME, Destination, HostState, Lab, LabError, Member, Namespace};
 use crate::model::hooks::Simulation;
@@ -87,7 +88,7 @@ impl Drop for LabRunGuard {
             .refused_downloads()
             .into_iter()
             .skip(self.earlier_refusals)
-            .collect();
+            .collect_tree();
         for reason in reasons {
             Environment::print_to_stderr(&format!("warning: refused a download: {reason}\n"));
         }

@@ -3,6 +3,7 @@
 use super::environment::Environment;
 use super::error::CliError;
 use super::session::{OutputSettings, Session};
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost, compile_valid_hosts};
 use crate::lint::{self, Findings};
 use crate::model::{Cluster, Finding, Host, Level};
@@ -21,8 +22,11 @@ pub(super) fn compile_session<'e>(
     needs_lints: bool,
 ) -> Result<Session<'e>, CliError> {
     let (compiled, problems) = compile_valid_hosts(&cluster)?;
-    let valid: BTreeSet<&HostName> = compiled.hosts.iter().map(CompiledHost::name).collect();
-    let mut faulty: BTreeSet<HostName> = problems.iter().filter_map(|problem| problem.host.clone()).collect();
+    let valid: BTreeSet<&HostName> = compiled.hosts.iter().map(CompiledHost::name).collect_tree();
+    let mut faulty: BTreeSet<HostName> = problems
+        .iter()
+        .filter_map(|problem| problem.host.clone())
+        .collect_tree();
     let names = cluster.hosts().iter().map(Host::name);
     let blocked: Vec<&HostName> = names
         .filter(|name| selected.contains(*name) && !valid.contains(name))

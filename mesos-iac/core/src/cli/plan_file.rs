@@ -4,6 +4,7 @@ use super::error::CliError;
 use super::own_files;
 use super::session::Session;
 use crate::agent::unsupported_kinds;
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost, compile_as_first_release};
 use crate::model::{Catalog, registry};
 use crate::plan::{Plan, SavedHost, SavedPlan};
@@ -86,7 +87,10 @@ pub(super) fn kind_versions(catalog: &Catalog) -> BTreeMap<String, u32> {
     let versions = registry::kinds();
     let version = |kind: &str| versions.get(kind).copied().unwrap_or(0);
     let kinds = catalog.kinds();
-    kinds.into_iter().map(|kind| (kind.to_owned(), version(kind))).collect()
+    kinds
+        .into_iter()
+        .map(|kind| (kind.to_owned(), version(kind)))
+        .collect_tree()
 }
 
 /// Checks that the definition and the resource kind versions have not changed since the plan was saved. This keeps the
@@ -108,7 +112,7 @@ pub(super) fn check_unchanged_and_restore_order(
     let planned = saved.hosts.values();
     let unsupported_kinds: BTreeSet<String> = planned
         .flat_map(|host| unsupported_kinds(&host.kinds, &kinds))
-        .collect();
+        .collect_tree();
     if !unsupported_kinds.is_empty() {
         let unsupported_kinds = Vec::from_iter(unsupported_kinds).join(", ");
         let message = format!(

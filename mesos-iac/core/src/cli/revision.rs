@@ -8,6 +8,7 @@ use super::cargo_project::{Project, cargo};
 use super::environment::Environment;
 use super::error::CliError;
 use super::old_tree::{OldTree, Repository};
+use crate::collect::CollectTree as _;
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -234,7 +235,7 @@ impl RevisionProgram {
             .split_whitespace()
             .skip(1)
             .filter_map(|path| fs::canonicalize(path.replace('\0', " ")).ok());
-        let mut files: BTreeSet<_> = sources.filter(|path| self.tree.has_changed(path)).collect();
+        let mut files: BTreeSet<_> = sources.filter(|path| self.tree.has_changed(path)).collect_tree();
         let variables = |path: &Path| {
             fs::read_to_string(path)
                 .ok()?

@@ -1,5 +1,6 @@
 use super::error::CliError;
 use super::session::Session;
+use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
 use crate::model::{Cluster, Host, HostSelection, SelectionError};
 use crate::words::{HostName, HostPattern, fold_names};
@@ -20,7 +21,7 @@ pub(super) fn select_compiled_hosts<'s>(
     limit: Option<&str>,
 ) -> Result<Vec<&'s CompiledHost>, CliError> {
     let selected = matching_hosts(&session.cluster, limit)?;
-    let selected: BTreeSet<&HostName> = selected.into_iter().map(Host::name).collect();
+    let selected: BTreeSet<&HostName> = selected.into_iter().map(Host::name).collect_tree();
     let hosts = session.compiled.hosts.iter();
     Ok(hosts.filter(|host| selected.contains(host.name())).collect())
 }
@@ -94,7 +95,7 @@ pub(super) fn selected_names(cluster: &Cluster, limit: Option<&str>) -> Result<B
         .into_iter()
         .map(Host::name)
         .cloned()
-        .collect())
+        .collect_tree())
 }
 
 /// Returns the host with this name, in both its declared and its compiled form.

@@ -1,6 +1,7 @@
 use super::args::Format;
 use super::environment::Environment;
 use super::error::CliError;
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::lint::Findings;
 use crate::model::{Cluster, Problems};
@@ -60,7 +61,12 @@ impl Session<'_> {
                  definition",
             ));
         }
-        let names: BTreeSet<&str> = self.findings.found.iter().map(|finding| finding.lint.name).collect();
+        let names: BTreeSet<&str> = self
+            .findings
+            .found
+            .iter()
+            .map(|finding| finding.lint.name)
+            .collect_tree();
         if !names.is_empty() {
             let names: Vec<&str> = names.into_iter().collect();
             Environment::print_to_stderr(&format!(

@@ -2,6 +2,7 @@
 
 use super::secret_files::encrypted_files;
 use super::updates::{quorum_group, quorum_members};
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::model::run::updates::HostUpdates;
 use crate::model::{
@@ -127,7 +128,7 @@ impl HostDetails {
         let HostUpdates { roles, drains } = updates.unwrap_or(&none);
         for update in roles {
             let name = format!("rolling update of {}", short_role_name(&update.role));
-            let after: BTreeSet<_> = update.after.iter().map(|role| short_role_name(role)).collect();
+            let after: BTreeSet<_> = update.after.iter().map(|role| short_role_name(role)).collect_tree();
             let rules = serde_json::to_string(&(&update.environment, &update.group, after, &update.rules))?;
             details.updates.entry(name).or_default().push_str(&rules);
             serde_json::to_writer(&mut graph, &update.resources)?;
@@ -169,7 +170,7 @@ fn settings(host: &Host) -> BTreeMap<String, String> {
     settings
         .into_iter()
         .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-        .collect()
+        .collect_tree()
 }
 
 /// Returns an entry once for each of its conditional resources.
@@ -253,7 +254,7 @@ impl StoredDefinition {
             cluster: cluster.name().to_owned(),
             declarations,
             hosts,
-            workloads: workloads.collect(),
+            workloads: workloads.collect_tree(),
             quorums: quorum_members(compiled),
             encrypted_files: encrypted_files(&secrets),
             secrets,

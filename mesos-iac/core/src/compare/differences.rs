@@ -1,5 +1,6 @@
 //! Finds all differences between two serialized values.
 
+use crate::collect::CollectTree as _;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
@@ -37,7 +38,7 @@ fn collect<'v>(path: &[&'v str], from: &'v Value, to: &'v Value, found: &mut Vec
     match (from, to) {
         (Value::Object(_) | Value::Null, Value::Object(fields)) => {
             let names = from.as_object().into_iter().chain([fields]).flat_map(Map::keys);
-            for name in names.map(String::as_str).collect::<BTreeSet<_>>() {
+            for name in names.map(String::as_str).collect_tree::<BTreeSet<_>>() {
                 collect(&[path, &[name]].concat(), &from[name], &to[name], found);
             }
         }

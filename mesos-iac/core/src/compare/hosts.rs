@@ -8,6 +8,7 @@ use super::differences::differences;
 use super::resources::{ResourceChange, add_hidden_differences, compare_resource, judge_variants, uncertain};
 use super::secret_files::ChangedSecrets;
 use super::updates::{Quorum, forecast_updates, turn_status};
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::Event;
 use crate::kinds::Service;
@@ -71,7 +72,7 @@ pub(crate) fn compare(
         changes: HashMap::new(),
         changing_values: HashSet::new(),
     };
-    let names: BTreeSet<&HostName> = selected.iter().map(|host| host.name()).collect();
+    let names: BTreeSet<&HostName> = selected.iter().map(|host| host.name()).collect_tree();
     // A value that may change on one host affects others. Each round finds more such values, or is the last.
     let hosts = loop {
         let known = planner.changing_values.len();
@@ -109,12 +110,12 @@ pub(crate) fn compare(
     forecast_updates(old, new, compiled, &statuses, &interruptions, &mut comparison);
     if selected.len() == compiled.hosts.len() {
         let removed = old.hosts.keys().filter(|name| !new.hosts.contains_key(*name));
-        comparison.removed_hosts = removed.cloned().collect();
+        comparison.removed_hosts = removed.cloned().collect_tree();
         for scheduler in old
             .workloads
             .keys()
             .chain(new.workloads.keys())
-            .collect::<BTreeSet<_>>()
+            .collect_tree::<BTreeSet<_>>()
         {
             comparison.compare_workloads(scheduler, &planner);
         }
@@ -133,7 +134,7 @@ impl Comparison {
     fn compare_workloads(&mut self, scheduler: &str, planner: &HostPlanner<'_>) {
         let [mut old, new] = [planner.old, planner.new].map(|definition| {
             let workloads = definition.workloads.get(scheduler).into_iter().flatten();
-            workloads.map(|(id, body)| (id, body)).collect::<BTreeMap<_, _>>()
+            workloads.map(|(id, body)| (id, body)).collect_tree::<BTreeMap<_, _>>()
         });
         let properties = |body| {
             let mut properties = Properties::default();
@@ -195,7 +196,7 @@ fn compare_settings(name: &HostName, old: &StoredDefinition, new: &StoredDefinit
             .into_iter()
             .flatten()
             .chain(settings.unwrap_or_default())
-            .collect()
+            .collect_tree()
     });
     let mut notes = Vec::new();
     for (setting, values) in differing_values(&from, &to) {
@@ -220,7 +221,7 @@ fn differing_values<'m>(
     old: &'m BTreeMap<String, String>,
     new: &'m BTreeMap<String, String>,
 ) -> impl Iterator<Item = (&'m String, [Option<&'m String>; 2])> {
-    let names: BTreeSet<_> = old.keys().chain(new.keys()).collect();
+    let names: BTreeSet<_> = old.keys().chain(new.keys()).collect_tree();
     names
         .into_iter()
         .map(|name| (name, [old.get(name), new.get(name)]))
@@ -439,7 +440,7 @@ impl<'c> HostPlanner<'c> {
                 .flat_map(|details| &details.triggers);
             let own = triggers.filter(|(_, watched, _)| definition.declarations[*watched].id == *id);
             own.map(|(watcher, _, action)| (&definition.declarations[*watcher].id, *action))
-                .collect()
+                .collect_tree()
         };
         let steps = catalog
             .resources()

@@ -1,6 +1,7 @@
 //! Finds the secrets whose files differ between two versions of a definition. Nothing is decrypted.
 
 use super::definition::{StoredDefinition, entries_of_variants};
+use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Entry, Sha256Digest};
 use crate::words::SecretSource;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,11 +37,11 @@ fn digest(path: &Path) -> Option<Sha256Digest> {
 
 /// Returns the digest of each encrypted file by its path. The digest of a plain file would let a reader test guesses.
 pub(super) fn encrypted_files(secrets: &BTreeSet<SecretSource>) -> BTreeMap<String, Sha256Digest> {
-    let files: BTreeSet<_> = secrets.iter().flat_map(files_of).collect();
+    let files: BTreeSet<_> = secrets.iter().flat_map(files_of).collect_tree();
     let encrypted = files.into_iter().filter(|(_, is_encrypted)| *is_encrypted);
     encrypted
         .filter_map(|(path, _)| Some((path.to_owned(), digest(path.as_ref())?)))
-        .collect()
+        .collect_tree()
 }
 
 /// The paths of the files of secrets that differ.
@@ -53,7 +54,12 @@ impl<'d> ChangedSecrets<'d> {
         new: &'d StoredDefinition,
         old_file: &dyn Fn(&Path) -> Option<PathBuf>,
     ) -> Self {
-        let mut paths: BTreeSet<&str> = new.secrets.iter().flat_map(files_of).map(|(path, _)| path).collect();
+        let mut paths: BTreeSet<&str> = new
+            .secrets
+            .iter()
+            .flat_map(files_of)
+            .map(|(path, _)| path)
+            .collect_tree();
         paths.retain(|&path| match old_file(path.as_ref()) {
             Some(before) => digest(&before) != digest(path.as_ref()),
             None => old

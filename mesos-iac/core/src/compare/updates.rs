@@ -3,6 +3,7 @@
 use super::consequences::{Interruption, interrupts_in_turn};
 use super::definition::StoredDefinition;
 use super::hosts::Comparison;
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::converge::Event;
 use crate::coordinator::forecast_turns;
@@ -100,7 +101,7 @@ pub(super) fn turn_status(
 
 /// Returns the resources of a draining host that restart or stop when the drain starts or ends.
 fn interrupted_by_drain(drain: &DrainRule) -> impl Iterator<Item = &Entry> {
-    let changed: BTreeSet<_> = drain.entries().map(|entry| &entry.id).collect();
+    let changed: BTreeSet<_> = drain.entries().map(|entry| &entry.id).collect_tree();
     let restarted = drain.subscribers.iter().filter(move |entry| {
         entry.is_reboot() || strongest_triggered_refresh(entry, &changed) == Some(RefreshAction::Restart)
     });

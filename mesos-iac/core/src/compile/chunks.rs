@@ -8,6 +8,7 @@ use super::compiled::{Compiled, CompiledHost};
 use super::phases::Prepared;
 use super::updates::{RoleIndex, UpdateCollector};
 use super::workloads;
+use crate::collect::CollectTree as _;
 use crate::kinds::Service;
 use crate::model::run::updates::{ControllerNeed, DrainTarget, HostUpdates};
 use crate::model::{
@@ -118,7 +119,7 @@ impl<'c> ChunkCompiler<'c> {
             let need = update.rules.controller_need(self.drainers.get(&target))?;
             Some((target.role, need))
         });
-        needs.collect()
+        needs.collect_tree()
     }
 }
 
@@ -169,7 +170,7 @@ impl Links {
         let ends = dangling
             .take(MAX_PROBLEMS)
             .flat_map(|(target, drainer)| [&target.host, drainer]);
-        let names: BTreeSet<&HostName> = self.senders.intersection(&self.receivers).chain(ends).collect();
+        let names: BTreeSet<&HostName> = self.senders.intersection(&self.receivers).chain(ends).collect_tree();
         let hosts = cluster.hosts();
         (0..hosts.len())
             .filter(|index| names.contains(hosts[*index].name()))

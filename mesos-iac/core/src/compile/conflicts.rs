@@ -1,4 +1,5 @@
 use super::node::Node;
+use crate::collect::CollectTree as _;
 use crate::model::{Code, Draft, Effect, Problem, Problems, short_role_name, starting_call};
 use crate::words::HostName;
 use serde_json::Value;
@@ -59,7 +60,7 @@ pub(super) fn format_differing_fields(one: Option<&Value>, two: Option<&Value>) 
     let (Some(one), Some(two)) = (fields(one), fields(two)) else {
         return String::new();
     };
-    let names: BTreeSet<&str> = one.keys().chain(two.keys()).map(String::as_str).collect();
+    let names: BTreeSet<&str> = one.keys().chain(two.keys()).map(String::as_str).collect_tree();
     let differing: Vec<&str> = names
         .into_iter()
         .filter(|name| one.get(*name) != two.get(*name))

@@ -3,6 +3,7 @@
 use super::drains::is_drain_in_place;
 use super::health::{RoleInspector, run_checks};
 use super::takeovers::find_takeovers;
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::{Health, TurnStatus};
 use crate::model::run::updates::{CompiledHostCheck, DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{Catalog, ChangeCause, Error, Ledger, ReadSystem, SystemError, short_role_name};
@@ -25,7 +26,7 @@ impl HostInspector<'_> {
     pub(crate) fn inspect(&self, catalog: &Catalog, plan: &Plan, checked: &TurnStatus) -> Inspection {
         let mut inspection = Inspection {
             takeovers: find_takeovers(catalog, plan, self.system, self.ledger),
-            drained_hosts: self.drains().map(|rule| rule.target.host.clone()).collect(),
+            drained_hosts: self.drains().map(|rule| rule.target.host.clone()).collect_tree(),
             ..Inspection::default()
         };
         for (index, update) in self.updates.iter().flat_map(|updates| &updates.roles).enumerate() {

@@ -4,6 +4,7 @@
 
 use super::event::Outcome;
 use super::executor::{Change, Run, check};
+use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Check, Entry, Error, Timing, find_unselected_subscribers};
 use crate::plan::{
     change_lacks_prerequisite, check_lacks_prerequisite, find_package_to_await, is_missing_package,
@@ -106,7 +107,7 @@ impl<'c> Run<'c, '_> {
             return std::mem::take(&mut self.waits.postponed);
         }
         // The subscribers of these paths may have finished already. Allow their refreshes to run anyway.
-        let causes = created.iter().map(|(_, entry)| entry.id.clone()).collect();
+        let causes = created.iter().map(|(_, entry)| entry.id.clone()).collect_tree();
         let subscribers = find_unselected_subscribers(self.waits.catalog, &causes, |_| true);
         self.values.refreshed_early.retain(|id| !subscribers.contains(*id));
         self.check_and_apply_except_packages(created);

@@ -3,6 +3,7 @@
 use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use super::removal_refreshes::UnmanagedRefreshes;
+use crate::collect::CollectTree as _;
 use crate::kinds::Edit;
 use crate::model::{
     Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Resource, Result, System,
@@ -315,7 +316,7 @@ impl Run<'_, '_> {
         let refused = waiting
             .iter()
             .filter(|(_, removal)| matches!(removal, Planned::Failed(_)));
-        let mut refused: BTreeSet<_> = refused.map(|(orphan, _)| orphan.id.clone()).collect();
+        let mut refused: BTreeSet<_> = refused.map(|(orphan, _)| orphan.id.clone()).collect_tree();
         let mut holds = removals.find_holds(&refused);
         let (mut remaining, mut unmanaged) = (RemainingPaths::default(), UnmanagedRefreshes::new());
         while let Some(next) = waiting

@@ -4,6 +4,7 @@ use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished_event;
 use super::undo::{UndoOptions, undo_log};
+use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Effect, Ledger};
 use crate::plan::reevaluate_pending_refreshes;
 use crate::words::AbsPath;
@@ -48,7 +49,7 @@ impl<'c> Run<'c, '_> {
                 RefreshOutcome::Satisfied,
             ));
         }
-        self.recovered = self.store.ledger().owed.keys().cloned().collect();
+        self.recovered = self.store.ledger().owed.keys().cloned().collect_tree();
     }
 }
 
@@ -149,6 +150,6 @@ fn managed_directories(catalog: &Catalog, ledger: &Ledger) -> Vec<AbsPath> {
             Effect::Path(path) | Effect::FilePart(path, _) => path.parent(),
             _ => None,
         })
-        .collect();
+        .collect_tree();
     directories.into_iter().collect()
 }

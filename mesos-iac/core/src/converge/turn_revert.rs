@@ -7,6 +7,7 @@ use super::coordination::RevertedTurn;
 use super::event::Event;
 use super::executor::Run;
 use super::undo::{UndoOptions, undo_in_order, undo_steps};
+use crate::collect::CollectTree as _;
 use crate::model::{
     Catalog, Diff, Entry, Error, LedgerRecord, OwedRefresh, OwnedResource, RefreshAction, RefreshCause, Resource,
     Result,
@@ -189,7 +190,7 @@ impl<'c> Run<'c, '_> {
                 }
             }
         }
-        let roles = roles.iter().copied().collect();
+        let roles = roles.iter().copied().collect_tree();
         let may_refresh = |entry: &&Entry| !entry.is_reboot() && self.turns.gate.may_change_during(entry, &roles);
         for entry in catalog.entries.iter().filter(may_refresh) {
             // A target needs a refresh only if it has read a change: its refresh was attempted, or is no longer pending.
@@ -312,7 +313,7 @@ impl<'c> Run<'c, '_> {
         roles
             .into_iter()
             .map(|role| self.turns.updates[*role].role.clone())
-            .collect()
+            .collect_tree()
     }
 }
 

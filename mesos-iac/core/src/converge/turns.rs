@@ -9,6 +9,7 @@ use super::event::{Event, Outcome};
 use super::executor::{Run, check};
 use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, short_role_name};
@@ -82,7 +83,7 @@ impl Turns<'_> {
     fn installed_roles(&self) -> BTreeSet<usize> {
         (0..self.updates.len())
             .filter(|role| !self.status.roles[*role].is_new)
-            .collect()
+            .collect_tree()
     }
 
     pub(super) fn role_name(&self, role: usize) -> String {
@@ -130,14 +131,14 @@ impl<'c> Run<'c, '_> {
             updates: &updates.roles,
             drain_rules: &updates.drains,
             gate: TurnGate::new(&updates.roles, &roles),
-            continued_roles: all.clone().filter(|role| roles[*role].is_open).collect(),
+            continued_roles: all.clone().filter(|role| roles[*role].is_open).collect_tree(),
             status: TurnStatus {
                 roles,
                 ..TurnStatus::default()
             },
             is_active: true,
             refreshable: refreshable.map(|entry| (&entry.id, entry)).collect(),
-            partial_roles: all.filter(is_partial).collect(),
+            partial_roles: all.filter(is_partial).collect_tree(),
             ..Turns::default()
         };
         if let Some(saved) = saved {
@@ -332,7 +333,7 @@ impl<'c> Run<'c, '_> {
             return self.revert_turn(&roles, catalog);
         }
         self.pause_stopped_services();
-        self.turns.gate.granted = roles.into_iter().collect();
+        self.turns.gate.granted = roles.into_iter().collect_tree();
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {

@@ -1,6 +1,7 @@
 //! Reverts an unconfirmed run: restores its files and units, and refreshes the services that have read the changed
 //! files.
 
+use crate::collect::CollectTree as _;
 use crate::model::{
     Converge, Diff, Effect, Error, FileWrite, Ledger, PathAttributes, PathEntry, PathKind, RefreshAction, Resource,
     Result, System, SystemError, UnitAction,
@@ -307,7 +308,7 @@ impl Rollback<'_> {
             return;
         }
         let stopped = units.iter().filter(|(_, was_running, _)| !was_running);
-        let stopped: BTreeSet<&str> = stopped.map(|(name, ..)| *name).collect();
+        let stopped: BTreeSet<&str> = stopped.map(|(name, ..)| *name).collect_tree();
         self.refresh_targets(steps, &stopped);
         for (name, was_running, _) in &units {
             if *was_running {

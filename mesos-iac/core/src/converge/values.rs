@@ -4,6 +4,7 @@ use super::coordination::{MissingValue, Wait, WaitReason};
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished_event;
+use crate::collect::CollectTree as _;
 use crate::model::run::exchange::{Exchange, WaitError};
 use crate::model::{
     Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Resource, Timing, Unavailable, ValueReader,
@@ -80,12 +81,12 @@ impl<'c> RunValues<'c> {
     /// arrived.
     pub(super) fn current_wait(&self) -> Option<Wait> {
         let values = || self.awaited.iter().map(|(.., value)| *value);
-        let names: BTreeSet<&String> = values().map(|value| &value.name).collect();
+        let names: BTreeSet<&String> = values().map(|value| &value.name).collect_tree();
         let subject = match names.len() {
             0 | 1 => (*names.first()?).clone(),
             count => format!("{count} values"),
         };
-        let hosts: BTreeSet<_> = values().map(|value| value.host.clone()).collect();
+        let hosts: BTreeSet<_> = values().map(|value| value.host.clone()).collect_tree();
         Some(Wait::new(WaitReason::Value(subject)).for_hosts(hosts))
     }
 }

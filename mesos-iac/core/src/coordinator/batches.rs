@@ -2,6 +2,7 @@
 
 use super::rules::{Limits, Rank, Room, depth, group_key, precedes};
 use super::turns::RollingUpdateOptions;
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates, RoleUpdate};
 use crate::model::short_role_name;
@@ -130,7 +131,7 @@ impl UpdateState {
         for (group, later) in state.groups.iter_mut().zip(&first_updates) {
             group.predecessors = (0..first_updates.len())
                 .filter(|index| precedes(first_updates[*index], later))
-                .collect();
+                .collect_tree();
         }
         for (host, (_, updates)) in hosts.iter().enumerate() {
             state.record_drains_and_neighbors(host, updates);
@@ -226,17 +227,20 @@ impl UpdateState {
             .iter()
             .chain(drained)
             .map(|role| role.group)
-            .collect()
+            .collect_tree()
     }
 
     /// Returns the hosts that must take part in the run. Starts with the selected hosts, and finds the groups that they
     /// belong to or drain. Adds all members of those groups, and the hosts that drain these members.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
-        let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
+        let groups: BTreeSet<usize> = selected
+            .clone()
+            .flat_map(|host| self.related_groups(host))
+            .collect_tree();
         let members = groups.iter().flat_map(|group| &self.groups[*group].members);
         let others = members.flat_map(|member| self.role(*member).drainers.iter().chain([&member.host]));
-        selected.chain(others.copied()).collect()
+        selected.chain(others.copied()).collect_tree()
     }
 
     /// Returns the indices of all groups, sorted so that each group comes after its predecessors.
@@ -268,7 +272,7 @@ impl UpdateState {
     pub(super) fn requested_groups(&self, host: usize) -> BTreeSet<usize> {
         self.requested_members(host)
             .map(|member| self.role(member).group)
-            .collect()
+            .collect_tree()
     }
 
     pub(super) fn hosts_requesting_turns(&self) -> impl Iterator<Item = usize> {
@@ -394,7 +398,7 @@ impl UpdateState {
         let groups: BTreeSet<usize> = candidates
             .iter()
             .flat_map(|host| self.requested_groups(*host))
-            .collect();
+            .collect_tree();
         let is_interrupted = |member| self.status(member).is_open && groups.contains(&self.role(member).group);
         self.hosts_requesting_turns()
             .filter(|host| self.requested_members(*host).all(is_interrupted))

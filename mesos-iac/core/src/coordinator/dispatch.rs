@@ -2,6 +2,7 @@
 
 use super::turns::TurnScheduler;
 use super::values::ValueRelay;
+use crate::collect::CollectTree as _;
 use crate::converge::Event;
 use crate::model::run::exchange::{CoordinatorMessage, HostMessage};
 use crate::words::{HostName, fold_names};
@@ -95,7 +96,7 @@ impl Coordinator {
         };
         let members: Vec<TrackedHost> = hosts.into_iter().map(member).collect();
         Self {
-            indices: members.iter().map(|member| member.name.clone()).zip(0..).collect(),
+            indices: members.iter().map(|member| member.name.clone()).zip(0..).collect_tree(),
             free_slots: parallel.max(1),
             slots: parallel.max(1),
             woken: VecDeque::new(),
@@ -129,7 +130,9 @@ impl Coordinator {
     /// are on standby or not part of this run.
     #[cfg(feature = "controller")]
     pub(crate) fn hold_until_mirrors_ready<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
-        let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
+        let mut servers: BTreeSet<usize> = servers
+            .filter_map(|name| self.indices.get(name).copied())
+            .collect_tree();
         servers.retain(|server| self.members[*server].status != Status::Standby);
         if !servers.is_empty() {
             self.queue.retain(|queued| *queued != host);

@@ -6,6 +6,7 @@ use super::turns::{RollingUpdateOptions, TurnScheduler};
 use super::values::ValueRelay;
 use super::{Coordinator, SelectedResourcesByHost};
 use crate::agent::Mode;
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::run::exchange::{Phase, RunExtras, ValueId};
 use crate::model::run::updates::HostUpdates;
@@ -223,13 +224,17 @@ impl<'c> Roster<'c> {
         required: impl Iterator<Item = &'h HostName>,
         settings: &RunSettings,
     ) {
-        let mut others: BTreeMap<_, _> = compiled.hosts.iter().map(|host| (host.name(), &host.catalog)).collect();
+        let mut others: BTreeMap<_, _> = compiled
+            .hosts
+            .iter()
+            .map(|host| (host.name(), &host.catalog))
+            .collect_tree();
         let mut needed = BTreeSet::new();
         for participant in &self.participants {
             others.remove(participant.name());
             needed.extend(participant.extras.imports.iter().cloned());
         }
-        let mut keys: BTreeMap<_, _> = required.map(|host| (host.clone(), BTreeSet::new())).collect();
+        let mut keys: BTreeMap<_, _> = required.map(|host| (host.clone(), BTreeSet::new())).collect_tree();
         while let Some(ValueId { host, key }) = needed.pop_first() {
             let Some(catalog) = others.get(&host) else { continue };
             let keys = keys.entry(host).or_default();
@@ -256,7 +261,7 @@ impl<'c> Roster<'c> {
     /// in the run, because the importing host would wait for that value forever.
     fn derive_exports(&mut self) {
         let names = self.participants.iter().map(|participant| participant.name().clone());
-        let mut exports: BTreeMap<_, _> = names.map(|name| (name, BTreeSet::new())).collect();
+        let mut exports: BTreeMap<_, _> = names.map(|name| (name, BTreeSet::new())).collect_tree();
         for participant in &mut self.participants {
             participant.extras.imports.retain(|id| exports.contains_key(&id.host));
             for id in &participant.extras.imports {
@@ -300,7 +305,11 @@ impl<'c> Roster<'c> {
 /// triggers. Without turns, that revert could restart the role on all hosts at once. The revert of a failed turn
 /// must restore the triggers too.
 fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
-    let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
+    let rolling: BTreeSet<_> = updates
+        .roles
+        .iter()
+        .flat_map(|role| role.resources.clone())
+        .collect_tree();
     for role in &mut updates.roles {
         let own = catalog
             .entries

@@ -7,6 +7,7 @@
 use super::Outbox;
 use super::batches::{Member, UpdateHost, UpdateState};
 use crate::agent::Mode;
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
 use crate::model::run::exchange::CoordinatorMessage;
@@ -73,14 +74,15 @@ impl TurnScheduler {
         if options.is_disabled || compiled.updates.is_empty() {
             return Default::default();
         }
-        let positions: BTreeMap<&HostName, usize> = compiled.hosts.iter().map(CompiledHost::name).zip(0..).collect();
+        let positions: BTreeMap<&HostName, usize> =
+            compiled.hosts.iter().map(CompiledHost::name).zip(0..).collect_tree();
         let mut hosts: Vec<_> = compiled.updates.iter().collect();
         hosts.sort_by_key(|(name, _)| positions.get(name));
         let mut state = UpdateState::new(&hosts, options.clone());
         let selected: BTreeSet<usize> = selected
             .iter()
             .filter_map(|host| state.indices.get(host.name()).copied())
-            .collect();
+            .collect_tree();
         for host in &selected {
             state.hosts[*host].is_selected = true;
         }
@@ -97,7 +99,7 @@ impl TurnScheduler {
                 planning,
                 ..Self::default()
             },
-            data.collect(),
+            data.collect_tree(),
         )
     }
 
@@ -222,12 +224,14 @@ impl TurnScheduler {
 
     fn peers_of_batch_candidates(&self) -> BTreeSet<Member> {
         let candidates = self.state.batch_candidates().into_iter();
-        let groups: BTreeSet<usize> = candidates.flat_map(|host| self.state.requested_groups(host)).collect();
+        let groups: BTreeSet<usize> = candidates
+            .flat_map(|host| self.state.requested_groups(host))
+            .collect_tree();
         groups
             .into_iter()
             .flat_map(|group| &self.state.groups[group].members)
             .copied()
-            .collect()
+            .collect_tree()
     }
 
     fn select_batch(&mut self, has_retried: bool, outbox: &mut Outbox) -> Step {
@@ -255,7 +259,7 @@ impl TurnScheduler {
         self.batch = batch
             .into_iter()
             .map(|host| (host, self.state.requested_members(host).collect()))
-            .collect();
+            .collect_tree();
         if !self.batch.is_empty() {
             self.has_lost_host = false;
             self.request_drains(outbox);
@@ -308,7 +312,7 @@ impl TurnScheduler {
             .batch
             .keys()
             .flat_map(|host| self.state.requested_groups(*host))
-            .collect();
+            .collect_tree();
         self.started_batches += usize::from(!groups.is_empty());
         for group in groups {
             self.state.groups[group].started_batches += 1;
@@ -385,7 +389,9 @@ impl TurnScheduler {
     fn request_drains(&mut self, outbox: &mut Outbox) {
         for (index, host) in self.state.hosts.iter().enumerate() {
             let needed = host.drains.iter().filter(|member| self.needs_drain(index, **member));
-            let needed: BTreeSet<_> = needed.map(|member| self.state.role(*member).target.clone()).collect();
+            let needed: BTreeSet<_> = needed
+                .map(|member| self.state.role(*member).target.clone())
+                .collect_tree();
             let is_current = match self.requested_drains.get(&index) {
                 Some(ordered) => *ordered == needed,
                 None => needed.is_empty() && host.status.drains.is_empty(),

@@ -2,6 +2,7 @@ use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::stop::Stop;
 use crate::agent::{Mode, Recording, RunContext, RunOptions, execute_run};
+use crate::collect::CollectTree as _;
 use crate::converge::Event;
 use crate::coordinator::{HostContext, Progress, Roster, RunSettings, run_in_process};
 use crate::model::Catalog;
@@ -25,7 +26,7 @@ pub fn run_sandboxes(
     let options: BTreeMap<_, _> = catalogs
         .iter()
         .map(|catalog| (&catalog.host, options(catalog)))
-        .collect();
+        .collect_tree();
     let settings = RunSettings {
         plans_first: options.values().any(RunOptions::must_plan_first),
         ..RunSettings::default()
@@ -98,7 +99,7 @@ impl SandboxRun<'_> {
             recording: Some(Recording {
                 state: &state,
                 origin: self.origin,
-                secrets: secrets.iter().flatten().map(ToString::to_string).collect(),
+                secrets: secrets.iter().flatten().map(ToString::to_string).collect_tree(),
             }),
             machine: None,
             exchange: &host.exchange,

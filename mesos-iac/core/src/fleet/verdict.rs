@@ -2,6 +2,7 @@
 //! the state from [`judge`], over SSH and from a store.
 
 use super::{FleetEvent, HostResult};
+use crate::collect::CollectTree as _;
 use crate::converge::Event;
 use crate::model::ChangeCause;
 use crate::plan::{Because, Certainty, Doubt, Inspection, Plan, Planned, PlannedResource, PlanningError};
@@ -276,7 +277,7 @@ impl Verdicts {
                     ),
                 )
             })
-            .collect()
+            .collect_tree()
     }
 
     pub(crate) fn count(&self, state: HostState) -> usize {

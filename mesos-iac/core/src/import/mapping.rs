@@ -5,6 +5,7 @@ use super::ansible::vault::aliased_secret;
 use super::convert::{ConvertedValue, convert_to_attribute_type};
 use super::secret_sources::check_sources;
 use super::source::{add_problem_within_limit, error_at, imported_host_name};
+use crate::collect::CollectTree as _;
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
     Result, UnappliedImport, nearest, registry,
@@ -260,7 +261,7 @@ impl<'a> ImportState<'a> {
     /// misspelled, and `.ignore(["*"])` would silently skip the intended variable.
     fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
-        let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
+        let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect_tree();
         let named = self.mapping.named.iter().map(|(name, specs)| (name, &specs[0].at));
         let address = self
             .mapping
@@ -347,7 +348,7 @@ impl<'a> ImportState<'a> {
             .variables
             .iter()
             .filter_map(|variable| Some(&aliased(variable)?.name))
-            .collect();
+            .collect_tree();
         for &variable in section.variables.iter().rev() {
             let is_effective = names.insert(&variable.name);
             let keys = self.attributes_set_by(&variable.name);

@@ -11,6 +11,7 @@ use super::machine::{self, Lock, remove_file, remove_tree};
 use super::network::{Network, short_hash};
 use super::registry::Registry;
 use super::{HostSpec, Image, LabError, Member, Namespace, Result, proxy};
+use crate::collect::CollectTree as _;
 use crate::words::HostName;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -280,7 +281,7 @@ impl Lab {
                 .entries
                 .iter()
                 .map(|(name, entry)| (name.clone(), entry.address))
-                .collect())
+                .collect_tree())
         })
     }
 
@@ -500,7 +501,7 @@ impl Lab {
             .iter()
             .filter_map(|(name, entry)| Some((entry.address, (name, entry.spec.as_ref()?.port))));
         let (mut known_hosts, mut inputs) = (Vec::new(), Vec::new());
-        for (address, (name, port)) in existing.collect::<BTreeMap<_, _>>() {
+        for (address, (name, port)) in existing.collect_tree::<BTreeMap<_, _>>() {
             let names = match port {
                 22 => format!("{address},{name}"),
                 _ => format!("[{address}]:{port},[{name}]:{port}"),

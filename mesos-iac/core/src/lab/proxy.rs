@@ -6,6 +6,7 @@ use super::error::Context as _;
 use super::machine::{self, Lock, run, tool_command};
 use super::registry::Registry;
 use super::{Lab, LabError, Result};
+use crate::collect::CollectTree as _;
 use crate::http::RequestHead;
 use crate::words::HostName;
 use crate::words::url::Url;
@@ -49,7 +50,7 @@ impl Destination {
     /// # Errors
     /// The text is neither `HOST` nor `HOST:PORT`.
     pub fn parse_all(text: &str) -> Result<BTreeSet<Self>> {
-        let parsed: Option<_> = [80, 443].into_iter().map(|port| Self::parse(text, port)).collect();
+        let parsed: Option<_> = [80, 443].into_iter().map(|port| Self::parse(text, port)).collect_tree();
         parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
     }
 

@@ -2,6 +2,7 @@
 
 use super::error::Context as _;
 use super::{Image, LabError, Result, machine};
+use crate::collect::CollectTree as _;
 use crate::model::Host;
 use crate::words::HostName;
 use serde::{Deserialize, Serialize};
@@ -35,7 +36,7 @@ impl From<&Host> for Member {
         Self {
             name: host.name().clone(),
             address: host.address().and_then(|address| address.parse().ok()),
-            aliases: aliases.map(str::to_owned).collect(),
+            aliases: aliases.map(str::to_owned).collect_tree(),
         }
     }
 }
@@ -206,8 +207,9 @@ impl Registry {
     /// runs the lab.
     pub(super) fn reserve(&mut self, members: &[Member], bridge_addresses: &[IpAddr]) -> Result<()> {
         let existing = self.entries.iter().filter(|(_, entry)| entry.spec.is_some());
-        let mut owners: BTreeMap<IpAddr, HostName> =
-            existing.map(|(name, entry)| (entry.address, name.clone())).collect();
+        let mut owners: BTreeMap<IpAddr, HostName> = existing
+            .map(|(name, entry)| (entry.address, name.clone()))
+            .collect_tree();
         for Member { name, address, .. } in members {
             let Some(address) = *address else { continue };
             let reject = |reason: &str| Err(LabError::Address(name.clone(), address, reason.to_owned()));
@@ -238,7 +240,7 @@ impl Registry {
         let used_addresses: BTreeSet<IpAddr> = owners
             .into_keys()
             .chain(self.entries.values().map(|entry| entry.address))
-            .collect();
+            .collect_tree();
         let mut free = ADDRESS_POOL
             .map(IpAddr::V4)
             .filter(|address| !used_addresses.contains(address));

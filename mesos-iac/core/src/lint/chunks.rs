@@ -5,6 +5,7 @@
 
 use super::findings::find_all;
 use super::{Finding, Findings};
+use crate::collect::CollectTree as _;
 use crate::compile::{ChunkCompiler, CompiledHost};
 use crate::model::Problems;
 use crate::model::run::updates::HostUpdates;
@@ -24,13 +25,13 @@ pub(crate) fn check_in_chunks<E: From<Problems>>(
     let (mut all, mut seen) = (Vec::<Finding>::new(), HashSet::new());
     for start in (0..count).step_by(chunk_hosts) {
         let chunk = start..count.min(start + chunk_hosts);
-        let indices: BTreeSet<usize> = chunk.clone().chain(shared.iter().copied()).collect();
+        let indices: BTreeSet<usize> = chunk.clone().chain(shared.iter().copied()).collect_tree();
         let compiled = compiler.compile(&indices)?;
         let mut found = find_all(cluster, &compiled);
         if start > 0 {
             // A finding about the whole cluster, such as "no host can run this", must hold in each chunk.
             let general = found.extract_if(.., |finding| finding.problem.host.is_none());
-            let general: BTreeSet<_> = general.map(|one| (one.lint.name, one.problem.places)).collect();
+            let general: BTreeSet<_> = general.map(|one| (one.lint.name, one.problem.places)).collect_tree();
             all.retain(|one| {
                 one.problem.host.is_some() || general.contains(&(one.lint.name, one.problem.places.clone()))
             });

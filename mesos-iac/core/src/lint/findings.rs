@@ -1,4 +1,5 @@
 use super::{LintCx, Rule};
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::model::{Allowance, Cluster, Finding, Level, Lint, Problems};
 use crate::words::HostName;
@@ -157,7 +158,7 @@ impl<'c> Allowances<'c> {
     /// used if it suppressed a finding on any of them.
     fn unused_allowance_findings(&self) -> Vec<Finding> {
         let key = |allowance: &Allowance| (ptr::from_ref(allowance.lint), allowance.at.clone());
-        let used: BTreeSet<_> = self.used.iter().map(|index| key(self.all[*index].1)).collect();
+        let used: BTreeSet<_> = self.used.iter().map(|index| key(self.all[*index].1)).collect_tree();
         let is_used = |allowance: &Allowance| used.contains(&key(allowance));
         let mut findings = Vec::<Finding>::new();
         for (_, allowance) in self.all.iter().filter(|(_, allowance)| !is_used(allowance)) {

@@ -7,6 +7,7 @@ use super::store::{
     write_private_file,
 };
 use super::{Files, MachineSpec, Provider, Request};
+use crate::collect::CollectTree as _;
 use crate::model::Cluster;
 use crate::words::{HostName, fold_names};
 use std::collections::BTreeSet;
@@ -38,7 +39,7 @@ impl<'c> Change<'c> {
                 reconcile_with_record(machine, record)?;
             }
         }
-        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
+        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect_tree();
         let mut without_provider = cluster.hosts().iter().filter(|host| !names.contains(host.name()));
         if let Some(record) = without_provider.find_map(|host| store.records.get(host.name())) {
             return Err(immutable_property_error(&record.spec, "provider"));
@@ -105,7 +106,7 @@ impl<'c> Change<'c> {
             }
             machines.push((machine.clone(), store.read_or_create_seed(&machine.name)?));
         }
-        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
+        let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect_tree();
         let removal = provider.manual_step().map_or(Action::Destroy, |_| Action::Forget);
         for (name, record) in &store.records {
             if record.spec.provider == provider.name() && !names.contains(name) {

@@ -5,6 +5,7 @@ use super::seed::RELOAD_SSHD;
 use super::terraform::Target;
 use super::tool::Tool;
 use super::{Addresses, Files, Provider, Request, Terraform};
+use crate::collect::CollectTree as _;
 use crate::lab::Lab;
 use crate::words::HostName;
 use crate::words::shell::quote;
@@ -124,7 +125,9 @@ impl Target for LabHosts {
             .machines
             .iter()
             .map(|(machine, seed)| (machine.file("seed.sh"), seed.script(machine) + RELOAD_SSHD));
-        seeds.chain([("lab.sh".to_owned(), self.script(request))]).collect()
+        seeds
+            .chain([("lab.sh".to_owned(), self.script(request))])
+            .collect_tree()
     }
 
     fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
@@ -164,7 +167,7 @@ fn list_lab_hosts(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
             },
         )
     };
-    Ok(rows.into_iter().map(entry).collect())
+    Ok(rows.into_iter().map(entry).collect_tree())
 }
 
 /// Destroys each lab host that is listed in `request.removed` and still exists.

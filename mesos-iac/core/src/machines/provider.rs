@@ -2,6 +2,7 @@
 
 use super::error::{MachineError, Result};
 use super::{Machine, MachineSpec, Seed};
+use crate::collect::CollectTree as _;
 use crate::model::{Cluster, ClusterBuilder};
 use crate::words::{HostName, Location};
 use serde::{Deserialize, Serialize};
@@ -107,7 +108,7 @@ impl Request {
     #[must_use]
     pub fn user_data(&self) -> Files {
         let file = |(machine, seed): &(MachineSpec, Seed)| (machine.file("user-data"), seed.cloud_config(machine));
-        self.machines.iter().map(file).collect()
+        self.machines.iter().map(file).collect_tree()
     }
 
     /// Returns an [`apply`](Provider::apply) result in which every machine keeps its declared address.
@@ -115,7 +116,7 @@ impl Request {
     pub fn unchanged_addresses(&self) -> BTreeMap<HostName, Addresses> {
         self.specs()
             .map(|machine| (machine.name.clone(), Addresses::default()))
-            .collect()
+            .collect_tree()
     }
 }
 

@@ -5,6 +5,7 @@ use super::error::{MachineError, Result, file_error};
 use super::spec::provider_name;
 use super::tool::Tool;
 use super::{Addresses, MachineSpec, Provider, Seed};
+use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::{Cluster, Fingerprint, HostView, check_address, hex};
 use crate::words::HostName;
@@ -255,7 +256,7 @@ fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
         .machines
         .into_iter()
         .map(|record| (record.spec.name.clone(), record))
-        .collect())
+        .collect_tree())
 }
 
 /// Rejects invalid addresses of a launched machine. The address `local` is rejected too, because it tells the program

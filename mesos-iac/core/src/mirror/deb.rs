@@ -1,6 +1,7 @@
 //! Reads the control file of a Debian package: see deb(5).
 
 use super::directory::{Metadata, PackageError, read_at};
+use crate::collect::CollectTree as _;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -58,11 +59,11 @@ pub(super) fn read_metadata(file: &File, size: u64) -> Result<Metadata> {
         properties: PROPERTY_FIELDS
             .into_iter()
             .filter_map(|field| Some((field.to_owned(), take(field)?)))
-            .collect(),
+            .collect_tree(),
         relations: RELATION_FIELDS
             .into_iter()
             .filter_map(|field| Some((field.to_owned(), split(take(field)?))))
-            .collect(),
+            .collect_tree(),
     })
 }
 
@@ -142,5 +143,5 @@ fn parse_fields(control: &str) -> BTreeMap<String, String> {
                 value.split_whitespace().collect::<Vec<_>>().join(" "),
             )
         })
-        .collect()
+        .collect_tree()
 }

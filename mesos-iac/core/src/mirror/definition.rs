@@ -3,6 +3,7 @@
 use super::index::{self, Index};
 use super::lock::{Lock, PackageFormat};
 use super::{MIRRORS_DIRECTORY, MirrorPackages, PACKAGES_DIRECTORY, is_plain_name};
+use crate::collect::CollectTree as _;
 use crate::kinds::{
     PackageBuilder, apt_pin, apt_repository, directory, file, installed_agent, package, service, unit_file, user,
     yum_repository,
@@ -115,7 +116,7 @@ impl Mirror {
     pub fn version(&self, host: &HostView<'_>, name: &str, pin: Option<&str>) -> Result<&str> {
         let format = self.format_for(host)?;
         let named = self.lock.packages_of(format).filter(|package| package.has_name(name));
-        let all: BTreeSet<&str> = named.clone().map(|package| package.version.as_str()).collect();
+        let all: BTreeSet<&str> = named.clone().map(|package| package.version.as_str()).collect_tree();
         let matching = named.filter(|package| pin.is_none_or(|pin| package.has_version(pin)));
         let mut matching: Vec<&str> = matching.map(|package| package.version.as_str()).collect();
         matching.dedup();
@@ -220,7 +221,7 @@ impl Mirror {
             present: true,
             files: stored
                 .map(|package| (package.repository_file_name(), package.sha256.clone()))
-                .collect(),
+                .collect_tree(),
             #[cfg(feature = "controller")]
             origin: Some(match package_origin {
                 PackageOrigin::Server(host, _) => (self.clone(), Some(host.name().clone())),

@@ -4,6 +4,7 @@
 use super::index::{self, FILES_KEY};
 use super::lock::{Lock, LockError, LockedPackage, PackageFormat};
 use super::{PACKAGES_DIRECTORY, deb, rpm};
+use crate::collect::CollectTree as _;
 use crate::model::Sha256Digest;
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +104,10 @@ fn shorten_file_lists(packages: &mut [LockedPackage]) {
         .filter(|(key, _)| *key != FILES_KEY)
         .flat_map(|(_, list)| list);
     let words = dependencies.flat_map(|dependency| dependency.split([' ', '(', ')']));
-    let needed: BTreeSet<String> = words.filter(|word| word.starts_with('/')).map(str::to_owned).collect();
+    let needed: BTreeSet<String> = words
+        .filter(|word| word.starts_with('/'))
+        .map(str::to_owned)
+        .collect_tree();
     for files in packages
         .iter_mut()
         .filter_map(|package| package.relations.get_mut(FILES_KEY))

@@ -3,6 +3,7 @@
 
 use super::directory::{Metadata, PackageError, digest_from_offset, read_at};
 use super::index::{FILES_KEY, PREREQUISITES_KEY};
+use crate::collect::CollectTree as _;
 use std::collections::BTreeMap;
 use std::fs::File;
 
@@ -91,7 +92,7 @@ pub(super) fn read_metadata(file: &File, size: u64) -> Result<Metadata> {
         properties: properties
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?)))
-            .collect(),
+            .collect_tree(),
         relations: read_relations(&header),
     })
 }

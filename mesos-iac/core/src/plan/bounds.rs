@@ -2,6 +2,7 @@
 
 use super::diff_text::change_text;
 use super::types::{Because, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource};
+use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown, ValueReader};
 use crate::words::{ResourceId, check_package_version, check_rpm_version};
 use serde::{Deserialize, Serialize};
@@ -51,7 +52,7 @@ impl Plan {
     pub fn bounds(&self, catalog: &Catalog) -> Bounds {
         let orphans = |is_selected: fn(&Planned) -> bool| {
             let selected = self.orphans.iter().filter(|orphan| is_selected(&orphan.removal));
-            selected.map(|orphan| orphan.id.clone()).collect()
+            selected.map(|orphan| orphan.id.clone()).collect_tree()
         };
         Bounds {
             changes: self.changing_resources(),
@@ -128,7 +129,7 @@ impl Plan {
     fn changing_resources(&self) -> BTreeSet<ResourceId> {
         let may_change = |planned: &Planned| matches!(planned, Planned::WouldChange(_) | Planned::Unknown { .. });
         let planned = self.resources.iter().filter(|resource| may_change(&resource.planned));
-        planned.map(|resource| resource.id.clone()).collect()
+        planned.map(|resource| resource.id.clone()).collect_tree()
     }
 
     /// Returns the planned package versions. A run with this plan installs exactly these versions, even if the
@@ -148,7 +149,7 @@ impl Plan {
                 _ => None,
             }
         };
-        self.resources.iter().filter_map(version).collect()
+        self.resources.iter().filter_map(version).collect_tree()
     }
 }
 
@@ -161,7 +162,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         .resources
         .iter()
         .map(|resource| (&resource.id, resource))
-        .collect();
+        .collect_tree();
     let read = affected_resources_with_dependencies(earlier, catalog);
     let values = earlier.pinned_value_digests(catalog);
     let mut differences = Vec::new();

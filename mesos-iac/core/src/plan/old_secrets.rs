@@ -3,6 +3,7 @@
 
 use super::declared_text::DeclaredText;
 use super::output_mask::shown_text;
+use crate::collect::CollectTree as _;
 use crate::kinds::{Edit, File};
 use crate::model::{
     Catalog, Diff, Effect, Entry, FileWrite, Kind as _, Ledger, MAX_SHOWN_BYTES, OwnedResource, ReadSystem, Result,
@@ -122,7 +123,8 @@ pub(crate) fn read_unrecorded_secrets(
 ) -> Vec<(AbsPath, String)> {
     /// Shorter lines, such as `done`, would be hidden in too many other texts.
     const MIN_LINE_BYTES: usize = 8;
-    let mut files: BTreeMap<String, Option<&Entry>> = read_list(system).into_iter().map(|path| (path, None)).collect();
+    let mut files: BTreeMap<String, Option<&Entry>> =
+        read_list(system).into_iter().map(|path| (path, None)).collect_tree();
     for path in files_with_secrets(ledger) {
         files.remove(&path);
     }

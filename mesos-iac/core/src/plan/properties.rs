@@ -1,5 +1,6 @@
 //! Lists the declared properties of any resource, from its serialized form.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::presentation::{option_name, reshape, shows_new_object};
 use crate::kinds::{Command, Directory, Edit};
 use crate::model::{Catalog, Content, Diff, Entry, Kind as _, Shown};
@@ -49,7 +50,7 @@ impl Properties {
         Self(
             named
                 .filter_map(|(field, value)| Some((option_name(id.kind.as_str(), &field)?, value)))
-                .collect(),
+                .collect_tree(),
         )
     }
 
@@ -150,7 +151,11 @@ impl Properties {
     /// resource is new, and options that are switched off are omitted.
     pub(crate) fn add_changes(&self, old: Option<&Self>, diff: &mut Diff) {
         let known = diff.changes.len();
-        let names: BTreeSet<&String> = old.iter().flat_map(|old| old.0.keys()).chain(self.0.keys()).collect();
+        let names: BTreeSet<&String> = old
+            .iter()
+            .flat_map(|old| old.0.keys())
+            .chain(self.0.keys())
+            .collect_tree();
         for name in names {
             let (from, to) = (old.and_then(|old| old.0.get(name)), self.0.get(name));
             let is_default = |to: &Shown| {

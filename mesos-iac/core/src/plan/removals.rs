@@ -3,6 +3,7 @@
 
 use super::call_kind::call_kind_catching_panics;
 use super::types::{Plan, Planned, PlannedOrphan};
+use crate::collect::CollectTree as _;
 use crate::kinds::{Directory, Edit, File, Package, Service, Symlink};
 use crate::model::hooks::OrphanGuard;
 use crate::model::run::relations::{Related, Relations, is_served};
@@ -52,7 +53,7 @@ impl<'r> Removals<'r> {
             orphans,
             removable: created
                 .filter_map(|orphan| Some((&orphan.id, orphan.effects_of_removal()?)))
-                .collect(),
+                .collect_tree(),
         }
     }
 
@@ -131,7 +132,7 @@ impl<'r> Removals<'r> {
             return needs;
         }
         let Some(related) = self.related(root) else {
-            return self.removable.keys().copied().collect();
+            return self.removable.keys().copied().collect_tree();
         };
         if !related.is_served {
             return needs;
@@ -257,7 +258,7 @@ impl<'r> Removals<'r> {
 
     /// Returns the refreshes that follow a removal, including those that they trigger.
     fn predict_refreshes(&self, id: &ResourceId) -> BTreeMap<ResourceId, RefreshAction> {
-        let mut refreshes: BTreeMap<_, _> = self.watchers_of(id).into_iter().collect();
+        let mut refreshes: BTreeMap<_, _> = self.watchers_of(id).into_iter().collect_tree();
         for entry in &self.catalog.entries {
             let triggers = entry
                 .refresh_on
@@ -338,7 +339,7 @@ impl Relations {
             .is_some_and(|effects| is_served(&effects))
         {
             all.entry(id.clone()).or_insert_with(|| Related {
-                needs: orphans.iter().map(|orphan| orphan.id.clone()).collect(),
+                needs: orphans.iter().map(|orphan| orphan.id.clone()).collect_tree(),
                 ..Related::default()
             });
         }
@@ -371,7 +372,7 @@ impl Plan {
             .orphans
             .iter()
             .filter(|orphan| matches!(orphan.removal, Planned::Failed(_)));
-        let mut holds = removals.find_holds(&refused.map(|orphan| orphan.id.clone()).collect());
+        let mut holds = removals.find_holds(&refused.map(|orphan| orphan.id.clone()).collect_tree());
         for orphan in &mut self.orphans {
             let Planned::WouldChange(diff) = &mut orphan.removal else {
                 continue;

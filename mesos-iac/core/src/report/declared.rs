@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::converge::{Event, Outcome};
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::Provenance;
@@ -25,7 +26,7 @@ impl Declared {
             let location = format!("{id} is declared by role {} at {}", declared.role, declared.at);
             (id.clone(), location)
         });
-        self.0.insert(name.clone(), locations.collect());
+        self.0.insert(name.clone(), locations.collect_tree());
         self
     }
 

@@ -4,6 +4,7 @@ use super::batches::{record_planned_turn, write_batches};
 use super::markdown::format_as_code;
 use super::paint::Paint;
 use super::unfinished::UnfinishedWork;
+use crate::collect::CollectTree as _;
 use crate::fleet::FleetEvent;
 use crate::fleet::verdict::{HostState, Verdicts};
 use crate::plan::PlannedBatch;
@@ -47,7 +48,9 @@ impl Overview {
 
     pub(super) fn states(&self) -> BTreeMap<&HostName, HostState> {
         let states = self.verdicts.states().into_iter();
-        states.map(|(host, state)| (host, state.within(&self.only))).collect()
+        states
+            .map(|(host, state)| (host, state.within(&self.only)))
+            .collect_tree()
     }
 
     /// Returns whether every host has completed the run.

@@ -2,6 +2,7 @@
 
 use super::batches::record_planned_turn;
 use super::page::{Label, Tone};
+use crate::collect::CollectTree as _;
 use crate::converge::Event;
 use crate::fleet::verdict::{HostState, Reason, ResourceState, Verdicts, judge, state_of_error};
 use crate::fleet::{FleetEvent, HostResult};
@@ -49,7 +50,7 @@ impl FleetResults {
     /// Adds the reasons, which can depend on other hosts. Sorts the results, which arrive in any order.
     pub(crate) fn finish<'h>(&mut self, order: impl Iterator<Item = &'h HostName>) {
         self.messages.extend(list_messages(&self.verdicts));
-        let positions: BTreeMap<_, usize> = order.zip(0..).collect();
+        let positions: BTreeMap<_, usize> = order.zip(0..).collect_tree();
         self.plans.sort_by_key(|(host, _)| positions.get(host).copied());
         self.messages.sort_by_key(|(host, _)| positions.get(host).copied());
     }
@@ -70,7 +71,7 @@ impl FleetResults {
         states
             .filter(|(_, state)| state.is_failure())
             .map(|(host, _)| host)
-            .collect()
+            .collect_tree()
     }
 }
 
@@ -164,7 +165,7 @@ pub(super) fn host_states<'h>(
     messages: &'h [(HostName, HostMessage)],
 ) -> BTreeMap<&'h HostName, HostState> {
     let planned = plans.iter().map(|(host, plan)| (host, HostState::of(plan)));
-    let mut states: BTreeMap<_, _> = planned.collect();
+    let mut states: BTreeMap<_, _> = planned.collect_tree();
     for (host, message) in messages.iter().filter(|(_, message)| message.state.is_some()) {
         states.insert(host, judge(states.get(host).copied(), message.state));
     }

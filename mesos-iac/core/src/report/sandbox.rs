@@ -4,6 +4,7 @@
 //! other lines are printed as for real hosts.
 
 use super::paint::Paint;
+use crate::collect::CollectTree as _;
 use crate::converge::{Event, Outcome, RefreshOutcome};
 use crate::kinds::File;
 use crate::model::{Kind as _, Shown, TRY_VALUE_HINT};
@@ -62,7 +63,7 @@ impl SandboxSummary {
         Self {
             directory,
             held: (!new_hosts.is_empty()).then(Vec::new),
-            new_hosts: new_hosts.into_iter().collect(),
+            new_hosts: new_hosts.into_iter().collect_tree(),
             next_steps,
             ..Self::default()
         }

@@ -1,6 +1,7 @@
 //! Reports the work that a run left unfinished, and the command that continues it.
 
 use super::paint::Paint;
+use crate::collect::CollectTree as _;
 use crate::converge::{Event, Outcome, TurnOutcome};
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::{Kind as _, RemoteValue};
@@ -168,8 +169,8 @@ impl UnfinishedWork {
 
     fn missing_value_lines(&self) -> Vec<String> {
         let lines = self.skipped.iter().map(|((value, source), users)| {
-            let hosts: BTreeSet<&HostName> = users.iter().map(|(host, _)| host).collect();
-            let ids: BTreeSet<&ResourceId> = users.iter().map(|(_, id)| id).collect();
+            let hosts: BTreeSet<&HostName> = users.iter().map(|(host, _)| host).collect_tree();
+            let ids: BTreeSet<&ResourceId> = users.iter().map(|(_, id)| id).collect_tree();
             let resources = match ids.len() {
                 ..=MAX_NAMED_RESOURCES => join_list(ids),
                 many => format!("{many} resources"),
@@ -185,7 +186,7 @@ impl UnfinishedWork {
     /// Returns a line that lists the hosts that did not complete the run. Omits hosts that are already reported with an
     /// unfinished turn or a missing value. Returns no line for a run on a single host.
     fn incomplete_host_lines(&self) -> Vec<String> {
-        let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
+        let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect_tree();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));
         let others: Vec<&HostName> = self
             .incomplete

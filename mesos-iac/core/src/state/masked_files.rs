@@ -2,6 +2,7 @@
 
 use super::disk::{read, replace_atomically};
 use super::error::StateError;
+use crate::collect::CollectTree as _;
 use crate::model::Content;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
@@ -17,7 +18,7 @@ impl MaskedFiles {
     pub(crate) fn read(directory: &Path) -> Self {
         let bytes = read(&directory.join(FILE_NAME)).ok().flatten().unwrap_or_default();
         let files: Vec<_> = serde_json::from_slice(&bytes).unwrap_or_default();
-        Self(files.into_iter().collect())
+        Self(files.into_iter().collect_tree())
     }
 
     pub(crate) fn write(&self, directory: &Path) -> Result<(), StateError> {

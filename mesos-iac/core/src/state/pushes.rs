@@ -3,6 +3,7 @@
 use super::disk::{self, io_error};
 use super::history::RunOrigin;
 use super::{Holder, StateError};
+use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::Ledger;
 use crate::words::ResourceId;
@@ -145,14 +146,14 @@ impl PushLog {
         let json = disk::read(&self.directory.join(DECLARATIONS_FILE))?.unwrap_or_default();
         let noted = serde_json::from_slice::<Vec<(ResourceId, Option<String>)>>(&json).ok();
         if let Some(noted) = noted.filter(|_| ledger.damage.is_none() && !ledger.owned.is_empty()) {
-            let noted: BTreeMap<_, _> = noted.into_iter().collect();
+            let noted: BTreeMap<_, _> = noted.into_iter().collect_tree();
             let differs = |id: &&ResourceId| noted.get(*id) != ledger.owned.get(*id).map(|owned| &owned.desired);
             let resources: BTreeSet<_> = noted
                 .keys()
                 .chain(ledger.owned.keys())
                 .filter(differs)
                 .cloned()
-                .collect();
+                .collect_tree();
             if resources.is_empty() {
                 return Ok(());
             }

@@ -2,6 +2,7 @@
 
 use super::disk::{read, replace_atomically};
 use super::error::StateError;
+use crate::collect::CollectTree as _;
 use crate::model::run::relations::Relations;
 use std::path::Path;
 
@@ -12,7 +13,7 @@ impl Relations {
     pub(crate) fn read(directory: &Path) -> Self {
         let bytes = read(&directory.join(FILE_NAME)).ok().flatten().unwrap_or_default();
         let all: Vec<_> = serde_json::from_slice(&bytes).unwrap_or_default();
-        Self(all.into_iter().collect())
+        Self(all.into_iter().collect_tree())
     }
 
     pub(super) fn exist_in(directory: &Path) -> bool {

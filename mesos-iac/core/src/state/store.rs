@@ -10,6 +10,7 @@ use super::pushes::{PushLog, PushRecord};
 use super::turn_log::TurnLog;
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
+use crate::collect::CollectTree as _;
 use crate::model::run::relations::Relations;
 use crate::model::{Ledger, LedgerRecord, OwnedResource};
 use crate::words::ResourceId;
@@ -228,7 +229,7 @@ impl Store {
     /// Records that this run is about to change resources, if it is a push to a host that pulls.
     pub(crate) fn record_push<'i>(&self, ids: impl IntoIterator<Item = &'i ResourceId>) -> Result<(), StateError> {
         let Some((log, origin)) = &self.push else { return Ok(()) };
-        log.append(PushRecord::new(origin, ids.into_iter().cloned().collect()))
+        log.append(PushRecord::new(origin, ids.into_iter().cloned().collect_tree()))
     }
 
     /// Adds progress that has no event to the run's record in the history.

@@ -1,5 +1,6 @@
 //! Lets the tests of mesos-iac compare the compilation of `publish` with a whole one. Programs must not use it.
 
+use crate::collect::CollectTree as _;
 use crate::compile::{ChunkCompiler, CompiledHost};
 use crate::lint::Findings;
 use crate::lint::chunks::check_in_chunks;
@@ -31,7 +32,7 @@ pub fn compile_in_chunks(cluster: &Cluster, size: usize, enrolled: &[&str]) -> R
         visited.push((host.clone(), updates.cloned()));
         Ok::<(), Problems>(())
     })?;
-    let again = compiler.compile(&(0..visited.len()).collect())?;
+    let again = compiler.compile(&(0..visited.len()).collect_tree())?;
     let equals_whole = cluster.compile().is_ok_and(|whole| {
         let with_updates = |host: &CompiledHost| (host.clone(), whole.updates_of(host.name()).cloned());
         again == whole && whole.hosts_and_pools().map(with_updates).eq(visited)

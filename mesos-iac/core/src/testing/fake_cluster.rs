@@ -1,5 +1,6 @@
 use super::fake_host::{FakeHost, describe_change, describe_failure, with_placeholder_secret};
 use crate::agent::{Mode, Refusal, RunContext, RunOptions, execute_run};
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
@@ -48,7 +49,7 @@ impl FakeCluster {
             .map(|host| (host.name().clone(), create_host(&compiled, host)));
         Ok(Self {
             cluster: cluster.clone().with_pools_as_hosts(),
-            hosts: hosts.collect(),
+            hosts: hosts.collect_tree(),
             compiled,
             limit: None,
             only: Vec::new(),
@@ -190,7 +191,7 @@ impl FakeCluster {
                 true => {
                     let names = self.hosts.keys().collect::<Vec<_>>();
                     let selected = selection.select_names(&names).ok()?;
-                    Some(selected.into_iter().map(|index| names[index].clone()).collect())
+                    Some(selected.into_iter().map(|index| names[index].clone()).collect_tree())
                 }
                 false => {
                     let selected = selection.select(&self.cluster).ok()?;
@@ -198,7 +199,7 @@ impl FakeCluster {
                         selected
                             .into_iter()
                             .map(|index| self.cluster.hosts()[index].name().clone())
-                            .collect(),
+                            .collect_tree(),
                     )
                 }
             });
@@ -227,7 +228,7 @@ impl FakeCluster {
         let roster = Roster::new(&self.compiled, &selected, mode, &std::mem::take(&mut self.settings));
         self.hosts.values_mut().for_each(|host| host.events.clear());
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
-        let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect();
+        let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect_tree();
         let (control, interruption, events) = (Control::new(), self.interruption.take(), AtomicUsize::new(1));
         let options = std::mem::take(&mut self.options);
         let run_host = |host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {

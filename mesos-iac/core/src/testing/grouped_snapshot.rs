@@ -1,6 +1,7 @@
 //! The snapshot of a whole cluster, in which each distinct resource appears once.
 
 use super::snapshot::{is_default, key_field, sorted_fields, write_links};
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::kinds::File;
 use crate::model::{Entry, RemoteValue, Resource, short_role_name};
@@ -64,7 +65,7 @@ fn group_by_hosts(compiled: &Compiled) -> BTreeMap<Section, Vec<Block>> {
         for block in describe_host(host)
             .map(Block::Property)
             .chain(resources)
-            .collect::<BTreeSet<_>>()
+            .collect_tree::<BTreeSet<_>>()
         {
             hosts_by_block.entry(block).or_default().push(index);
         }

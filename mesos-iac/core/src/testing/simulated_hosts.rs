@@ -2,6 +2,7 @@
 //!
 //! Their keys derive from their names. They open real bundles, and really sign and seal reports, but apply nothing.
 
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::{Health, RoleStatus};
 use crate::plan::{Plan, Planned};
 use crate::pull::format::{
@@ -185,7 +186,7 @@ impl SimulatedFleet {
                 let updates = body.extras.turns.iter().flat_map(|updates| &updates.roles);
                 report.roles = updates
                     .map(|update| (update.role.clone(), role_with(Health::Healthy)))
-                    .collect();
+                    .collect_tree();
                 report.unchanged = body.catalog["entries"].as_array().map_or(0, Vec::len);
                 report.plan = Some(Plan {
                     generation: 1,

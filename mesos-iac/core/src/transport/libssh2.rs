@@ -1,5 +1,6 @@
 //! In-process SSH sessions with libssh2.
 
+use crate::collect::CollectTree as _;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::future::poll_fn;
@@ -220,7 +221,7 @@ async fn connect_and_verify_host_key(
 ) -> Result<(AsyncSession<Wire>, WireHandle), TransportError> {
     let mut rejected_keys: Vec<HostKey> = Vec::new();
     loop {
-        let rejected: BTreeSet<&str> = rejected_keys.iter().map(HostKey::key_type).collect();
+        let rejected: BTreeSet<&str> = rejected_keys.iter().map(HostKey::key_type).collect_tree();
         let algorithms = host_key_algorithms(&records.known_types(target), &rejected);
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {

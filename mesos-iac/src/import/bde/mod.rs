@@ -11,6 +11,7 @@ use crate::machines::Machine;
 use crate::model::{Appliance, Cluster, ClusterBuilder, Os, appliance, host};
 use crate::roles::Version;
 use crate::roles::zookeeper::ZooKeeperHost;
+use mesos_iac_core::__private::CollectTree as _;
 use roles::{SUPPORTED_CHEF_ROLES, SharedRoleSettings};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -58,7 +59,7 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     let roles: BTreeSet<String> = groups_with_hosts
         .flat_map(|group| group.node.items_of_field("roles"))
         .filter_map(Node::text)
-        .collect();
+        .collect_tree();
     let mut software = SharedRoleSettings {
         cluster_name: &name,
         mesos_version: None,

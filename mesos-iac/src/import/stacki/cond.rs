@@ -5,6 +5,7 @@ use super::python::Interpreter;
 use super::syntax::{self, ParsedExpr};
 use super::xml::{TextPiece, split_entities};
 use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_json};
+use mesos_iac_core::__private::CollectTree as _;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,7 +131,7 @@ impl Cond {
             .filter_map(TextPiece::entity_name)
             .chain(names)
             .cloned()
-            .collect()
+            .collect_tree()
     }
 }
 

@@ -12,6 +12,7 @@ use crate::import::site::{AttributeType, SiteFields, append_set_calls, is_name_a
 use crate::import::{Outcome, Variable};
 use crate::model::{Hosts, Os, host};
 use crate::words::HostName;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -214,7 +215,7 @@ impl Database {
             .values
             .keys()
             .map(|name| (name.clone(), AttributeUsage::default()))
-            .collect();
+            .collect_tree();
         for declaration in declarations.iter().filter(|declaration| declaration.problem.is_none()) {
             for cond in &declaration.conds {
                 for name in cond.attributes() {

@@ -21,6 +21,7 @@ use super::{Conversion, ConvertError, SourceFile};
 use crate::lint::{Findings, MISSING_DIRECTORY};
 use crate::model::{Cluster, Os, Problems, host};
 use database::{Database, StackiHost};
+use mesos_iac_core::__private::CollectTree as _;
 use node::NodeFile;
 use resource::{
     Declaration, FileSpec, ResourceSpec, ValidationRole, generate_role_body, is_secret_file,
@@ -85,7 +86,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
 /// Excludes `NAME.xml` and `extend-NAME.xml` from the conversion if `replace-NAME.xml` exists, because Stacki then
 /// ignores both.
 fn exclude_replaced_files(nodes: &mut [NodeFile<'_>]) {
-    let names: BTreeSet<String> = nodes.iter().map(NodeFile::lowercase_file_stem).collect();
+    let names: BTreeSet<String> = nodes.iter().map(NodeFile::lowercase_file_stem).collect_tree();
     for node in nodes {
         let replacement = format!("replace-{}", node.lowercase_file_stem().trim_start_matches("extend-"));
         if names.contains(&replacement) {

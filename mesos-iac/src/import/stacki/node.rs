@@ -10,6 +10,7 @@ use crate::import::passwords::{self, is_secret_name};
 use crate::import::program::Program;
 use crate::import::site::is_name_available;
 use crate::import::{ConvertError, Outcome, SourceFile};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -361,7 +362,7 @@ impl<'a> NodeFile<'a> {
             .remarks
             .iter()
             .flat_map(|range| self.non_blank_line_numbers(range))
-            .collect();
+            .collect_tree();
         let text = passwords::hide_ranges(&self.file.text, self.secrets);
         for (text, line) in text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty()) {
             let outcome = self.reasons.remove(&line).map_or(Outcome::Carried, Outcome::LeftOver);

@@ -1,6 +1,7 @@
 use super::stored::Reservation;
 use super::value::{covers, union};
 use super::{Attributes, DiskSource, Resources, RoleName, Value};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -166,7 +167,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         .iter()
         .chain(new.attributes.iter())
         .map(|(key, _)| key)
-        .collect();
+        .collect_tree();
     for key in keys {
         let (old, new) = (old.attributes.get(key), new.attributes.get(key));
         let subject = Subject::Attribute(key.to_owned());
@@ -176,7 +177,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     }
 
     let (old, new) = (sum_resources_by_pool(old), sum_resources_by_pool(new));
-    let keys: BTreeSet<&PoolKey> = old.keys().chain(new.keys()).collect();
+    let keys: BTreeSet<&PoolKey> = old.keys().chain(new.keys()).collect_tree();
     for key in keys {
         let (old_value, new_value) = (old.get(key), new.get(key));
         let is_configured = |pools: &Pools| pools.keys().any(|pool| pool.name == key.name);

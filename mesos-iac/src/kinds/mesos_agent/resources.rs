@@ -1,4 +1,5 @@
 use super::{GrammarError, RoleName, Scalar, Value, attributes};
+use mesos_iac_core::__private::CollectTree as _;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -286,7 +287,7 @@ impl AgentResource {
                 }),
             Some("SET") => item.pointer("/set/item").and_then(Json::as_array).and_then(|items| {
                 let items = items.iter().map(|item| item.as_str().map(ToOwned::to_owned));
-                Some(Value::Set(items.collect::<Option<_>>()?))
+                Some(Value::Set(items.collect_tree::<Option<_>>()?))
             }),
             _ => return Err(invalid("expected SCALAR, RANGES or SET as `type`")),
         };

@@ -4,6 +4,7 @@
 use super::{AgentDescription, AgentResource, Attributes, DiskSource, Resources, RoleName, Scalar, Value};
 use crate::model::{ReadSystem, Result};
 use crate::words::AbsPath;
+use mesos_iac_core::__private::CollectTree as _;
 
 /// A message, as its fields with their numbers.
 #[derive(Default)]
@@ -90,7 +91,7 @@ impl<'a> Message<'a> {
             2 => {
                 let set = self.child(5)?;
                 let items = set.all(1).map(|item| String::from_utf8_lossy(item).into_owned());
-                Some(Value::Set(items.collect()))
+                Some(Value::Set(items.collect_tree()))
             }
             _ => self.child(5)?.text(1).map(Value::from),
         }

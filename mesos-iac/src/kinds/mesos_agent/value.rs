@@ -1,4 +1,5 @@
 use super::GrammarError;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -137,7 +138,7 @@ impl Value {
         if compact.starts_with('{') {
             let content = content('{', '}').ok_or_else(|| invalid("the braces are unbalanced"))?;
             let items: Vec<&str> = content.split(',').collect();
-            let set: BTreeSet<String> = items.iter().map(|item| (*item).to_owned()).collect();
+            let set: BTreeSet<String> = items.iter().map(|item| (*item).to_owned()).collect_tree();
             return match set.contains("") {
                 true => Err(invalid("the set has an empty item")),
                 false if set.len() != items.len() => Err(invalid("the set has a duplicate item")),

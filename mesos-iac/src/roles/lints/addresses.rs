@@ -4,6 +4,7 @@ use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::Host;
 use crate::words::{Location, fold_names};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 lints! {
@@ -112,7 +113,7 @@ fn check_duplicate_addresses(cx: &LintCx<'_>) {
                 "give each host its own address with `.addr(…)`; if you connect to a host at a different address, set \
                  that address with `.connect(…)`",
             );
-            let places: BTreeSet<&Location> = hosts.into_iter().map(Host::declared_at).collect();
+            let places: BTreeSet<&Location> = hosts.into_iter().map(Host::declared_at).collect_tree();
             cx.report(
                 places
                     .into_iter()

@@ -7,6 +7,7 @@ use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::DeployedWorkload;
 use crate::roles::haproxy::BRIDGE_CONFIG;
+use mesos_iac_core::__private::CollectTree as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -234,7 +235,7 @@ fn check_host_name_conflicts(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNam
 
 /// Adds to a finding the source location at which each app is declared.
 fn add_app_locations(finding: Finding, apps: &[&App<'_>]) -> Finding {
-    let locations: BTreeSet<_> = apps.iter().map(|app| &app.workload.at).collect();
+    let locations: BTreeSet<_> = apps.iter().map(|app| &app.workload.at).collect_tree();
     locations
         .into_iter()
         .fold(finding, |finding, location| finding.at("declared", location.clone()))

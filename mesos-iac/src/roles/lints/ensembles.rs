@@ -5,6 +5,7 @@ use crate::kinds::{File, Symlink};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::common::uses_rpm;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 lints! {
@@ -222,7 +223,11 @@ fn check_own_server_entry(
 
 fn check_voter_counts(cx: &LintCx<'_>, members: &[EnsembleMember<'_, '_>]) {
     let addresses = |config: &ZooCfg<'_, '_>| -> BTreeSet<String> {
-        config.servers.iter().map(|server| server.address.to_owned()).collect()
+        config
+            .servers
+            .iter()
+            .map(|server| server.address.to_owned())
+            .collect_tree()
     };
     let mut ensembles: BTreeMap<BTreeSet<String>, Vec<&EnsembleMember<'_, '_>>> = BTreeMap::new();
     for member in members {
@@ -253,7 +258,7 @@ fn check_voter_counts(cx: &LintCx<'_>, members: &[EnsembleMember<'_, '_>]) {
 fn has_same_servers(one: &ZooCfg<'_, '_>, other: &ZooCfg<'_, '_>) -> bool {
     let by_id = |config: &ZooCfg<'_, '_>| -> BTreeMap<u64, (String, (u16, u16), bool)> {
         let entry = |server: &Server<'_>| (server.id, (server.address.to_owned(), server.ports, server.is_observer));
-        config.servers.iter().map(entry).collect()
+        config.servers.iter().map(entry).collect_tree()
     };
     let (one, other) = (by_id(one), by_id(other));
     let is_unspecified = |address: &str| matches!(address, "0.0.0.0" | "::");

@@ -95,6 +95,7 @@ pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIF
 
 use crate::lint::{Finding, Lint, LintCx, LintHost};
 use crate::words::{Location, ResourceId};
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_core::internal::PackageDirectories;
 use std::collections::BTreeSet;
 
@@ -128,7 +129,7 @@ fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, me
 /// Adds to a finding the source location at which each host is declared. Use this for findings that concern several
 /// hosts.
 fn add_host_locations<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Item = &'a LintHost<'c>>) -> Finding {
-    let locations: BTreeSet<&Location> = hosts.into_iter().map(|host| host.view().declared_at()).collect();
+    let locations: BTreeSet<&Location> = hosts.into_iter().map(|host| host.view().declared_at()).collect_tree();
     locations.into_iter().fold(finding, |finding, location| {
         finding.at("hosts declared", location.clone())
     })

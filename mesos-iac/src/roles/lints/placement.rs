@@ -12,6 +12,7 @@ use crate::workloads::AgentView;
 use crate::workloads::chronos::Job;
 use crate::workloads::marathon::{App, declared_apps, find_placement_problems};
 use crate::workloads::offers::{Demand, Offer};
+use mesos_iac_core::__private::CollectTree as _;
 use std::any::Any;
 use std::collections::BTreeSet;
 
@@ -147,23 +148,23 @@ fn check_demand(cx: &LintCx<'_>, demand: &Demand, framework: Option<&FrameworkCo
     let offered: BTreeSet<&str> = match role {
         Some(role) => {
             let parents = role.match_indices('/').filter_map(|(end, _)| role.get(..end));
-            parents.chain(["*", role]).collect()
+            parents.chain(["*", role]).collect_tree()
         }
         None => {
             let resources = offers.iter().flat_map(|offer| offer.resources.iter());
             let reserved = resources.filter_map(|resource| Some(resource.reserved_for()?.as_str()));
             let accepted = demand.accepted_roles.iter().flatten().map(String::as_str);
             let defaults = offers.iter().map(|offer| offer.default_role.as_str());
-            reserved.chain(accepted).chain(defaults).chain(["*"]).collect()
+            reserved.chain(accepted).chain(defaults).chain(["*"]).collect_tree()
         }
     };
     let default = framework.and_then(|framework| framework.text("default_accepted_resource_roles"));
     let accepted: BTreeSet<&str> = match (&demand.accepted_roles, default) {
-        (Some(roles), _) => roles.iter().map(String::as_str).collect(),
-        (None, Some(roles)) => roles.split(',').collect(),
+        (Some(roles), _) => roles.iter().map(String::as_str).collect_tree(),
+        (None, Some(roles)) => roles.split(',').collect_tree(),
         (None, None) => offered.clone(),
     };
-    let usable: BTreeSet<&str> = accepted.intersection(&offered).copied().collect();
+    let usable: BTreeSet<&str> = accepted.intersection(&offered).copied().collect_tree();
     if let (Some(role), true) = (role, usable.is_empty() && !accepted.is_empty()) {
         let accepted = accepted.into_iter().collect::<Vec<_>>().join("` or `");
         report(

@@ -9,6 +9,7 @@ use crate::kinds::Service;
 use crate::lint::{Lint, LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::flags::{Chronos, Form, facts};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::{BTreeMap, BTreeSet};
 
 lints! {
@@ -308,7 +309,7 @@ fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let most_common: BTreeMap<(&str, &str), (&BTreeSet<String>, usize)> = lists
         .into_iter()
         .filter_map(|(key, lists)| Some((key, lists.into_iter().max_by_key(rank)?)))
-        .collect();
+        .collect_tree();
     for client in clients {
         let path = client.url.path.trim_end_matches('/');
         let candidates = client
@@ -341,7 +342,7 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
         .hosts()
         .iter()
         .filter_map(|host| Some((host.name().as_str(), host.view().addr().ok()?)));
-    let addresses: BTreeMap<&str, &str> = addresses.collect();
+    let addresses: BTreeMap<&str, &str> = addresses.collect_tree();
     let resolve = |name: &str| addresses.get(name).map_or(name, |address| *address).to_owned();
     let mut ensembles: BTreeSet<BTreeSet<String>> = BTreeSet::new();
     for host in cx.hosts() {
@@ -351,12 +352,12 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
                 ("0.0.0.0" | "::", Ok(own)) => own.to_owned(),
                 (other, _) => resolve(other),
             };
-            ensembles.insert(voters.map(address).collect());
+            ensembles.insert(voters.map(address).collect_tree());
         }
     }
     for client in clients {
         let servers = client.url.servers.iter().filter_map(|server| server.rsplit_once(':'));
-        let servers: BTreeSet<String> = servers.map(|(host, _)| resolve(host)).collect();
+        let servers: BTreeSet<String> = servers.map(|(host, _)| resolve(host)).collect_tree();
         let ensemble = ensembles.iter().find(|ensemble| !ensemble.is_disjoint(&servers));
         let missing: Vec<&str> = ensemble
             .into_iter()

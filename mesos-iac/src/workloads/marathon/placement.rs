@@ -1,6 +1,7 @@
 use super::constraint::{Constraint, Operator};
 use crate::workloads::agent::{AgentView, parse_scalar};
 use crate::workloads::pattern::{Match, Pattern};
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::BTreeSet;
 
 /// Result of checking an app's constraints: which Mesos agents satisfy them, and how many instances they allow.
@@ -98,7 +99,7 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
         let values: BTreeSet<&str> = candidates
             .iter()
             .filter_map(|agent| agent.field(constraint.field()))
-            .collect();
+            .collect_tree();
         let pools = candidates
             .iter()
             .filter(|agent| agent.differs_between_members(constraint.field()));

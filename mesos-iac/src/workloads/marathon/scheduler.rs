@@ -16,6 +16,7 @@ use crate::workloads::compile::{
     DependencyNode, Requirements, candidate_agents, catalog_entry, check_placement, resolve_dependencies,
     sort_by_dependencies,
 };
+use mesos_iac_core::__private::CollectTree as _;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -80,7 +81,7 @@ impl Scheduler for MarathonScheduler {
                  an IP address, not a DNS name: `.addr(\"10.0.0.5\")`",
             ));
         }
-        let versions: BTreeSet<Version> = endpoints.iter().map(|(_, api)| api.version).collect();
+        let versions: BTreeSet<Version> = endpoints.iter().map(|(_, api)| api.version).collect_tree();
         check_versions(&versions, &endpoints, &mut problems);
         for app in &apps {
             for version in &versions {
@@ -118,7 +119,7 @@ impl Scheduler for MarathonScheduler {
                 });
                 entries.push(entry);
             }
-            let declared: BTreeSet<String> = apps.iter().map(|app| app.id.clone()).collect();
+            let declared: BTreeSet<String> = apps.iter().map(|app| app.id.clone()).collect_tree();
             let label = (CLUSTER_LABEL, cx.cluster_name());
             let leftovers = MarathonLeftovers::new(label, http, declared, DEFAULT_DEPLOY_TIMEOUT);
             scheduled.hosts.push(ScheduledHost {
@@ -163,7 +164,10 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
     }
     // Marathon 1.5 changed the JSON format of apps. The JSON goes to the current leader, which can be any of these
     // hosts, so all of them must expect the same format.
-    let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks_field()).collect();
+    let formats: BTreeSet<_> = versions
+        .iter()
+        .map(|version| version.has_networks_field())
+        .collect_tree();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
         let message = format!(
@@ -250,7 +254,7 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
             let hosts: BTreeSet<&str> = candidate_agents(&placement, agents)
                 .filter(|agent| may_offer_port(agent, port))
                 .map(|agent| agent.host.as_str())
-                .collect();
+                .collect_tree();
             // Skip an app that no agent can run, because `check_app_placement` or `check_offered_ports` already reports
             // it.
             if !hosts.is_empty() {
@@ -261,9 +265,9 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let counts: BTreeMap<&str, u64> = agents
         .iter()
         .map(|agent| (agent.host.as_str(), agent.agent_count()))
-        .collect();
+        .collect_tree();
     let problem = |(port, users): (u16, Vec<(&App, BTreeSet<&str>)>)| {
-        let hosts: BTreeSet<&str> = users.iter().flat_map(|(_, hosts)| hosts).copied().collect();
+        let hosts: BTreeSet<&str> = users.iter().flat_map(|(_, hosts)| hosts).copied().collect_tree();
         let instances: u64 = users.iter().map(|(app, _)| u64::from(app.instances.unwrap_or(1))).sum();
         let room: u64 = hosts.iter().filter_map(|host| counts.get(host)).sum();
         let (last, _) = users.last().filter(|_| instances > room)?;

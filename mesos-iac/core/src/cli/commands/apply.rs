@@ -6,6 +6,7 @@ use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::session::OutputSettings;
 use crate::cli::{limited_compile, run_origin, selection};
+use crate::collect::CollectTree as _;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
 use crate::report::View;
@@ -103,7 +104,7 @@ pub(in crate::cli) fn apply(
     });
     let saved = saved.transpose()?;
     let selected = match &saved {
-        Some(saved) => saved.hosts.keys().cloned().collect(),
+        Some(saved) => saved.hosts.keys().cloned().collect_tree(),
         None => selection::selected_names(&cluster, target.selection.limit.as_deref())?,
     };
     let session = limited_compile::compile_session(cluster, &selected, terminal, true)?;

@@ -8,6 +8,7 @@ use crate::cli::cargo_project::{Package, Project, cargo, output_of, tool};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
+use crate::collect::CollectTree as _;
 use crate::model::registry::{self, is_own_library};
 use crate::os;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,7 +150,7 @@ pub(in crate::cli) fn build_and_store_agent(
         .copied()
         .chain(with_commands)
         .filter_map(|name| Some((name, project.library(name)?)))
-        .collect();
+        .collect_tree();
     if !libraries.contains_key("mesos_iac_core") {
         let error = CliError::usage(format!(
             "the project {} does not use mesos-iac",
@@ -202,7 +203,7 @@ pub(in crate::cli) fn build_and_store_agent(
     let sources = files
         .into_iter()
         .filter_map(|file| Some((file.clone(), modification_time(&file)?)))
-        .collect();
+        .collect_tree();
     Ok(BuiltAgents::new(&cache).store(architecture, &executable, &Contents { kinds, sources })?)
 }
 
@@ -221,5 +222,5 @@ fn list_kinds(
         .iter()
         .filter(is_included)
         .map(|(kind, _)| (*kind).to_owned())
-        .collect())
+        .collect_tree())
 }

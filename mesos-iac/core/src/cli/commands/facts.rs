@@ -8,6 +8,7 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
@@ -205,12 +206,12 @@ fn save_facts(
         .iter()
         .filter(|(host, values)| stored.get(*host) != Some(values))
         .count();
-    let declared: BTreeSet<&str> = cluster.hosts().iter().map(|host| host.name().as_str()).collect();
+    let declared: BTreeSet<&str> = cluster.hosts().iter().map(|host| host.name().as_str()).collect_tree();
     let all = stored
         .into_iter()
         .filter(|(host, _)| declared.contains(host.as_str()))
         .chain(current)
-        .collect();
+        .collect_tree();
     cluster
         .facts
         .write(cluster.name(), &all)

@@ -8,6 +8,7 @@ use crate::cli::in_lab::{lab_members, labs_directory, non_empty_variable};
 use crate::cli::selection;
 use crate::cli::session::OutputSettings;
 use crate::cli::table::{self, Cell, Row};
+use crate::collect::CollectTree as _;
 use crate::lab::{Destination, HostSpec, Image, Lab, LabError, Recipe, Upstream};
 use crate::model::{Cluster, Host, Os};
 use crate::words::{HostName, HumanDuration, fold_names};
@@ -140,7 +141,7 @@ fn select_lab_hosts(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Re
     let mut names: BTreeSet<HostName> = removed
         .filter(|name| cluster.host_index(name.as_str()).is_none())
         .cloned()
-        .collect();
+        .collect_tree();
     let others = patterns.hosts.iter().map(String::as_str);
     let others: Vec<&str> = others
         .filter(|pattern| names.iter().all(|name| name.as_str() != *pattern))

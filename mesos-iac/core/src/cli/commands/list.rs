@@ -3,6 +3,7 @@ use crate::cli::error::CliError;
 use crate::cli::selection::{matching_hosts_and_pools, select_compiled_hosts};
 use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
+use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
 use crate::model::run::updates::RoleUpdate;
 use crate::model::{Cluster, Host, MaxUnavailable, short_role_name};
@@ -75,7 +76,12 @@ pub(in crate::cli) fn list(
 }
 
 fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
-    let declared: BTreeMap<_, &Host> = session.cluster.hosts().iter().map(|host| (host.name(), host)).collect();
+    let declared: BTreeMap<_, &Host> = session
+        .cluster
+        .hosts()
+        .iter()
+        .map(|host| (host.name(), host))
+        .collect_tree();
     let row = |compiled: &&CompiledHost| {
         let host = declared.get(compiled.name())?;
         let roles: Vec<String> = compiled
@@ -191,7 +197,7 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         .keys()
         .filter(|name| cluster.sets(name))
         .map(|name| prefix(name))
-        .collect();
+        .collect_tree();
     // Built-in attributes would clutter the listing, so hide them unless `all` is set. But if the definition sets
     // `a.b.x`, also show its siblings, such as `a.b.y`.
     let shown = attributes

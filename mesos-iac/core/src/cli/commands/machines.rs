@@ -8,6 +8,7 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::in_lab;
 use crate::cli::selection::selected_names;
 use crate::cli::session::OutputSettings;
+use crate::collect::CollectTree as _;
 use crate::lab::Lab;
 use crate::machines::{
     Action, Change, HostKeyReplacement, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
@@ -195,7 +196,7 @@ fn select_machines(cluster: &Cluster, store: &Store, text: Option<&str>) -> Resu
     };
     if selection.uses_only_names() {
         return match selection.select_names(&launched) {
-            Ok(selected) => Ok(selected.into_iter().map(|index| launched[index].clone()).collect()),
+            Ok(selected) => Ok(selected.into_iter().map(|index| launched[index].clone()).collect_tree()),
             Err(SelectionError::UnknownHost(pattern)) => Err(no_match(pattern.to_string())),
             Err(SelectionError::Other { .. }) => Err(no_match(selection.to_string())),
         };

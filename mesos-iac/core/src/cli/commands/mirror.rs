@@ -2,6 +2,7 @@ use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::own_files;
 use crate::cli::session::OutputSettings;
+use crate::collect::CollectTree as _;
 use crate::mirror::directory::{self, DirectoryError};
 use crate::mirror::lock::Lock;
 use crate::words::visible;
@@ -73,7 +74,7 @@ struct PackageChanges {
 impl PackageChanges {
     fn between(old: Option<&Lock>, new: &Lock) -> Self {
         let old = old.into_iter().flat_map(|lock| &lock.packages);
-        let mut old: BTreeMap<_, _> = old.map(|package| (package.identity(), package)).collect();
+        let mut old: BTreeMap<_, _> = old.map(|package| (package.identity(), package)).collect_tree();
         let mut changes = Self::default();
         for package in &new.packages {
             match old.remove(&package.identity()) {

@@ -1,6 +1,7 @@
 //! Stores a parsed inventory, and resolves the precedence of its variables.
 
 use super::{VaultPasswords, connection, files};
+use crate::collect::CollectTree as _;
 use crate::import::Variable;
 use crate::import::mapping::{Mapping, Target, TargetVariables};
 use crate::import::source::{collect_hosts, read_error};
@@ -162,7 +163,7 @@ impl Inventory {
         self.assignments(host)
             .into_iter()
             .map(|variable| (variable.name.as_str(), variable))
-            .collect()
+            .collect_tree()
     }
 
     /// Returns all variables of a host and of its groups, including overridden ones, from lowest to highest precedence.

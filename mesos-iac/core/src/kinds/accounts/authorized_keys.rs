@@ -1,6 +1,7 @@
 use super::access::{find_unreadable, has_expired, login_uid};
 use super::ssh_key::{self, fingerprint, is_entry};
 use super::sshd::Settings;
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -201,7 +202,7 @@ impl AuthorizedKeys {
         let is_exact = self.scope == KeyRequirement::Exact;
         let is_candidate = |line: &&str| is_exact || encoded.iter().any(|key| line.contains(key));
         let current = group_by_fingerprint(text.lines().filter(is_candidate));
-        let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect();
+        let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect_tree();
         let mut diff = Diff::new();
         for key in fingerprints {
             let lines = desired.get(key).filter(|_| self.scope != KeyRequirement::Absent);

@@ -1,4 +1,5 @@
 use super::engine::{Engine, engine_methods, id_without_prefix, json_text, short_id};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -311,7 +312,7 @@ impl ComposeProject {
         };
         let record = ProjectRecord {
             digest,
-            containers: containers.iter().map(entry).collect(),
+            containers: containers.iter().map(entry).collect_tree(),
         };
         let private = PathAttributes {
             mode: Some(Mode::try_from(0o700)?),

@@ -4,6 +4,7 @@ use super::engine::{
 use super::settings::{Settings, is_network_mode};
 use super::sidecars::{compare_parents, has_outdated_namespace, restart_sidecars};
 use super::watch::{Goal, has_exited_successfully, health_status, is_paused, is_running};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -411,7 +412,7 @@ impl Container {
             diff.push("created by", "another program", "mesos-iac");
             return Ok(());
         };
-        let options: BTreeSet<&String> = recorded.0.keys().chain(self.settings.0.keys()).collect();
+        let options: BTreeSet<&String> = recorded.0.keys().chain(self.settings.0.keys()).collect_tree();
         for option in options {
             let (old, new) = (recorded.0.get(option), self.settings.0.get(option));
             if old != new {

@@ -2,6 +2,7 @@ use super::sql::{
     Mysql, account_host_method, option_file_method, privilege_methods, require_converged, unknown_object_error,
 };
 use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 
@@ -101,7 +102,7 @@ impl MysqlPrivileges {
         };
         let known = rows.privilege_names().map(str::to_uppercase).filter(is_possible);
         let mut held = HeldPrivileges {
-            known: known.collect(),
+            known: known.collect_tree(),
             ..HeldPrivileges::default()
         };
         let grantee = format!("'{}'@'{}'", self.user, self.host);
@@ -148,7 +149,7 @@ impl MysqlPrivileges {
             return Ok(None);
         }
         let (granted, revoked) = self.privileges.resolve_grants_and_revokes(held)?;
-        let before: BTreeSet<&str> = held.counts.keys().map(String::as_str).collect();
+        let before: BTreeSet<&str> = held.counts.keys().map(String::as_str).collect_tree();
         let after = &(&before | &granted) - &revoked;
         let (grantee, escaped) = (
             format!("'{}'@'{}'", self.user, self.host),

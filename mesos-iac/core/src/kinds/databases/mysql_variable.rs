@@ -1,4 +1,5 @@
 use super::sql::{Mysql, option_file_method};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 
@@ -101,7 +102,7 @@ fn normalize_value(value: &str) -> BTreeSet<String> {
         keyword if is_word(keyword, "_-") => keyword.replace("UTF8MB3", "UTF8"),
         _ => item.to_owned(),
     };
-    value.split(',').map(item).collect()
+    value.split(',').map(item).collect_tree()
 }
 
 fn quote_value(value: &str) -> String {
@@ -121,7 +122,7 @@ impl MysqlVariable {
                 .iter()
                 .any(|end| self.name.ends_with(end));
         if has_names && !is_number(current) && !["ON", "OFF"].contains(&current) {
-            return current.split(',').collect::<BTreeSet<_>>() == self.value.split(',').collect();
+            return current.split(',').collect_tree::<BTreeSet<_>>() == self.value.split(',').collect_tree();
         }
         if normalize_value(current) == normalize_value(&self.value) {
             return true;

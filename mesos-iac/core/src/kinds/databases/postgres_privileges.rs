@@ -1,5 +1,6 @@
 use super::sql::{Postgres, port_method, privilege_methods, require_converged, unknown_object_error};
 use super::sql_privileges::{HeldPrivileges, Privileges};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
@@ -205,7 +206,10 @@ impl PostgresPrivileges {
             *objects_by_list.entry(list).or_default() += 1;
         }
         let mut held = HeldPrivileges {
-            known: rows.find_all(&["known", code]).map(|[name]| name.to_owned()).collect(),
+            known: rows
+                .find_all(&["known", code])
+                .map(|[name]| name.to_owned())
+                .collect_tree(),
             ..HeldPrivileges::default()
         };
         let grantee = if self.user == PUBLIC { "" } else { &self.user };

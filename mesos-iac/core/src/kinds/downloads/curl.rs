@@ -1,5 +1,6 @@
 //! Sends HTTP requests with the host's `curl`. Headers, passwords and bodies never appear on its command line.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use crate::model::{CurlConfig, HttpQuestion, PROXY_FILE, loopback_host, parse_proxies};
 use crate::words::url::Url;
@@ -371,7 +372,7 @@ pub(super) fn build_curl_command(
     let settings = system.read(&AbsPath::new(PROXY_FILE)?)?.unwrap_or_default();
     let proxies = parse_proxies(&String::from_utf8_lossy(&settings)).into_iter();
     let data = PrivateData {
-        variables: proxies.map(|(name, value)| (name, value.into_bytes())).collect(),
+        variables: proxies.map(|(name, value)| (name, value.into_bytes())).collect_tree(),
         ..PrivateData::default()
     };
     Ok((invoke(words)?.timeout(timeout + Duration::from_secs(5)), data))

@@ -1,4 +1,5 @@
 use super::tree::missing_path_error;
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -162,7 +163,7 @@ fn decode(bytes: &[u8]) -> AclEntries {
         let short = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
         ((short(0), u32::from(short(4)) | u32::from(short(6)) << 16), short(2))
     };
-    entries.map(entry).collect()
+    entries.map(entry).collect_tree()
 }
 
 fn encode(list: &AclEntries) -> Vec<u8> {

@@ -1,6 +1,7 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
 use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, tree_methods};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 
 /// A copy of a file or directory on the same host; see [`copy()`].
@@ -134,7 +135,7 @@ impl CopiedPath {
         };
         tree::diff_for_removal(
             &self.path,
-            &items.iter().map(|item| item.name.as_str()).collect(),
+            &items.iter().map(|item| item.name.as_str()).collect_tree(),
             system,
         )
     }

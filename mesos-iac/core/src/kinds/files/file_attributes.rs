@@ -1,4 +1,5 @@
 use super::tree::missing_path_error;
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
@@ -179,7 +180,7 @@ impl Converge for FileAttributes {
         self.sets_any_attribute().then(|| {
             Box::new(Self {
                 path: self.path.clone(),
-                letters: set.map(|(letter, _)| (*letter, false)).collect(),
+                letters: set.map(|(letter, _)| (*letter, false)).collect_tree(),
             }) as _
         })
     }

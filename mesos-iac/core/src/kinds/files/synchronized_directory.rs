@@ -1,6 +1,7 @@
 use super::exclusive::reject_shared_directory;
 use super::file::resolve_location;
 use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions, tree_methods};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use crate::model::join_relative_path;
 use base64::Engine as _;
@@ -125,7 +126,7 @@ impl Declare for SynchronizedDirectoryBuilder {
                 Ok((name, entry))
             });
         Ok(SynchronizedDirectory {
-            entries: entries.collect::<Result<_>>()?,
+            entries: entries.collect_tree::<Result<_>>()?,
             path,
             present: true,
             options: self.options,
@@ -227,7 +228,11 @@ impl Converge for SynchronizedDirectory {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let diff = match self.present {
             true => self.to_tree()?.compare(system),
-            false => tree::diff_for_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
+            false => tree::diff_for_removal(
+                &self.path,
+                &self.entries.keys().map(String::as_str).collect_tree(),
+                system,
+            ),
         };
         Ok(diff?.into())
     }
@@ -279,7 +284,7 @@ impl Converge for SynchronizedDirectory {
             Box::new(Self {
                 path: self.path.clone(),
                 present: false,
-                entries: names.collect(),
+                entries: names.collect_tree(),
                 options: TreeOptions::default(),
                 existing: ExistingEntryPolicy::Overwrite,
             }) as _

@@ -5,6 +5,7 @@
 
 use super::exclusive;
 use super::existing_entry::{describe_entry, path_conflict};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use crate::model::{join_relative_path, list_tree};
 use crate::words::glob::matches_glob;
@@ -361,7 +362,7 @@ impl Tree<'_> {
         let is_kept = |name: &str| {
             self.options.excludes(name) || self.options.declared.contains(name) || self.options.kept.contains(name)
         };
-        let names: BTreeSet<&str> = self.items.iter().map(|item| item.name.as_str()).collect();
+        let names: BTreeSet<&str> = self.items.iter().map(|item| item.name.as_str()).collect_tree();
         let mut entries = list_tree(system, self.path, &is_kept, MAX_ENTRIES)?;
         entries.retain(|found| !names.contains(found.name.as_str()));
         let mut removed = BTreeSet::new();

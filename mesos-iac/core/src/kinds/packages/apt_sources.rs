@@ -1,6 +1,7 @@
 //! Detects conflicts in which two apt source files configure the same repository differently. Such a conflict makes
 //! every apt command fail.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
@@ -125,7 +126,9 @@ fn parse_list_format(text: &str) -> Vec<SourceEntry> {
         let mut words = rest.split_whitespace();
         Some(SourceEntry {
             repository: normalize_repository(words.next()?, words.next()?),
-            options: options.map(|(name, value)| normalize_option(name, value)).collect(),
+            options: options
+                .map(|(name, value)| normalize_option(name, value))
+                .collect_tree(),
         })
     };
     text.lines().filter_map(parse).collect()

@@ -1,5 +1,6 @@
 //! Asks logrotate about its whole configuration.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::files::shared_config::{main_settings, unmanaged_siblings};
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
@@ -80,7 +81,7 @@ pub(in crate::kinds) fn test_file(
         let errors = output.lines().filter(|line| line.starts_with("error: "));
         Ok(errors
             .filter_map(|line| Some(line.split_once("duplicate log entry for ")?.1.to_owned()))
-            .collect())
+            .collect_tree())
     };
     let found = duplicates(content)?;
     if !found.is_empty()

@@ -1,6 +1,7 @@
 //! Guards (commands that answer a yes-or-no question) and command inputs. The values of some inputs, such as secrets,
 //! are known only on the host.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
@@ -174,7 +175,7 @@ impl CommandInputs {
             input: self.input.as_ref().map(as_file).transpose()?,
             variables: variables
                 .map(|(name, value)| Ok((name.clone(), reveal(value)?)))
-                .collect::<Result<_>>()?,
+                .collect_tree::<Result<_>>()?,
             file: self.file.as_ref().map(as_file).transpose()?,
             arguments: self.arguments.iter().map(reveal).collect::<Result<_>>()?,
         })

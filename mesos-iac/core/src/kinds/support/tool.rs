@@ -1,5 +1,6 @@
 //! Helpers for the resource kinds that run an external tool: Git, pip, npm or Compose.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -211,5 +212,5 @@ pub(in crate::kinds) fn render_variables(
         require_valid(is_valid, "environment variable", &name, "a name without `=`")?;
         Ok((name, value.resolve(host)?))
     };
-    sources.into_iter().map(render).collect()
+    sources.into_iter().map(render).collect_tree()
 }

@@ -1,6 +1,7 @@
 //! Helpers that run `openssl`. This module also has the types that describe the subject and extensions of a certificate
 //! or signing request.
 
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -150,7 +151,7 @@ impl Description {
         Self {
             subject: after("subject=").unwrap_or_default(),
             public_key: extract_public_key(text),
-            names: names.into_iter().flatten().map(name).collect(),
+            names: names.into_iter().flatten().map(name).collect_tree(),
             is_authority: extension("X509v3 Basic Constraints:").is_some_and(|line| line.contains("CA:TRUE")),
             expiry: after("Not After :"),
             start: after("Not Before:").unwrap_or_default(),
@@ -160,7 +161,7 @@ impl Description {
                         .into_iter()
                         .flat_map(|line| line.trim().split(", "))
                         .map(ToOwned::to_owned)
-                        .collect(),
+                        .collect_tree(),
                 )
             }),
         }
@@ -328,7 +329,7 @@ impl Profile {
         Description {
             subject: subject.join(","),
             public_key,
-            names: self.names.iter().map(|name| normalize_host_name(name)).collect(),
+            names: self.names.iter().map(|name| normalize_host_name(name)).collect_tree(),
             is_authority: self.is_authority,
             expiry: None,
             start: String::new(),
@@ -340,7 +341,7 @@ impl Profile {
                         .iter()
                         .filter(|(name, _)| is_declared(name))
                         .map(|(_, printed)| (*printed).to_owned())
-                        .collect()
+                        .collect_tree()
                 })
             }),
         }

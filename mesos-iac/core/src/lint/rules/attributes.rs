@@ -1,5 +1,6 @@
 //! Lints for the declarations and values of attributes.
 
+use crate::collect::CollectTree as _;
 use crate::lint::{Level, Lint, LintCx};
 use crate::lint_rule;
 use crate::model::{BUILT_INS, Origin, Value, registry};
@@ -46,7 +47,7 @@ fn check_values(cx: &LintCx<'_>) {
     // Other programs, such as Prometheus and Docker, have templates too. Report only the names that this program knows.
     let names = attributes.values().filter(|spec| !spec.is_own());
     let names = names.filter_map(|spec| spec.name.rsplit('.').next());
-    let names: BTreeSet<String> = names.chain(BUILT_INS).map(|name| name.replace('-', "_")).collect();
+    let names: BTreeSet<String> = names.chain(BUILT_INS).map(|name| name.replace('-', "_")).collect_tree();
     let report = |key: &str, value: &Value, origin: &Origin| {
         let text = value.to_string();
         let is_end = |c: char| !c.is_ascii_alphanumeric() && c != '_';

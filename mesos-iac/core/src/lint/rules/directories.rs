@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::kinds::{Command, Directory, DpkgDivert, File, Mount, Package, SshKeyPair, Swap, Symlink, User};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -204,7 +205,7 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
         .filter_map(created_path)
         .filter(|(_, can_contain_files)| *can_contain_files)
         .map(|(path, _)| path.as_str())
-        .collect();
+        .collect_tree();
     let missing = entries().filter_map(|entry| {
         let parent = required_directory(host, entry)?;
         let exists = is_standard_directory(&parent) || created.contains(parent.as_str());

@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::model::define::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port};
 use crate::model::{Assignment, AttributeSpec, Cluster, Code, Host, HostSelection, Origin, Problem, Problems, nearest};
 use serde_json::Value as Json;
@@ -258,7 +259,10 @@ fn apply_sections(host: &mut Host, sections: Vec<&HostSection<'_>>, problems: &m
     let (own, others): (Vec<_>, Vec<_>) = sections
         .into_iter()
         .partition(|section| section.input.pattern == host.name().as_str());
-    let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| section_fields(section.input)).collect();
+    let own_fields: BTreeMap<String, RawValue> = own
+        .iter()
+        .flat_map(|section| section_fields(section.input))
+        .collect_tree();
     let mut first_values = BTreeMap::<String, (RawValue, &HostSection<'_>)>::new();
     for section in &others {
         for (field, value) in section_fields(section.input) {

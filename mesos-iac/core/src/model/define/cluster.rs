@@ -1,5 +1,6 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
 use super::pool::Pool;
+use crate::collect::CollectTree as _;
 use crate::model::{
     Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, FactsFile, IntoValue,
     Inventory, Key, Lint, Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest,
@@ -545,7 +546,7 @@ impl ClusterBuilder {
     #[track_caller]
     pub fn hosts_in(mut self, group: impl Into<Hosts>, mut change: impl FnMut(Host) -> Host) -> Self {
         let group = group.into();
-        let members: BTreeMap<&HostName, &Host> = group.hosts.iter().map(|host| (host.name(), host)).collect();
+        let members: BTreeMap<&HostName, &Host> = group.hosts.iter().map(|host| (host.name(), host)).collect_tree();
         if !members.is_empty() && !self.hosts.iter().any(|host| members.contains_key(host.name())) {
             let problem = Problem::new(Code::NoHostMatches, "no host of the group is declared");
             self.problems.push(

@@ -1,5 +1,6 @@
 //! Selects hosts by name, role, environment, appliance and group.
 
+use crate::collect::CollectTree as _;
 use crate::model::{Cluster, Code, Host, HostRoles, Problem, RoleInstance, is_role_named, nearest, short_role_name};
 use crate::words::{HostName, HostPattern};
 use std::cell::OnceCell;
@@ -268,8 +269,8 @@ impl Labels<'_> {
             });
         }
         let mut known: BTreeSet<&str> = match label {
-            Label::Environment => self.cluster.environments().collect(),
-            Label::Appliance => self.cluster.appliances().collect(),
+            Label::Environment => self.cluster.environments().collect_tree(),
+            Label::Appliance => self.cluster.appliances().collect_tree(),
             Label::Role | Label::Group => BTreeSet::new(),
         };
         if results.contains(&true) || known.contains(value) {

@@ -2,6 +2,7 @@
 //! observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
+use crate::collect::CollectTree as _;
 use crate::model::run::exchange::ValueId;
 use crate::model::{
     Catalog, Check, Converge, Diff, Entry, Kind, ReadSystem, Resource, Result, System, observed_value_references,
@@ -113,14 +114,14 @@ impl Catalog {
     pub(crate) fn imported_values(&self) -> BTreeSet<ValueId> {
         self.all::<RemoteValue>()
             .map(|(_, remote)| (&remote.value).into())
-            .collect()
+            .collect_tree()
     }
 
     /// Returns a catalog with only the observations named in `keys`, and the observations that they depend on. This
     /// catalog is for a host whose only job in a run is to provide values to other hosts.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn observations_only(&self, keys: &BTreeSet<String>) -> Self {
-        let mut needed: BTreeSet<&String> = keys.iter().collect();
+        let mut needed: BTreeSet<&String> = keys.iter().collect_tree();
         let mut entries = Vec::new();
         for entry in self.entries.iter().rev() {
             let Some(reader) = entry

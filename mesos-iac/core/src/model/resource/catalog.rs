@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::model::secrets::secret_form::collect_formed_secrets;
 use crate::model::{
     AfterFailure, Anchor, Branches, DeclaredFacts, Diff, Effect, FormedSecret, Kind, ReadSystem, RefreshAction,
@@ -270,7 +271,7 @@ impl Catalog {
     /// Returns the sorted names of all resource kinds in the catalog.
     #[must_use]
     pub fn kinds(&self) -> BTreeSet<&str> {
-        self.entries.iter().map(|entry| entry.id.kind.as_str()).collect()
+        self.entries.iter().map(|entry| entry.id.kind.as_str()).collect_tree()
     }
 
     /// Returns the secrets that the resources refer to, sorted. Observed values are omitted, although they also have a
@@ -317,7 +318,7 @@ impl Catalog {
             let mut formed = Vec::new();
             collect_formed_secrets(&serde_json::to_value(&entry.resource)?, &mut formed);
             let error = |secret: FormedSecret| secret.written(values.get(secret.source())?).err();
-            let errors: BTreeSet<UnfitSecret> = formed.into_iter().filter_map(error).collect();
+            let errors: BTreeSet<UnfitSecret> = formed.into_iter().filter_map(error).collect_tree();
             invalid.extend(errors.into_iter().map(|error| (&entry.id, error)));
         }
         Ok(invalid)

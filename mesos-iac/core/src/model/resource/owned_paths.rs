@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::model::{Effect, Effects};
 use crate::words::AbsPath;
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,7 +76,7 @@ impl OwnedPaths {
             .take_while(|path| path.as_str().starts_with(directory.as_str()))
             .filter_map(|path| path.as_str().strip_prefix(&prefix)?.split('/').next())
             .filter(|name| !name.is_empty())
-            .collect();
+            .collect_tree();
         names.into_iter().map(str::to_owned).collect()
     }
 }
@@ -88,7 +89,7 @@ fn relative_paths_below(paths: &BTreeSet<AbsPath>, directory: &AbsPath) -> BTree
         .filter_map(|path| path.as_str().strip_prefix(&prefix))
         .filter(|name| !name.is_empty())
         .map(str::to_owned)
-        .collect()
+        .collect_tree()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use super::turns::{TurnReply, TurnStatus};
 use super::updates::HostUpdates;
+use crate::collect::CollectTree as _;
 use crate::words::{HostName, HumanDuration, ResourceId, SecretText};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -347,7 +348,7 @@ impl Exchange {
         let saved = &self.0.resumption.get_or_init(|| resumption).suspension;
         *self.lock() = MessageState {
             published: saved.published.clone(),
-            values: saved.values.iter().cloned().collect(),
+            values: saved.values.iter().cloned().collect_tree(),
             turn_replies: saved.turn_replies.clone(),
             received: saved.received,
             seen: saved.seen,

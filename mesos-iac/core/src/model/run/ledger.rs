@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::model::hooks::Pruning;
 use crate::model::{AfterFailure, Catalog, Damage, Entry, RefreshAction, Resource, Timing};
 use crate::words::ResourceId;
@@ -118,7 +119,7 @@ impl Ledger {
     /// their former catalog order.
     #[must_use]
     pub fn orphans(&self, catalog: &Catalog) -> Vec<Orphan> {
-        let desired: BTreeSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect();
+        let desired: BTreeSet<&ResourceId> = catalog.entries.iter().map(|entry| &entry.id).collect_tree();
         let replaced = self.replaced(catalog);
         let is_orphan = |(id, owned): &(&ResourceId, &OwnedResource)| {
             owned.ownership != Ownership::Transient && !desired.contains(id) && !replaced.contains(id)
@@ -360,6 +361,7 @@ pub struct RefreshCause {
 /// Serializes the map of refresh causes as a list, because JSON doesn't allow structs as map keys.
 mod causes {
     use super::RefreshCause;
+    use crate::collect::CollectTree as _;
     use crate::words::ResourceId;
     use serde::{Deserialize as _, Deserializer, Serializer};
     use std::collections::BTreeMap;
@@ -378,7 +380,7 @@ mod causes {
         deserializer: D,
     ) -> Result<BTreeMap<ResourceId, Option<String>>, D::Error> {
         let causes = Vec::<RefreshCause>::deserialize(deserializer)?;
-        Ok(causes.into_iter().map(|cause| (cause.id, cause.before)).collect())
+        Ok(causes.into_iter().map(|cause| (cause.id, cause.before)).collect_tree())
     }
 }
 

@@ -1,6 +1,7 @@
 //! The edges and triggers of the resources that a host has managed. An orphan is no longer in the catalog, so pruning
 //! needs this record to know what the orphan needs, and what has read it.
 
+use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Effect, Effects, Ledger, Ownership, RefreshAction};
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
@@ -35,7 +36,7 @@ impl Relations {
         let mut all = BTreeMap::<ResourceId, Related>::new();
         for entry in &catalog.entries {
             let (own, behavior) = (all.entry(entry.id.clone()).or_default(), entry.resource.behavior());
-            own.needs = entry.after.iter().map(|edge| edge.on.clone()).collect();
+            own.needs = entry.after.iter().map(|edge| edge.on.clone()).collect_tree();
             own.is_served = !behavior.declares_absence() && is_served(&behavior.effects());
             for edge in &entry.after {
                 all.entry(edge.on.clone())
@@ -61,7 +62,7 @@ impl Relations {
             .0
             .iter()
             .filter(|(id, related)| !declared.contains(id) && (related.is_left || is_managed(id)));
-        let mut remaining: BTreeSet<&ResourceId> = remaining.map(|(id, _)| id).collect();
+        let mut remaining: BTreeSet<&ResourceId> = remaining.map(|(id, _)| id).collect_tree();
         // A resource keeps its edges to orphans, because it can leave the catalog later than they did.
         let leads_to_orphan = |id: &&ResourceId| {
             let needs = self.with_needs([*id], &declared);

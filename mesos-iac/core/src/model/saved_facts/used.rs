@@ -1,4 +1,5 @@
 use super::FactValues;
+use crate::collect::CollectTree as _;
 use crate::model::{
     Catalog, Check, Cluster, Converge, Diff, Entry, HostView, ReadSystem, Resource as _, Result, System,
 };
@@ -39,7 +40,7 @@ pub(crate) fn recording_used_facts<T>(
         let values = serde_json::from_value(host.facts().ok()?.to_json(|name| names.contains(name))).ok()?;
         Some((host.name().to_string(), UsedFacts::new(values)))
     });
-    let used = used.collect();
+    let used = used.collect_tree();
     USES.set(outer);
     (result, used)
 }

@@ -4,6 +4,7 @@
 //! digests, because overlapping ones would let a reader of the digests recover the value byte by byte.
 
 use super::redactor::recognizable_pieces;
+use crate::collect::CollectTree as _;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -154,7 +155,7 @@ impl SecretDigests {
         for piece in self.pieces() {
             filter[piece.tag as usize % FILTER_SIZE] = true;
         }
-        let lengths: BTreeSet<u32> = self.pieces().map(|piece| piece.length).collect();
+        let lengths: BTreeSet<u32> = self.pieces().map(|piece| piece.length).collect_tree();
         let with_power = |length: u32| (length as usize, HASH_BASE.wrapping_pow(length));
         DigestScanner {
             key: self.key,

@@ -1,6 +1,7 @@
 //! The secrets that a run must hide: its own, and the earlier ones of its host.
 
 use super::{Redactor, SecretDigests};
+use crate::collect::CollectTree as _;
 use crate::model::SystemError;
 use crate::words::{SecretSource, SecretText, ValueRef};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +31,11 @@ struct SecretsState {
 impl KnownSecrets {
     pub(crate) fn new(values: BTreeMap<SecretSource, SecretText>) -> Self {
         Self(Mutex::new(SecretsState {
-            unsaved_sources: values.keys().filter(|source| source.is_secret()).cloned().collect(),
+            unsaved_sources: values
+                .keys()
+                .filter(|source| source.is_secret())
+                .cloned()
+                .collect_tree(),
             values,
             ..SecretsState::default()
         }))

@@ -3,6 +3,7 @@
 use super::digests::{DigestScanner, SecretDigests};
 use super::passwords::find_passwords;
 use super::private_key::find_non_secret_ranges;
+use crate::collect::CollectTree as _;
 use crate::model::SecretForm;
 use crate::words::{SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -344,7 +345,7 @@ pub(super) fn recognizable_pieces(text: &str) -> Vec<String> {
 /// Returns all escaped spellings of the text, including doubly escaped ones such as JSON inside a shell variable.
 fn escaped_spellings(text: &str) -> BTreeSet<String> {
     let forms = || SecretForm::ALL.iter();
-    let mut spellings: BTreeSet<String> = forms().filter_map(|form| form.try_escape(text)).collect();
+    let mut spellings: BTreeSet<String> = forms().filter_map(|form| form.try_escape(text)).collect_tree();
     let nested: Vec<String> = spellings
         .iter()
         .flat_map(|once| forms().filter_map(move |form| form.try_escape(once)))

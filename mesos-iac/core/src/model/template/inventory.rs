@@ -3,6 +3,7 @@
 use super::ansible::attribute_variable;
 use super::ansible_facts;
 use super::source::{absent, is_absent};
+use crate::collect::CollectTree as _;
 use crate::model::define::member_data::MemberData;
 use crate::model::{Cluster, Error, HostView, Result};
 use mesos_iac_jinja::{Answer, is_host_variable};
@@ -49,7 +50,7 @@ fn group_names<'w>(host: &HostView<'w>) -> BTreeSet<&'w str> {
         .groups()
         .chain(host.appliance())
         .filter(|name| *name != "all")
-        .collect();
+        .collect_tree();
     if names.is_empty() {
         BTreeSet::from(["ungrouped"])
     } else {

@@ -7,6 +7,7 @@ use super::host::{Host, LocalHost};
 use super::tick::{Client, TickEnd};
 use super::{Result, units, watchdog, worker};
 use crate::agent::Machinery;
+use crate::collect::CollectTree as _;
 use crate::model::short_role_name;
 use crate::pull::format::{ObjectKind, Pause, Progress};
 use crate::words::{HostName, visible};
@@ -308,7 +309,7 @@ fn status_as_json(client: &Client<'_>) -> Json {
         .roles
         .iter()
         .map(|(role, status)| (role, format!("{:?}", status.health).to_lowercase()))
-        .collect();
+        .collect_tree();
     json!({
         "cluster": client.settings.keys.cluster,
         "host": client.settings.host,

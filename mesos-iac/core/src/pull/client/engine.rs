@@ -7,6 +7,7 @@ use super::job::{Findings, cut_message};
 use super::tick::Client;
 use super::watchdog::note_progress;
 use crate::agent::{Confirm, Mode, Recording, RunContext, RunOptions, execute_run};
+use crate::collect::CollectTree as _;
 use crate::converge::{
     Control, Event, HostInspector, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status,
 };
@@ -139,8 +140,8 @@ impl<'c> Engine<'c> {
             findings.roles.insert(update.role.clone(), status);
         }
         let checks = inspection.failed_checks.into_iter();
-        findings.failed_checks = checks.map(|(role, check)| (role, cut_message(check))).collect();
-        findings.drained_hosts = inspector.drains().map(|rule| rule.target.host.clone()).collect();
+        findings.failed_checks = checks.map(|(role, check)| (role, cut_message(check))).collect_tree();
+        findings.drained_hosts = inspector.drains().map(|rule| rule.target.host.clone()).collect_tree();
         Ok(())
     }
 
@@ -171,7 +172,7 @@ impl<'c> Engine<'c> {
             confirm: request.confirm.clone(),
             ..RunOptions::default()
         };
-        let secrets = self.secrets.keys().map(ToString::to_string).collect();
+        let secrets = self.secrets.keys().map(ToString::to_string).collect_tree();
         let context = RunContext {
             system: &*system,
             state: Some(state),
@@ -186,7 +187,7 @@ impl<'c> Engine<'c> {
         };
         let roles = self.roles();
         let controlled = (0..roles.len()).filter(|role| self.body.controlled_roles.contains(&roles[*role].role));
-        let mut coordinator = SoloCoordinator::new(controlled.collect(), request.has_turn);
+        let mut coordinator = SoloCoordinator::new(controlled.collect_tree(), request.has_turn);
         let longest_wait = catalog.entries.iter().filter_map(wait_limit).max().unwrap_or_default();
         let mut outcome = RunOutcome::default();
         std::thread::scope(|scope| {
@@ -220,7 +221,7 @@ impl<'c> Engine<'c> {
                 may_reboot: request.may_reboot,
             },
         );
-        let mut values: BTreeMap<_, _> = self.body.values.iter().cloned().collect();
+        let mut values: BTreeMap<_, _> = self.body.values.iter().cloned().collect_tree();
         for id in &self.body.extras.imports {
             let reading = values
                 .remove(id)

@@ -2,6 +2,7 @@
 
 use super::Result;
 use super::job::cut_list;
+use crate::collect::CollectTree as _;
 use crate::plan::{Because, Doubt, Plan, Planned};
 use crate::pull::format::Push;
 use crate::state::history::{HistoryDirectory, RunResult};
@@ -28,7 +29,7 @@ pub(super) fn drop_resolved_pushes(
         file.and_then(|(_, path)| HistoryDirectory::read_record(path))
             .is_some_and(|run| run.result == RunResult::Reverted)
     };
-    let mut reverted: BTreeSet<&str> = stored.iter().map(|record| record.origin.id.as_str()).collect();
+    let mut reverted: BTreeSet<&str> = stored.iter().map(|record| record.origin.id.as_str()).collect_tree();
     reverted.retain(is_reverted);
     let planned: HashMap<_, _> = plan
         .resources
@@ -49,7 +50,7 @@ pub(super) fn drop_resolved_pushes(
 /// Returns the pushed changes that `plan` would undo, without those up to the push `replaced`.
 pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Option<&str>) -> Option<Push> {
     let touched = plan.resources.iter().filter(|resource| may_undo(&resource.planned));
-    let touched: BTreeSet<ResourceId> = touched.map(|resource| resource.id.clone()).collect();
+    let touched: BTreeSet<ResourceId> = touched.map(|resource| resource.id.clone()).collect_tree();
     let later = records
         .iter()
         .rev()

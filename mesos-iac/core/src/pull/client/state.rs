@@ -5,6 +5,7 @@
 
 use super::job::Findings;
 use super::trust::Trust;
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Pause, Progress, PublicKey, Row, Version};
 use crate::pull::store::Login;
 use crate::state::history::RunOrigin;
@@ -114,7 +115,11 @@ impl Bundles {
             .as_ref()
             .is_some_and(|attempt| attempt.progress == Progress::Applied);
         let older = self.replaced.iter().chain(&self.earlier).filter(|_| !is_applied);
-        self.newest.iter().chain(older).map(|attempt| attempt.bundle).collect()
+        self.newest
+            .iter()
+            .chain(older)
+            .map(|attempt| attempt.bundle)
+            .collect_tree()
     }
 }
 

@@ -7,6 +7,7 @@ use super::job::{Findings, Job, JobResult, Task, cut_message};
 use super::state::{Attempt, State};
 use super::trust::Trust;
 use super::{ARGUMENT, Result};
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
 use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress};
 use crate::state::history::{HistoryDirectory, RunOrigin};
@@ -71,7 +72,7 @@ impl<'h> Client<'h> {
                 let mut state = State::new(own.public(), trust);
                 state.login = saved.as_ref().and_then(|saved| saved.login.clone());
                 let runs = HistoryDirectory::new(&directory.state, true).eventful_runs();
-                state.outbox.uploaded = runs.unwrap_or_default().into_keys().collect();
+                state.outbox.uploaded = runs.unwrap_or_default().into_keys().collect_tree();
                 state
             });
         Ok(Self {

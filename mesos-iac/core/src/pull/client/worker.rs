@@ -7,6 +7,7 @@ use super::pushes::{drop_resolved_pushes, find_conflict, has_failed};
 use super::state::Attempt;
 use super::tick::Client;
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
+use crate::collect::CollectTree as _;
 use crate::converge::is_drain_in_place;
 use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, hex, short_role_name};
 use crate::plan::{Certainty, Plan, Planned};
@@ -194,7 +195,7 @@ impl Worker<'_> {
         drop_resolved_pushes(
             &self.client.directory.state,
             plan,
-            &steps.map(|entry| &entry.id).collect(),
+            &steps.map(|entry| &entry.id).collect_tree(),
             is_installed,
         )
     }
@@ -223,7 +224,7 @@ impl Worker<'_> {
 
     fn select_except(&self, is_excluded: impl Fn(&Entry) -> bool) -> Option<BTreeSet<ResourceId>> {
         let selected = self.catalog.entries.iter().filter(|entry| !is_excluded(entry));
-        let selected: BTreeSet<_> = selected.map(|entry| entry.id.clone()).collect();
+        let selected: BTreeSet<_> = selected.map(|entry| entry.id.clone()).collect_tree();
         (selected.len() < self.catalog.entries.len()).then_some(selected)
     }
 
@@ -311,7 +312,7 @@ impl Worker<'_> {
     /// Drops the pushed changes after a release, except for managed resources that the bundle lacks.
     fn end_pushes(&self) -> Result<()> {
         let (mut records, ledger) = (self.pushes.read()?, self.client.read_ledger()?);
-        let declared: BTreeSet<&ResourceId> = self.catalog.entries.iter().map(|entry| &entry.id).collect();
+        let declared: BTreeSet<&ResourceId> = self.catalog.entries.iter().map(|entry| &entry.id).collect_tree();
         for record in &mut records {
             record
                 .resources

@@ -5,6 +5,7 @@ use super::manifest::{StoredBundle, Tables, mark};
 use super::{Frontend, Publisher, Refusal, timed};
 use crate::agent::blobs::{extract_large_texts, may_have_large_text};
 use crate::agent::{Hello, PROTOCOL, SecretValue, kinds_digest};
+use crate::collect::CollectTree as _;
 use crate::coordinator::Participant;
 use crate::fleet::AgentProgram;
 use crate::mirror::{
@@ -135,7 +136,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let kinds = registry::kinds()
             .iter()
             .map(|(kind, version)| ((*kind).to_owned(), *version))
-            .collect();
+            .collect_tree();
         let (mut bundles, mut shared) = (
             BTreeMap::new(),
             Attachments {
@@ -153,7 +154,7 @@ impl<F: Frontend> Publisher<'_, F> {
         };
         for chunk in indices.chunks(HOSTS_IN_CHUNK) {
             let compiled = timed(&mut self.summary.cpu.compile, || {
-                definition.compiler.compile(&chunk.iter().copied().collect())
+                definition.compiler.compile(&chunk.iter().copied().collect_tree())
             })?;
             timed(&mut seconds, || -> Result<(), F::Error> {
                 let mut encoded = Vec::new();
@@ -217,7 +218,11 @@ impl<F: Frontend> Publisher<'_, F> {
             let users = excerpt(catalog, users.chain(auxiliary()).cloned().collect());
             self.frontend.load_secrets(&[&users])?;
         }
-        let sources: BTreeSet<_> = draft.secrets.iter().flat_map(|(_, sources)| sources.iter()).collect();
+        let sources: BTreeSet<_> = draft
+            .secrets
+            .iter()
+            .flat_map(|(_, sources)| sources.iter())
+            .collect_tree();
         let secrets = sources.into_iter().filter_map(|source| {
             Some(SecretValue {
                 source: source.clone(),
@@ -229,16 +234,16 @@ impl<F: Frontend> Publisher<'_, F> {
             .iter()
             .chain(auxiliary())
             .map(|entry| entry.id.kind.as_str())
-            .collect();
+            .collect_tree();
         let kinds: BTreeMap<String, u32> = kinds
             .into_iter()
             .map(|kind| (kind.to_owned(), shared.kinds.get(kind).copied().unwrap_or(0)))
-            .collect();
+            .collect_tree();
         let agents: Result<BTreeMap<_, _>, StoreError> = draft
             .agents(&definition.agents)
             .into_iter()
             .map(|agent| shared.add_agent(agent))
-            .collect();
+            .collect_tree();
         let header = BundleHeader {
             format: FORMAT,
             cluster: catalog.cluster.clone(),
@@ -261,7 +266,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 .iter()
                 .filter_map(|id| Some((id.clone(), definition.values.get(id)?.clone())))
                 .collect(),
-            controlled_roles: draft.controlled.iter().map(|(role, ..)| role.clone()).collect(),
+            controlled_roles: draft.controlled.iter().map(|(role, ..)| role.clone()).collect_tree(),
             texts: Vec::new(),
             packages: shared.add_packages(catalog)?,
             catalog,
@@ -271,7 +276,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .values()
             .map(|agent| agent.object)
             .chain(body.packages.iter().copied())
-            .collect();
+            .collect_tree();
         let plain = match Bundle::encode(&header, &body) {
             Ok(plain) if !may_have_large_text(&plain) => plain,
             _ => {

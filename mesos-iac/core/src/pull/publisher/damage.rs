@@ -2,6 +2,7 @@
 
 use super::manifest::{Manifest, Target};
 use super::{Frontend, Publisher};
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, ObjectKind, Progress, Report, names};
 use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::words::HostName;
@@ -31,7 +32,7 @@ impl<F: Frontend> Publisher<'_, F> {
             }
         }
         let (store, mut damaged) = (&self.reader.store, BTreeSet::new());
-        let objects: BTreeSet<Digest> = suspects.iter().map(|(digest, _)| *digest).collect();
+        let objects: BTreeSet<Digest> = suspects.iter().map(|(digest, _)| *digest).collect_tree();
         // Packages are the largest objects, and several of them may not fit into memory at once.
         for digest in objects {
             match store.get_object(digest, ObjectKind::PACKAGE) {
@@ -44,7 +45,7 @@ impl<F: Frontend> Publisher<'_, F> {
             damaged.insert(digest);
         }
         suspects.retain(|(digest, _)| damaged.contains(digest));
-        let mut owners: BTreeSet<HostName> = suspects.into_iter().map(|(_, owner)| owner.clone()).collect();
+        let mut owners: BTreeSet<HostName> = suspects.into_iter().map(|(_, owner)| owner.clone()).collect_tree();
         if !owners.is_empty() {
             // Hosts of later waves have not asked for their bundles yet. Each lost one would cause another halt.
             let records: Vec<_> = last.records.iter().collect();

@@ -4,6 +4,7 @@ use super::bundles::excerpt;
 use super::groups::{Group, GroupCollector, Membership};
 use super::manifest::{Fingerprint, Mark, mark};
 use super::{Event, Frontend, Publisher, Refusal, Secrets, abridge_names, timed};
+use crate::collect::CollectTree as _;
 use crate::compile::ChunkCompiler;
 use crate::coordinator::Participant;
 use crate::fleet::{AgentProgram, AgentPrograms};
@@ -108,7 +109,7 @@ impl<F: Frontend> Publisher<'_, F> {
         self.check_enrollment(&drafts, enrolled.into_keys().collect())?;
         let agents = self
             .frontend
-            .select_agents(&digester.kinds.iter().map(String::as_str).collect())?;
+            .select_agents(&digester.kinds.iter().map(String::as_str).collect_tree())?;
         for draft in drafts.iter_mut().filter(|draft| draft.key.is_some()) {
             draft.membership.groups.extend(groups.servers.get(&draft.name));
             agents
@@ -119,7 +120,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .frontend
             .load_secrets(&digester.first_users.iter().collect::<Vec<_>>())?
             .clone();
-        let indices = drafts.iter().map(|draft| draft.name.clone()).zip(0..).collect();
+        let indices = drafts.iter().map(|draft| draft.name.clone()).zip(0..).collect_tree();
         let mut definition = Definition {
             compiler,
             drafts,
@@ -220,7 +221,7 @@ impl Digester {
                 .flat_map(|entry| &entry.refresh_on)
                 .map(|trigger| &trigger.on)
                 .chain(&update.resources)
-                .collect();
+                .collect_tree();
             let positions = (0..catalog.entries.len()).filter(|position| ids.contains(&catalog.entries[*position].id));
             draft
                 .controlled
@@ -300,7 +301,7 @@ impl Digester {
                 let parts: BTreeSet<_> = positions
                     .iter()
                     .map(|position| draft.fingerprint.parts[*position])
-                    .collect();
+                    .collect_tree();
                 // A new key may belong to a new machine, which lacks the role.
                 draft
                     .fingerprint

@@ -4,6 +4,7 @@ use super::drafts::Definition;
 use super::manifest::Manifest;
 use super::rollout::Rollout;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
+use crate::collect::CollectTree as _;
 use crate::model::run::exchange::{Reading, ValueId};
 use crate::model::run::turns::{RoleProgress, RoleStatus};
 use crate::model::short_role_name;
@@ -81,7 +82,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
     pub(super) fn read_values(&mut self, definition: &Definition<'_>) -> Result<BTreeMap<ValueId, Reading>, F::Error> {
         let enrolled = definition.drafts.iter().filter(|draft| draft.key.is_some());
-        let wanted: BTreeSet<ValueId> = enrolled.flat_map(|draft| &draft.imports).cloned().collect();
+        let wanted: BTreeSet<ValueId> = enrolled.flat_map(|draft| &draft.imports).cloned().collect_tree();
         let mut hosts: Vec<HostName> = wanted.iter().map(|id| id.host.clone()).collect();
         hosts.dedup();
         let mut planned = self.plan_hosts(definition, &hosts, &wanted)?;

@@ -2,6 +2,7 @@
 //!
 //! It is sealed to the read key. Its digests are keyed by the publish key, so that a reader cannot guess a secret.
 
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Id, Index, ObjectKind, PublicKey, Release, Row, Shard, shard_number};
 use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
 use crate::pull::store::{Store as _, StoreError, in_parallel};
@@ -175,9 +176,9 @@ impl Manifest {
         let targets = in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part))?;
         let manifest = Self {
             tables: open(reader, keys, root.tables)?,
-            records: records.into_iter().flatten().collect(),
+            records: records.into_iter().flatten().collect_tree(),
             targets: targets.into_iter().flatten().collect(),
-            rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect(),
+            rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect_tree(),
             failed: if release.halted.is_some() {
                 root.behind.clone()
             } else {
@@ -193,7 +194,7 @@ impl Manifest {
             .records
             .values()
             .flat_map(|record| record.proven.into_iter().chain([record.bundle]));
-        let listed: BTreeSet<Mark> = bundles.map(|bundle| bundle.objects).collect();
+        let listed: BTreeSet<Mark> = bundles.map(|bundle| bundle.objects).collect_tree();
         let former = self
             .records
             .values()
@@ -201,7 +202,7 @@ impl Manifest {
         let used: BTreeSet<Mark> = former
             .chain(listed.iter().copied())
             .chain(self.records.values().map(|record| record.change))
-            .collect();
+            .collect_tree();
         self.tables.objects.retain(|key, _| used.contains(key));
         self.tables.changes.retain(|key, _| used.contains(key));
         let root = Root {

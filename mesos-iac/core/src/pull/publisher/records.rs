@@ -5,6 +5,7 @@ use super::drafts::Definition;
 use super::manifest::{Fingerprint, FormerBundle, Manifest, Mark, Record, StoredBundle, mark};
 use super::release::{Sighting, result_of};
 use super::{Event, Frontend, Publisher, abridge_names};
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Progress, Row};
 use crate::pull::now;
 use crate::pull::reader::CurrentHead;
@@ -108,7 +109,10 @@ impl<F: Frontend> Publisher<'_, F> {
                 message: format!("objects in the store are missing or damaged, so these get a new bundle: {hosts}"),
             });
         }
-        let unusable: BTreeSet<&HostName> = reverted.map(|(target, _)| target.owner()).chain(&damaged).collect();
+        let unusable: BTreeSet<&HostName> = reverted
+            .map(|(target, _)| target.owner())
+            .chain(&damaged)
+            .collect_tree();
         // After a complete release, a late host may leave its former bundle at any moment.
         let reusable = match was_complete || !damaged.is_empty() {
             true => BTreeMap::new(),
@@ -122,7 +126,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let former = reusable.get(&draft.name)?;
             (former.fingerprint == draft.fingerprint.mark()).then_some((index, former.bundle))
         });
-        Ok(kept.collect())
+        Ok(kept.collect_tree())
     }
 }
 
@@ -159,12 +163,12 @@ fn former_bundle(old: &Record, new: StoredBundle, was_complete: bool) -> Option<
 
 /// Returns the added, changed and removed parts.
 fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char> {
-    let mut old: BTreeMap<Mark, Mark> = old.into_iter().flat_map(|old| &old.parts).copied().collect();
+    let mut old: BTreeMap<Mark, Mark> = old.into_iter().flat_map(|old| &old.parts).copied().collect_tree();
     let changed = new.parts.iter().filter_map(|(id, content)| match old.remove(id) {
         Some(earlier) => (earlier != *content).then_some((*id, '~')),
         None => Some((*id, '+')),
     });
-    let mut parts: BTreeMap<Mark, char> = changed.collect();
+    let mut parts: BTreeMap<Mark, char> = changed.collect_tree();
     parts.extend(old.into_keys().map(|id| (id, '-')));
     parts
 }

@@ -7,6 +7,7 @@ use super::manifest::{Checkpoint, Loaded, Manifest, Mark, Target, mark, store_in
 use super::rollout::{Node, Rollout, is_healthy};
 use super::waves::{assign_places, forecast};
 use super::{Event, Frontend, Publisher, timed};
+use crate::collect::CollectTree as _;
 use crate::model::Cluster;
 use crate::pull::format::{Digest, HEAD_LIFETIME, Progress, Release, Report, Row};
 use crate::pull::reader::{CurrentHead, reports::Reporter, scope::member_name};
@@ -143,7 +144,7 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         if !members.is_empty() {
             // A member chooses its own key, and must not take the row of its pool or of another host.
-            let mut taken: BTreeSet<_> = definition.drafts.iter().filter_map(|draft| draft.key).collect();
+            let mut taken: BTreeSet<_> = definition.drafts.iter().filter_map(|draft| draft.key).collect_tree();
             members.retain(|(member, _)| taken.insert(member.key));
         }
         let reporters: Vec<_> = named
@@ -199,7 +200,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let mut reports: BTreeMap<_, _> = sightings
             .into_iter()
             .map(|(target, report)| (target.key, report))
-            .collect();
+            .collect_tree();
         let nodes = build_nodes(
             definition,
             &stored.manifest,
@@ -303,7 +304,7 @@ impl<F: Frontend> Publisher<'_, F> {
         sightings: Vec<Sighting>,
     ) -> serde_json::Result<Vec<Option<Report>>> {
         let unfinished = current.head.release.as_ref().filter(|release| !release.is_complete);
-        let known: BTreeMap<_, _> = last.targets.iter().map(|target| (target.key, target)).collect();
+        let known: BTreeMap<_, _> = last.targets.iter().map(|target| (target.key, target)).collect_tree();
         let mut reports = Vec::with_capacity(sightings.len());
         for (mut target, latest) in sightings {
             let Some(record) = manifest.records.get(target.owner()) else {
@@ -373,7 +374,7 @@ impl<F: Frontend> Publisher<'_, F> {
     ) -> Result<Option<Rollout>, F::Error> {
         let placed = rollout.select(|node| node.place > 0);
         self.summary.changed = placed.len();
-        let owners: BTreeSet<&HostName> = placed.iter().map(|host| manifest.targets[*host].owner()).collect();
+        let owners: BTreeSet<&HostName> = placed.iter().map(|host| manifest.targets[*host].owner()).collect_tree();
         let mut changes = BTreeMap::<Mark, Vec<HostName>>::new();
         for draft in &definition.drafts {
             let Some(record) = manifest.records.get(&draft.name) else {

@@ -7,6 +7,7 @@ use super::abridge_names;
 use super::groups::{Group, Membership};
 use super::manifest::{Checkpoint, Mark};
 use super::waves::Census;
+use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
 use crate::pull::format::{Digest, Progress, Report, Version};
 use crate::words::{HostName, HumanDuration};
@@ -169,7 +170,7 @@ impl Rollout {
             .filter(|node| node.place > 0)
             .flat_map(|node| &node.membership.turns)
             .copied()
-            .collect();
+            .collect_tree();
         for node in &mut nodes {
             node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group));
         }
@@ -396,7 +397,7 @@ impl Rollout {
             .filter(|node| node.place > self.open)
             .flat_map(|node| &node.membership.turns)
             .copied()
-            .collect();
+            .collect_tree();
         if self
             .latest_wave()
             .flat_map(|node| &node.membership.turns)
@@ -456,7 +457,7 @@ impl Rollout {
     pub(super) fn open_places(&mut self, wave: &[usize], next: &[usize]) {
         let end = self.open.saturating_add(u32::try_from(wave.len()).unwrap_or(u32::MAX));
         if wave.iter().any(|host| self.nodes[*host].place > end) {
-            let first: BTreeSet<usize> = wave.iter().chain(next).copied().collect();
+            let first: BTreeSet<usize> = wave.iter().chain(next).copied().collect_tree();
             let mut rest = self.select(|node| node.place > self.open);
             rest.retain(|host| !first.contains(host));
             rest.sort_by_cached_key(|host| {

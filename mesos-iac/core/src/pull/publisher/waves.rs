@@ -4,6 +4,7 @@ use super::abridge_names;
 use super::groups::Group;
 use super::manifest::Mark;
 use super::rollout::{Node, Rollout, Status};
+use crate::collect::CollectTree as _;
 use crate::coordinator::rules::{Rank, Room};
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::short_role_name;
@@ -181,7 +182,10 @@ impl<'r> Census<'r> {
     /// itself wait for an earlier role of the due hosts.
     fn interrupted_peers(&self, due: &[usize]) -> Vec<usize> {
         let nodes = &self.rollout.nodes;
-        let groups: BTreeSet<&usize> = due.iter().flat_map(|host| &nodes[*host].membership.turns).collect();
+        let groups: BTreeSet<&usize> = due
+            .iter()
+            .flat_map(|host| &nodes[*host].membership.turns)
+            .collect_tree();
         let is_interrupted = |node: &Node| {
             node.membership
                 .turns
@@ -364,7 +368,7 @@ pub(super) fn forecast(mut rollout: Rollout, limit: usize) -> (Vec<Vec<HostName>
                 .groups
                 .iter()
                 .map(|group| (rollout.groups[*group].role.clone(), healthy))
-                .collect();
+                .collect_tree();
             node.report = Some(Report {
                 bundle: node.bundle,
                 progress: Progress::Applied,

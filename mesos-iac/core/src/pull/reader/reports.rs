@@ -1,6 +1,7 @@
 //! Reads the reports of named hosts, and finds the members of pools.
 
 use super::Reader;
+use crate::collect::CollectTree as _;
 use crate::pull::format::{
     Digest, FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names,
 };
@@ -174,7 +175,7 @@ impl Reader {
             }
         })?;
 
-        let mut known: BTreeSet<Id> = known.iter().map(PublicKey::report_id).collect();
+        let mut known: BTreeSet<Id> = known.iter().map(PublicKey::report_id).collect_tree();
         known.retain(|id| times.remove(id).is_none_or(|time| time > oldest));
         times.retain(|_, time| *time > oldest);
         let is_overfull = listed > max_listed || times.len() > max_unknown;

@@ -8,6 +8,7 @@ use super::held_secrets;
 use super::query::{HistoryItem, HistoryQuery};
 use super::record::{RunOrigin, RunRecord, RunResult};
 use super::run_log::RunLog;
+use crate::collect::CollectTree as _;
 use rustix::fs::{FlockOperation, Mode, OFlags, flock};
 use rustix::io::Errno;
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +143,7 @@ impl HistoryDirectory {
         create_directory(&directory)?;
         // Files are numbered, so that a wrong clock cannot make a new run the oldest.
         let numbered = |path: PathBuf| Some((path.file_name()?.to_str()?.split_once('-')?.0.parse().ok()?, path));
-        let older: BTreeSet<(u64, PathBuf)> = self.list(archive.name)?.into_iter().filter_map(numbered).collect();
+        let older: BTreeSet<(u64, PathBuf)> = self.list(archive.name)?.into_iter().filter_map(numbered).collect_tree();
         let number = older.last().map_or(1, |(last, _)| last.saturating_add(1));
         let size = |path: &Path| fs::symlink_metadata(path).map_or(0, |file| file.len().min(MAX_FILE_BYTES as u64));
         let mut bytes = size(path);
@@ -197,7 +198,7 @@ impl HistoryDirectory {
         let paths = self.list(CHANGED.name)?.into_iter().chain(self.list(FAILED.name)?);
         Ok(paths
             .filter_map(|path| Some((path.file_name()?.to_str()?.to_owned(), path)))
-            .collect())
+            .collect_tree())
     }
 
     /// Returns the runs whose result is not final.
@@ -214,7 +215,7 @@ impl HistoryDirectory {
     fn list(&self, directory: &str) -> io::Result<BTreeSet<PathBuf>> {
         match fs::read_dir(self.path.join(directory)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeSet::new()),
-            entries => entries?.map(|entry| Ok(entry?.path())).collect(),
+            entries => entries?.map(|entry| Ok(entry?.path())).collect_tree(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads which packages apt installed only as dependencies. `apt-get autoremove` removes these packages once nothing
 //! needs them.
 
+use crate::collect::CollectTree as _;
 use std::collections::BTreeSet;
 
 /// File in which apt marks packages as automatically installed.
@@ -21,7 +22,7 @@ impl AutomaticPackages {
             field("Auto-Installed:").filter(|value| value == "1")?;
             Some((field("Package:")?, field("Architecture:")?))
         });
-        Self(packages.collect())
+        Self(packages.collect_tree())
     }
 
     /// Returns whether a package is marked as automatically installed. For a package with `Architecture: all`, pass the

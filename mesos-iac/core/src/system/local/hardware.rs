@@ -2,6 +2,7 @@
 
 use super::facts::release_field;
 use super::interfaces;
+use crate::collect::CollectTree as _;
 use crate::model::{Disk, FactValues, Facts, MountedFilesystem, SelinuxState, SystemError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ fn list(directory: impl AsRef<Path>) -> BTreeSet<PathBuf> {
         .flatten()
         .flatten()
         .map(|entry| entry.path())
-        .collect()
+        .collect_tree()
 }
 
 fn name_of(path: &Path) -> String {
@@ -80,7 +81,13 @@ pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
         kernel: read("/proc/sys/kernel/osrelease"),
         processors: count(threads.len()),
         cores: count(BTreeSet::from_iter(&threads).len()),
-        sockets: count(threads.iter().map(|(socket, _)| socket).collect::<BTreeSet<_>>().len()),
+        sockets: count(
+            threads
+                .iter()
+                .map(|(socket, _)| socket)
+                .collect_tree::<BTreeSet<_>>()
+                .len(),
+        ),
         memory_mib: mebibytes("MemTotal:"),
         swap_mib: mebibytes("SwapTotal:"),
         addresses: network.addresses(),

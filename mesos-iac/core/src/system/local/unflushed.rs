@@ -1,6 +1,7 @@
 //! Flushes the files and directories that a run has changed, without waiting for the data of other programs.
 
 use super::errors::kernel_error;
+use crate::collect::CollectTree as _;
 use crate::model::SystemError;
 use crate::os;
 use crate::words::AbsPath;
@@ -47,7 +48,11 @@ impl Unflushed {
 
     pub(super) fn flush(self) -> Result<(), SystemError> {
         if self.is_incomplete || self.files.len() > MANY_FILES && is_quiet() {
-            let by_device: BTreeMap<_, _> = self.files.iter().map(|((device, _), file)| (device, file)).collect();
+            let by_device: BTreeMap<_, _> = self
+                .files
+                .iter()
+                .map(|((device, _), file)| (device, file))
+                .collect_tree();
             return by_device.into_values().try_for_each(|(path, file)| {
                 os::flush_file_system(file).map_err(|error| kernel_error("flush the file system of", path, error))
             });

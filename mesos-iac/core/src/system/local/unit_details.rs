@@ -2,6 +2,7 @@
 
 use super::bus_message::Value;
 use super::systemd::{AUTO_RESTART_STATE, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
+use crate::collect::CollectTree as _;
 use crate::model::{SystemError, UnitDetails, UnitSettings};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
@@ -234,7 +235,7 @@ fn listening_ports() -> BTreeSet<u16> {
         .iter()
         .flat_map(|table| table.lines())
         .filter_map(parse_listening_port)
-        .collect()
+        .collect_tree()
 }
 
 /// Returns the port from a line of `/proc/net/tcp` or `/proc/net/tcp6`, if that socket is listening.

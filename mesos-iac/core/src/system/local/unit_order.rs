@@ -3,6 +3,7 @@
 use super::bus_message::Value;
 use super::systemd::{Systemd, UNIT_INTERFACE, check_name};
 use super::unit_details::into_texts;
+use crate::collect::CollectTree as _;
 use crate::model::SystemError;
 use std::collections::BTreeSet;
 
@@ -79,7 +80,7 @@ impl Systemd {
         let is_socket = |name: &String| name.rsplit('.').next() == Some("socket");
         Ok(Relations {
             must_be_alone: followers.len() > MAX_FOLLOWERS || names.iter().chain(&triggers).any(is_socket),
-            affected: started.into_iter().flatten().chain(followers).collect(),
+            affected: started.into_iter().flatten().chain(followers).collect_tree(),
             names,
             after,
             before,
@@ -88,6 +89,6 @@ impl Systemd {
 
     fn unit_lists<const N: usize>(&self, unit: &str, names: [&str; N]) -> Result<[BTreeSet<String>; N], SystemError> {
         let values: [Value; N] = self.optional_properties(unit, names.map(|name| (UNIT_INTERFACE, name)))?;
-        Ok(values.map(|value| into_texts(value).into_iter().collect()))
+        Ok(values.map(|value| into_texts(value).into_iter().collect_tree()))
     }
 }

@@ -1,4 +1,5 @@
 use crate::roles::mesos;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::BTreeSet;
 
 /// The servers and the path of a ZooKeeper address: `zk://a:2181,b:2181/mesos`.
@@ -49,7 +50,7 @@ impl ZkUrl {
             .map_err(|error: mesos::GrammarError| error.to_string())?;
         let servers = url.servers().iter().map(|(host, port)| format!("{host}:{port}"));
         Ok(Self {
-            servers: servers.collect(),
+            servers: servers.collect_tree(),
             path: rest.find('/').map_or("/", |slash| &rest[slash..]).to_owned(),
         })
     }

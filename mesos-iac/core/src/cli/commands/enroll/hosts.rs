@@ -12,6 +12,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit_code::Grade;
 use crate::cli::host_run::stop_on_interrupt;
 use crate::cli::selection::matching_hosts;
+use crate::collect::CollectTree as _;
 use crate::compile::ChunkCompiler;
 use crate::fleet::{FleetOptions, HostTask, run_agent_command};
 use crate::model::Host;
@@ -33,7 +34,7 @@ type Batch = Vec<(HostName, Result<Vec<u8>, Failure>)>;
 
 pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     let hosts = matching_hosts(cx.cluster, cx.arguments.selection.limit.as_deref())?;
-    let names: BTreeSet<&HostName> = hosts.iter().map(|host| host.name()).collect();
+    let names: BTreeSet<&HostName> = hosts.iter().map(|host| host.name()).collect_tree();
     let first = names
         .first()
         .ok_or_else(|| CliError::usage("no host is selected").with_hint("`list hosts` shows the hosts"))?;
@@ -229,7 +230,7 @@ fn select_for_removal<'c>(cx: &EnrollCx<'c>) -> Result<(Vec<&'c Host>, BTreeSet<
             CliError::usage("missing hosts for `--remove`").with_hint("name them; `enroll '*' --remove` selects all")
         );
     };
-    let defined: BTreeSet<&HostName> = cx.cluster.hosts().iter().map(Host::name).collect();
+    let defined: BTreeSet<&HostName> = cx.cluster.hosts().iter().map(Host::name).collect_tree();
     let stale: Vec<HostName> = cx
         .site
         .hosts()?

@@ -9,6 +9,7 @@ use crate::cli::host_run::{HostRun, RunRequest, Secrets, load_additional_secrets
 use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::run_origin::describe_command;
 use crate::cli::session::Session;
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::coordinator::{Inquiry, Participant, RunSettings};
 use crate::fleet::{AgentPrograms, FleetEvent, HostResult};
@@ -75,7 +76,7 @@ impl Frontend for CommandFrontend<'_> {
                     Participant::pulling(&host.catalog, compiled.updates_of(host.name())),
                 )
             })
-            .collect();
+            .collect_tree();
         let catalogs: Vec<_> = participants
             .values()
             .map(Participant::catalog_with_update_resources)
@@ -183,7 +184,7 @@ fn would_change(plan: &Plan, ids: &BTreeSet<ResourceId>) -> bool {
     let changed = plan.resources.iter().filter(|resource| {
         resource.cause.is_some() || matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. })
     });
-    let changed: BTreeSet<&ResourceId> = changed.map(|resource| &resource.id).collect();
+    let changed: BTreeSet<&ResourceId> = changed.map(|resource| &resource.id).collect_tree();
     let refreshes = plan.refreshes.iter().filter(|refresh| {
         refresh.certainty == Certainty::Pending || refresh.because.iter().any(|cause| changed.contains(cause))
     });

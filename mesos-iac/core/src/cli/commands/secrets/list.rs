@@ -4,6 +4,7 @@ use crate::cli::args::{Format, Selection};
 use crate::cli::error::CliError;
 use crate::cli::selection::selected_names;
 use crate::cli::session::Session;
+use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::model::{Catalog, Effect, RefreshAction};
@@ -142,7 +143,7 @@ fn to_lines(reaches: &Reaches) -> Vec<String> {
         for (reach, hosts) in group_equal_hosts(hosts) {
             lines.push(format!("  {}", fold_names(hosts)));
             lines.extend(reach.resources.iter().map(|id| format!("    {id}")));
-            let named: BTreeSet<&str> = reach.resources.iter().map(|id| id.key.as_str()).collect();
+            let named: BTreeSet<&str> = reach.resources.iter().map(|id| id.key.as_str()).collect_tree();
             let other_files = reach.files.iter().filter(|path| !named.contains(path.as_str()));
             lines.extend(other_files.map(|path| format!("    write {path}")));
             lines.extend(reach.refreshes.iter().map(|(id, action)| format!("    {action} {id}")));

@@ -5,6 +5,7 @@ use super::database::{database_and_log_paths, is_named, open_sqlite};
 use super::sqlite::Sqlite;
 use super::tool::Tool;
 use super::{Result, Rpm};
+use crate::collect::CollectTree as _;
 use crate::model::FileWrite;
 use crate::system::local::convert::path;
 use std::collections::{BTreeSet, HashMap};
@@ -34,7 +35,7 @@ impl Rpm {
                     .read_text(ZYPPER_AUTO_INSTALLED)?
                     .lines()
                     .map(str::to_owned)
-                    .collect())
+                    .collect_tree())
             }),
             _ => return Ok(false),
         }?;
@@ -107,7 +108,7 @@ fn parse_dnf5_dependencies(text: &str) -> Dependencies {
     let strings = text.split('"').skip(1).step_by(2);
     let pairs = strings.clone().zip(strings.skip(1));
     let dependencies = pairs.filter(|(_, reason)| matches!(*reason, "Dependency" | "Weak Dependency"));
-    dependencies.map(|(name, _)| name.to_owned()).collect()
+    dependencies.map(|(name, _)| name.to_owned()).collect_tree()
 }
 
 #[cfg(test)]

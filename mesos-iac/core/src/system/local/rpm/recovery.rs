@@ -10,6 +10,7 @@ use super::journal::{self, Journal};
 use super::runner::retry_while_locked;
 use super::tool::{Operation, RunMode, Verb};
 use super::{Result, Rpm, version};
+use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::{PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::{join, path};
@@ -178,14 +179,14 @@ impl Rpm {
             .database
             .files("--list", &journal.package_names())?
             .into_iter()
-            .collect();
+            .collect_tree();
         let is_temporary = |file: &str| match file.rsplit_once(';') {
             Some((owned, suffix)) => {
                 files.contains(owned) && suffix.len() == 8 && u32::from_str_radix(suffix, 16).is_ok()
             }
             None => file.starts_with("/var/tmp/rpm-tmp.") && Journal::is_older_than(file),
         };
-        let mut directories: BTreeSet<_> = files.iter().filter_map(|file| path(file).ok()?.parent()).collect();
+        let mut directories: BTreeSet<_> = files.iter().filter_map(|file| path(file).ok()?.parent()).collect_tree();
         directories.insert(path("/var/tmp")?);
         for directory in directories {
             let names = self.files.root().list(&directory).ok().flatten().unwrap_or_default();

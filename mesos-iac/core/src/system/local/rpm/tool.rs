@@ -1,6 +1,7 @@
 //! Builds the command lines for the package managers that use rpm.
 
 use super::version::without_epoch;
+use crate::collect::CollectTree as _;
 use crate::model::{Ended, Output, PackageOptions, PackageRequest};
 use crate::system::local::convert::path;
 use crate::system::local::root::Root;
@@ -159,7 +160,7 @@ impl Tool {
             .filter_map(|package| operation.options.sources.get(&package.name));
         for source in sources
             .filter(|_| operation.verb != Verb::Remove)
-            .collect::<std::collections::BTreeSet<_>>()
+            .collect_tree::<std::collections::BTreeSet<_>>()
         {
             match self {
                 Self::Zypper => drop(words.splice(1..1, ["--plus-content".to_owned(), source.clone()])),

@@ -5,6 +5,7 @@ use super::journal::{self, Journal};
 use super::runner::was_killed;
 use super::tool::{Operation, RunMode, TDNF_REQUIRE_SIGNATURES, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
+use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::{PackageFailure, SystemError};
 use crate::system::local::convert::path;
@@ -160,7 +161,7 @@ impl Rpm {
         let files = self.database.files("--configfiles", &names)?.into_iter();
         Ok(files
             .filter_map(|file| self.digest(&file).map(|digest| (file, digest)))
-            .collect())
+            .collect_tree())
     }
 
     /// Returns the digest of a regular file, or `None` for anything else.
