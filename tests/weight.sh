@@ -22,12 +22,12 @@ weigh() {
     done
 }
 
-cargo install --quiet --locked --path mesos-iac --root "$place"
+cargo install --quiet --locked --path mesos-iac --no-default-features --features new --root "$place"
 cargo agent --quiet
 weigh 'installed agent' "$place/bin/mesos-iac-agent" 15000 6700 4500
 weigh 'static agent' target/x86_64-unknown-linux-gnu/agent/mesos-iac-agent 14500 6600 4500
-if readelf --dynamic "$place/bin/mesos-iac-agent" | grep NEEDED | grep -v '\[\(libc\|libm\|ld-linux[^.]*\)\.so'; then
-    echo 'weight: the installed agent needs more than the C library' >&2
+if readelf --dynamic "$place/bin/mesos-iac-agent" | grep NEEDED; then
+    echo 'weight: the installed agent is not static' >&2
     result=1
 fi
 exit $result

@@ -30,16 +30,20 @@ install_mac_compiler() {
     export PATH=$PATH:$TOOLS/zig/bin SDKROOT=$TOOLS/openssl-aarch64 ZIG_GLOBAL_CACHE_DIR=$TOOLS/zig-cache
 }
 
-# Imitates `rustup target add` for musl, which conda-forge lacks. Builds Rust's standard library from its source, and
-# adds Debian's musl and unwinder where rustup puts its own.
+# Imitates `rustup target add` for musl, which conda-forge lacks. Builds Rust's standard library and unwinder from their
+# source, and adds Debian's musl where rustup puts its own.
 install_fake_musl_target() (
-    local library=$TOOLS/rust/lib/rustlib/$MUSL/lib
+    local library=$TOOLS/rust/lib/rustlib/$MUSL/lib unwinder=$TOOLS/rust/lib/rustlib/src/rust/src/llvm-project/libunwind
     [[ ! -d $library ]] || return 0
     cd "$(mktemp -d -p "$PLACE")"
-    apt-get download -qq -o APT::Sandbox::User=root musl-dev libunwind-14-dev
-    for package in *.deb; do dpkg-deb --extract "$package" debian; done
+    apt-get download -qq -o APT::Sandbox::User=root musl-dev
+    dpkg-deb --extract musl-dev_*.deb debian
     mkdir -p lib/self-contained
-    cp debian/usr/lib/x86_64-linux-musl/{*crt*.o,libc.a} debian/usr/lib/llvm-14/lib/libunwind.a lib/self-contained
+    cp debian/usr/lib/x86_64-linux-musl/{*crt*.o,libc.a} lib/self-contained
+    cc -c -O2 -w -fPIC -funwind-tables -fno-exceptions -fno-rtti -fno-stack-protector -U_FORTIFY_SOURCE -DNDEBUG \
+        -D_LIBUNWIND_IS_NATIVE_ONLY -nostdinc -isystem debian/usr/include/x86_64-linux-musl -isystem "$(cc -print-file-name=include)" \
+        -I "$unwinder/include" "$unwinder"/src/{libunwind.cpp,UnwindLevel1*.c,UnwindRegisters*.S}
+    ar rc lib/self-contained/libunwind.a ./*.o
     for object in crt{begin,end}{,S}.o; do cp "$(cc -print-file-name=$object)" lib/self-contained; done
     cargo init --quiet --vcs none --lib --name empty
     RUSTC_BOOTSTRAP=1 cargo build --quiet --release --target $MUSL --target-dir target -Zbuild-std=std,panic_abort \

@@ -2,6 +2,7 @@
 //! as the agent if their first argument is an agent command, such as `agent` or `guard`.
 
 use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
+#[cfg(feature = "controller")]
 use crate::collect::CollectTree as _;
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
 use crate::pull::client;

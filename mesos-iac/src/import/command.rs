@@ -6,7 +6,6 @@ use crate::cli::{CommandCx, CommandError, CommandOutput, exit_code};
 use crate::roles::Version;
 use crate::words::SecretSource;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
-use mesos_iac_core::__private::is_controller_code_in_use;
 use std::io::Read as _;
 use std::path::PathBuf;
 
@@ -56,17 +55,7 @@ enum ImportCommand {
     },
 }
 
-// The conditions keep the importers out of an installed agent.
-mesos_iac_core::program_command!(
-    || match is_controller_code_in_use() {
-        true => ImportCommand::command(),
-        false => clap::Command::new("import"),
-    },
-    |cx| match is_controller_code_in_use() {
-        true => run(cx),
-        false => Err(CommandError::usage("an agent has no command `import`")),
-    }
-);
+mesos_iac_core::program_command!(ImportCommand::command, run);
 
 fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     let import =

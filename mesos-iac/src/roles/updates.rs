@@ -157,8 +157,5 @@ fn rollout_to_rolling_update(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUp
 }
 
 mesos_iac_core::__private::inventory::submit! {
-    GateRegistration::new(|rollout, cx| {
-        let is_in_use = mesos_iac_core::__private::is_controller_code_in_use();
-        Ok(is_in_use.then(|| rollout_to_rolling_update(rollout, cx)).flatten())
-    })
+    GateRegistration::new(|rollout, cx| Ok(rollout_to_rolling_update(rollout, cx)))
 }

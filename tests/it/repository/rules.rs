@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 32] = [
+const LAYERS: [(&str, u8); 31] = [
     ("words", 0),
     ("collect", 0),
-    ("controller_code", 0),
     ("file_access", 0),
     ("file_lock", 0),
     ("http", 0),

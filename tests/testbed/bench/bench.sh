@@ -89,7 +89,7 @@ build_optimized() {
 # Installs mesos-iac, and builds the workload in a new project. The program has to find the installed agent.
 build_default() {
     local root=$PWD/target/tmp/default-path project=$SCRATCH/reference-workload program
-    cargo install --quiet --locked --force --path mesos-iac --root "$root"
+    cargo install --quiet --locked --force --path mesos-iac --no-default-features --features new --root "$root"
     "$root/bin/mesos-iac" new "$project" >/dev/null 2>&1
     cp "$SOURCE" "$project/src/main.rs"
     cp -r "$HERE/templates" "$project"

@@ -17,7 +17,7 @@ pub(super) const ARCHITECTURES: [(&str, &str, &str); 4] = [
     ("ppc64le", "powerpc64le-unknown-linux-gnu", "powerpc64le-linux-gnu"),
 ];
 
-/// Returns the likely architecture of the hosts. That of a Mac says nothing about them.
+/// Returns the likely architecture of the hosts. It is unrelated to that of a Mac.
 pub(super) fn default_architecture() -> &'static str {
     match std::env::consts::ARCH {
         _ if !crate::os::IS_LINUX => "x86_64",

@@ -84,7 +84,6 @@ const REPLACEABLE_COMMANDS: [&str; 10] = [
 
 /// Adds all registered commands to `program` as subcommands, sorted by name.
 pub(super) fn add_commands(mut program: clap::Command) -> Result<clap::Command, CliError> {
-    crate::controller_code::mark_in_use();
     let mut commands: Vec<_> = inventory::iter::<ProgramCommand>()
         .map(|command| (command.describe)())
         .collect();

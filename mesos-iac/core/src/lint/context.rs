@@ -62,7 +62,6 @@ pub struct RenderedFile<'c> {
 
 impl<'c> LintCx<'c> {
     pub(super) fn new(cluster: &'c Cluster, compiled: &'c Compiled) -> Self {
-        crate::controller_code::mark_in_use();
         let declared = cluster.hosts_and_pools().iter().enumerate();
         let indices: HashMap<&HostName, usize> = declared.map(|(index, host)| (host.name(), index)).collect();
         let mut endpoints: HashMap<usize, Vec<&EndpointInstance>> = HashMap::new();

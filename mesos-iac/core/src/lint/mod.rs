@@ -81,10 +81,7 @@ macro_rules! lint_rule {
     };
     ($look:path => [$($lint:expr),+ $(,)?]) => {
         $crate::__private::inventory::submit! {
-            $crate::lint::Rule {
-                lints: &[$($lint),+],
-                look: |cx| if $crate::__private::is_controller_code_in_use() { $look(cx) },
-            }
+            $crate::lint::Rule { lints: &[$($lint),+], look: $look }
         }
     };
 }

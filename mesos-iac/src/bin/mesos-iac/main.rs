@@ -1,8 +1,16 @@
 //! Runs the commands that need no cluster definition, such as `new` and `import`.
 
+#[cfg(not(feature = "controller"))]
+mod cli;
 mod new;
 mod origin;
 
+#[cfg(feature = "controller")]
+use mesos_iac::cli;
+
+#[cfg(feature = "controller")]
+mesos_iac::program_command!(new::describe, |cx| new::run(cx.arguments(), cx.wants_json()));
+
 fn main() -> std::process::ExitCode {
-    mesos_iac::cli::main_without_cluster()
+    cli::main_without_cluster()
 }

@@ -1,8 +1,8 @@
 //! The command `new`, which writes a project from the files in `templates/new`.
 
+use crate::cli::{CommandError, CommandOutput};
 use crate::origin::{Origin, OriginArguments, read_toml};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
-use mesos_iac::cli::{CommandCx, CommandError, CommandOutput};
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -43,7 +43,9 @@ struct NewCommand {
     origin: OriginArguments,
 }
 
-mesos_iac::program_command!(NewCommand::command, run);
+pub(crate) fn describe() -> clap::Command {
+    NewCommand::command()
+}
 
 /// Relation of the project to the Cargo workspaces above its directory.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,9 +55,8 @@ enum Workspace {
     Foreign,
 }
 
-fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
-    let command =
-        NewCommand::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
+pub(crate) fn run(arguments: &clap::ArgMatches, wants_json: bool) -> Result<CommandOutput, CommandError> {
+    let command = NewCommand::from_arg_matches(arguments).map_err(|error| CommandError::usage(error.to_string()))?;
     let shown = command.directory.display();
     let directory = resolve_empty_directory(&command.directory).map_err(|error| {
         CommandError::usage(format!("cannot create a project in {shown}: {error}"))
@@ -75,7 +76,7 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
         true => ("crate of roles", ""),
         false => ("cluster program", "  cargo run -- apply --sandbox target/sandbox\n"),
     };
-    let mut output = CommandOutput::new(match cx.wants_json() {
+    let mut output = CommandOutput::new(match wants_json {
         true => {
             let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
             format!(

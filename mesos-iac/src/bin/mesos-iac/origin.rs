@@ -1,6 +1,6 @@
 //! Finds the source from which a new project takes mesos-iac.
 
-use mesos_iac::cli::CommandError;
+use crate::cli::CommandError;
 use std::path::{Path, PathBuf};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -203,7 +203,6 @@ impl RollingUpdate {
     /// # Errors
     /// The conversion function of a [`GateRegistration`] returned an error.
     pub fn from_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Result<Self> {
-        crate::controller_code::mark_in_use();
         for registration in inventory::iter::<GateRegistration> {
             if let Some(update) = (registration.convert)(rollout, cx)? {
                 return Ok(update);

@@ -2,6 +2,7 @@
 //! observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
+#[cfg(any(feature = "controller", feature = "testing"))]
 use crate::collect::CollectTree as _;
 use crate::model::run::exchange::ValueId;
 use crate::model::{

@@ -24,7 +24,8 @@ pub fn resolve_host(name: &str, port: u16) -> Result<Vec<SocketAddr>> {
             (Ipv6Addr::LOCALHOST, port).into(),
         ]);
     }
-    if cfg!(target_feature = "crt-static") {
+    // `cargo install` links the agent statically without the target feature.
+    if cfg!(any(target_feature = "crt-static", not(feature = "controller"))) {
         let lookup = command(["getent", "--", "ahosts", name]).map_err(Error::other)?;
         match Call::new(&lookup, Duration::from_secs(60)).run() {
             // A host without `getent` has no modules either.
