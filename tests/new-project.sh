@@ -81,9 +81,8 @@ $(sed -n '/^\[profile.dev.package/,$p' source/mesos-iac/templates/new/profile.to
 EOF
 }
 
-# Installs the program with the features of a new project, which can then reuse the build.
 install_program() {
-    without_warnings cargo install --quiet --debug --locked --force --features testing --bin mesos-iac "$@"
+    without_warnings cargo install --quiet --debug --locked --force "$@"
 }
 
 # Creates and tests a cluster and a crate of roles in the directory $1. Both must have the dependency $2.
@@ -115,19 +114,22 @@ try_projects() {
 }
 
 from_packages() {
-    install_program mesos-iac
+    # With the features of a new project, that project can reuse the build.
+    install_program --features testing --bin mesos-iac mesos-iac
     try_projects packages 'version = '
 }
 
 from_git() {
     git -C source branch team/stable
-    install_program --git "file://$place/source" --branch team/stable mesos-iac
+    install_program --git "file://$place/source" --branch team/stable mesos-iac --no-default-features --features new
     # The projects must use the commit of the program, although the branch has moved on.
     installed=$(git -C source rev-parse HEAD)
     git -C source switch --quiet team/stable
     commit source
     try_projects git "git = \"file://$place/source\", branch = \"team/stable\""
     [ "$(grep -c "#$installed" Cargo.lock)" = 4 ]
+    # The project uploads the installed agent only if both have the same sources.
+    diff <(source_digests "$CARGO_TARGET_DIR/debug/lab") <(source_digests "$CARGO_HOME/bin/mesos-iac-agent")
 }
 
 # Runs the step of the generated workflow that reviews a pull request.

@@ -31,6 +31,9 @@ pub(crate) fn example_program_path(name: &str) -> PathBuf {
     directory.join(name)
 }
 
+/// True if the programs were built with the code for macOS.
+pub(crate) const IS_PORTABLE: bool = option_env!("MESOS_IAC_PORTABLE").is_some();
+
 /// Test environment that consists of a temporary directory and an example program. The program runs in that directory
 /// and does not inherit the user's environment variables.
 pub(crate) struct Lab {
@@ -88,6 +91,10 @@ impl Lab {
             .current_dir(self.directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
+        // On macOS, the program does not select itself as the agent. The help would print this variable.
+        if IS_PORTABLE && !arguments.iter().any(|word| word.ends_with("help") || *word == "-h") {
+            command.env("MESOS_IAC_AGENT", &self.program);
+        }
         change(&mut command);
         let output = command
             .spawn()

@@ -8,15 +8,18 @@ Runs until the mount point is unmounted. Needs root and Debian's python3-fusepy.
 
 import os
 import sys
+import time
 
 from fusepy import FUSE, Operations
 
 STAT_FIELDS = "st_ino st_mode st_nlink st_uid st_gid st_size st_blocks st_rdev".split()
 TIME_FIELDS = "st_atime st_mtime st_ctime".split()
+UTIME_NOW, UTIME_OMIT = 2**30 - 1, 2**30 - 2
 
 
 class Volume(Operations):
     use_ns = True
+    flag_nullpath_ok = flag_utime_omit_ok = 1
 
     def __init__(self, top):
         self.top = os.path.realpath(top)
@@ -69,7 +72,9 @@ class Volume(Operations):
         os.symlink(target, path)
 
     def utimens(self, path, times=None):
-        os.utime(path, follow_symlinks=False, **({"ns": times} if times else {}))
+        stat, now = os.lstat(path), time.time_ns()
+        pairs = zip(times or (UTIME_NOW, UTIME_NOW), (stat.st_atime_ns, stat.st_mtime_ns))
+        os.utime(path, ns=tuple({UTIME_NOW: now, UTIME_OMIT: old}.get(new, new) for new, old in pairs), follow_symlinks=False)
 
     def chown(self, path, user, group):
         os.lchown(path, user, group)

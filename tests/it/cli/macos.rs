@@ -31,7 +31,10 @@ fn portable_lab_names_the_alternative() {
 #[test]
 #[ignore = "needs the code for macOS"]
 fn portable_program_never_uploads_itself() {
-    let ran = Lab::new("stacki_mesos").run(&["plan"]).expect(1);
+    let ran = Lab::new("stacki_mesos").run_with(&["plan"], |command| {
+        command.env_remove("MESOS_IAC_AGENT");
+    });
+    let ran = ran.expect(1);
     assert!(
         ran.stderr.contains("missing mesos-iac agent") && ran.stderr.contains("build-agent"),
         "{ran}"

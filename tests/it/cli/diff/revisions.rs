@@ -2,7 +2,7 @@
 //! saves a build of the library. `tests/new-project.sh` compares two real programs.
 
 use super::{run, with_saved_definition};
-use crate::support::{Lab, ProgramOutput, example_program_path};
+use crate::support::{IS_PORTABLE, Lab, ProgramOutput, example_program_path};
 use std::process::Command;
 
 /// Runs the shell command in `READ` with its own arguments.
@@ -63,6 +63,15 @@ impl Repository {
         let ran = self.diff(before, "").expect(1);
         assert!(ran.stderr.contains(error), "{ran}");
     }
+
+    /// Expects an error for a read of the current tree. macOS cannot notice a read, so it must warn.
+    fn assert_read_is_reported(&self, before: &str, error: &str) {
+        if !IS_PORTABLE {
+            return self.assert_error(before, error);
+        }
+        let ran = self.diff(before, "").expect(0);
+        assert!(ran.stderr.contains("warning: only Linux can check"), "{ran}");
+    }
 }
 
 #[test]
@@ -111,7 +120,7 @@ fn old_program_sees_only_the_old_tree() {
     for name in ["a", "now", "mine"] {
         repository.assert_restart("cd app; READ='cat $5'", &format!("--inputs {name}.toml"));
     }
-    repository.assert_error(r#"cd app; READ="cat $PWD/saved""#, "saved, which has changed");
+    repository.assert_read_is_reported(r#"cd app; READ="cat $PWD/saved""#, "saved, which has changed");
     repository.assert_error(
         r#"cd app; mkdir .cargo; echo 'env.A = "b"' >.cargo/config.toml; git add .cargo;"#,
         "config.toml, which has changed",
@@ -173,5 +182,5 @@ fn old_program_must_not_list_an_untracked_file() {
     let repository = Repository::new("mkdir app/conf.d; cp ../old.json app/conf.d/a");
     let start = r#"cd app; READ="cat \$(ls -d $PWD/conf.d/* | tail -1)""#;
     repository.assert_restart(start, "");
-    repository.assert_error(&format!("cp ../new.json app/conf.d/b; {start}"), "conf.d");
+    repository.assert_read_is_reported(&format!("cp ../new.json app/conf.d/b; {start}"), "conf.d");
 }
