@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-/// Shared libraries, each with the linker script that replaces it.
+/// The shared library that unwinds panics, with the linker script that replaces it.
 const UNWINDER: (&str, &str) = ("gcc_s", "INPUT(-l:libgcc_eh.a -lgcc)");
+/// The parts of glibc, each with the linker script that replaces it.
 const C_LIBRARIES: [(&str, &str); 6] = [
     ("c", "GROUP(-l:libgcc_eh.a -lgcc -l:libc.a)"),
     ("dl", "INPUT(-l:libdl.a)"),

@@ -43,8 +43,10 @@ portable_cargo() {
 }
 
 portable() {
-    portable_cargo build --examples
-    portable_cargo test --test it -- cli:: pull::
+    portable_cargo build --examples --test it --test tools
+    # The default of macOS.
+    ulimit -S -n 256
+    portable_cargo test --test it -- cli:: pull:: test_kit::
     portable_cargo test --test it -- --ignored cli::macos::portable
     portable_cargo test --test tools -- --include-ignored sshd:: secrets:: stores::
 }
@@ -60,7 +62,7 @@ caseless() {
 }
 
 agent() {
-    local testbed=$BUILDS/testbed host=macos-1
+    local testbed=$BUILDS/testbed host=macos-1 status found
     cargo build --example testbed
     cp target/debug/examples/testbed "$testbed"
     portable_cargo build --example reference_workload
@@ -76,7 +78,8 @@ agent() {
         "$testbed" controller env "CARGO_MANIFEST_DIR=$REPOSITORY" "XDG_CACHE_HOME=$PLACE/cache" CARGO_NET_OFFLINE=true \
             "$BUILDS/portable/debug/examples/reference_workload" apply --detailed-exitcode --limit bench-0-0 \
             --inputs "$PLACE/inputs.toml" --known-hosts "$MESOS_IAC_TESTBED_KNOWN_HOSTS" --identity "$MESOS_IAC_TESTBED_KEY" \
-            </dev/null 2>&1 | tee "$PLACE/output" || [[ ${PIPESTATUS[0]} == "$status" ]]
+            </dev/null 2>&1 | tee "$PLACE/output" && found=0 || found=${PIPESTATUS[0]}
+        [[ $found == "$status" ]]
         [[ $(grep -c 'building the mesos-iac agent' "$PLACE/output") == $((status / 2)) ]]
     done
     "$testbed" exec $host -- sh -c 'systemctl is-active mesos-slave && ! grep -q GLIBC_ /var/lib/mesos-iac/agents/*' </dev/null

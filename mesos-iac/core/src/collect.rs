@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The replacement of `collect` for B-trees, also inside a `Result` or an `Option`.
 pub trait CollectTree: Iterator + Sized {
-    /// Inserts the items one by one. Of the entries with equal keys, a map keeps the last value.
+    /// Inserts the items one by one. Of the entries with equal keys, a map keeps the first key and the last value.
     fn collect_tree<T: Tree<Self::Item>>(self) -> T {
         let mut tree = T::empty();
         for item in self {

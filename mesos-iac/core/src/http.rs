@@ -264,11 +264,18 @@ struct Connection<'d> {
     position: usize,
 }
 
+/// Checks the result of setting a timeout. macOS rejects that after a reset, when no call can block any more.
+fn check_timeout(set: std::io::Result<()>) -> Result<()> {
+    match set {
+        Err(error) if error.raw_os_error() != Some(rustix::io::Errno::INVAL.raw_os_error()) => Err(error.to_string()),
+        _ => Ok(()),
+    }
+}
+
 impl Connection<'_> {
     fn send(&mut self, mut bytes: &[u8]) -> Result<()> {
         while !bytes.is_empty() {
-            let set = self.stream.set_write_timeout(Some(self.deadline.remaining()?));
-            set.map_err(|error| error.to_string())?;
+            check_timeout(self.stream.set_write_timeout(Some(self.deadline.remaining()?)))?;
             match self.stream.write(bytes) {
                 Ok(0) => return Err("disconnected before the request was sent".into()),
                 Ok(written) => bytes = &bytes[written..],
@@ -292,8 +299,7 @@ impl Connection<'_> {
         }
         let mut piece = [0; 16 * 1024];
         loop {
-            let set = self.stream.set_read_timeout(Some(self.deadline.remaining()?));
-            set.map_err(|error| error.to_string())?;
+            check_timeout(self.stream.set_read_timeout(Some(self.deadline.remaining()?)))?;
             match self.stream.read(&mut piece) {
                 Ok(length) => {
                     self.buffer.extend_from_slice(&piece[..length]);

@@ -4,6 +4,7 @@ use super::sandbox::apply_role;
 use crate::support::Lab;
 use mesos_iac::prelude::*;
 use std::fs;
+use std::path::PathBuf;
 
 #[derive(Role, Clone)]
 #[role(name = "files-at")]
@@ -39,6 +40,41 @@ fn portable_program_never_uploads_itself() {
         ran.stderr.contains("missing mesos-iac agent") && ran.stderr.contains("build-agent"),
         "{ran}"
     );
+}
+
+#[test]
+#[ignore = "needs the code for macOS"]
+fn portable_machine_is_no_host() {
+    let lab = Lab::new("stacki_mesos");
+    fs::write(lab.path("inputs.toml"), "[host.backend-0-1]\nconnect = 'local'\n").unwrap();
+    let ran = lab.run(&["plan", "backend-0-1", "--inputs", "inputs.toml"]).expect(1);
+    assert!(ran.stderr.contains("a host must run Linux"), "{ran}");
+}
+
+#[derive(Role, Clone)]
+#[role(name = "copy-of")]
+struct CopyOf(PathBuf);
+
+impl Declares for CopyOf {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(synchronized_directory("/srv/site").from(&self.0));
+        Ok(())
+    }
+}
+
+#[test]
+#[ignore = "needs the code for macOS"]
+fn portable_program_omits_files_of_the_finder() {
+    let lab = Lab::of_cluster("simulated_pull");
+    for directory in ["site", "shared"] {
+        fs::create_dir(lab.path(directory)).unwrap();
+        fs::write(lab.path(directory).join(".DS_Store"), "").unwrap();
+    }
+    lab.run(&["store", "init", "shared"]).expect(0);
+    fs::write(lab.path("site/index.html"), "").unwrap();
+    let output = apply_role(&lab.path("hosts"), CopyOf(lab.path("site")));
+    let copied = ["index.html", ".DS_Store"].map(|name| lab.path("hosts/a/srv/site").join(name).exists());
+    assert_eq!(copied, [true, false], "{output}");
 }
 
 #[test]

@@ -1,18 +1,31 @@
 //! Tests `apply` and `plan` on sandboxes, which are directories that simulate hosts.
 
-use crate::support::{Lab, assert_snapshot};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path};
 use mesos_iac::agent::{Mode, RunOptions};
 use mesos_iac::fleet::{FleetEvent, HostResult, Stop, run_sandboxes};
 use mesos_iac::prelude::*;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
+use std::process::Command;
 
 fn lab_after_apply() -> Lab {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(2);
     lab
+}
+
+#[test]
+fn sandbox_does_not_hold_its_files_open() {
+    let directory = tempfile::tempdir().unwrap();
+    let output = Command::new("sh")
+        .args(["-c", r#"ulimit -n 64; exec "$0" apply --sandbox "$1""#])
+        .arg(example_program_path("web_shop"))
+        .arg(directory.path())
+        .env("DATABASE_PASSWORD", "Xk3vq8Tz")
+        .output();
+    ProgramOutput::new(&output.unwrap(), "{lab}").expect(0);
 }
 
 const HOSTS: [&str; 5] = [
@@ -221,7 +234,7 @@ fn pipe_in_sandbox_state_is_rejected() {
         let lab = lab_after_apply();
         let pipe = lab.path(&format!("hosts/backend-0-4/.mesos-iac/{pipe}"));
         std::fs::remove_file(&pipe).ok();
-        let mkfifo = std::process::Command::new("mkfifo").arg(&pipe).status().unwrap();
+        let mkfifo = Command::new("mkfifo").arg(&pipe).status().unwrap();
         assert!(mkfifo.success());
         for command in ["apply", "plan"] {
             let ran = lab.run(&[command, "--sandbox", "{lab}/hosts"]).expect(4);

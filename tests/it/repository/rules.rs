@@ -349,8 +349,12 @@ fn only_the_module_os_asks_for_the_system() {
     files.retain(|file| !file.starts_with(repository().join(ENGINE_SOURCES).join("os")));
     files.retain(|file| {
         let text = fs::read_to_string(file).unwrap();
-        ["target_os", "os::linux"]
-            .iter()
+        // The bridge runs only on hosts.
+        let flushes = [".sync_all()", ".sync_data()"]
+            .into_iter()
+            .filter(|_| !file.ends_with("bridge/state.rs"));
+        flushes
+            .chain(["target_os", "os::linux"])
             .any(|word| without_tests(&text).contains(word))
     });
     assert_eq!(files, [] as [PathBuf; 0], "move the call to the module `os`");

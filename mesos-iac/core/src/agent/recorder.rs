@@ -7,6 +7,7 @@ use super::protocol::{Mode, RunOptions};
 use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, Summary, TurnOutcome};
 use crate::model::run::exchange::Exchange;
 use crate::model::{Catalog, Change, ChangeCause, Entry, RemoteValue, Shown, System};
+use crate::os;
 use crate::state::Store;
 use crate::state::history::{
     Action, HistoryDirectory, LogEntry, PropertyChange, RecordedChange, RunLog, RunOrigin, RunRecord, RunResult, now,
@@ -158,7 +159,7 @@ impl Recorder<'_> {
             });
         }
         let closed = self.log.close().and(self.secrets_file).and_then(|file| match file {
-            Some(file) if summary.changed_anything() => file.sync_all(),
+            Some(file) if summary.changed_anything() => os::sync_all(&file),
             _ => Ok(()),
         });
         let path = self.directory.path().display();

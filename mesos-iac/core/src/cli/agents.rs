@@ -4,14 +4,13 @@
 //! cluster definition.
 
 use super::agent_cache::{AgentCache, AgentExecutable};
-use super::built_agents::{BuiltAgents, default_architecture};
+use super::built_agents::{BuiltAgents, MUSL_ARCHITECTURES, default_architecture};
 use super::commands::build_and_store_agent;
 use super::environment::Environment;
 use super::error::CliError;
 use super::installed_agents::{AGENT_FILE_NAME, find_installed_agents, has_custom_agent_code};
 use super::session::Session;
 use crate::agent_main::agent_code_digest;
-use crate::collect::CollectTree as _;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
@@ -30,7 +29,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for standalone
 /// agents that support all `kinds` and were built from the same sources as this program. Without such an agent for the
-/// architecture of this machine, a program on Linux uploads itself. A program on macOS builds the first agent.
+/// architecture of this machine, a program on Linux uploads itself. A program on macOS builds the missing agents.
 pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -48,8 +47,7 @@ pub(super) fn select_agents(
             built.filter(|agent| agent.has_same_sources).collect()
         };
         agents = find_built();
-        if agents.is_empty() && !crate::os::IS_LINUX {
-            build_first_agents(session)?;
+        if !crate::os::IS_LINUX && build_missing_agents(session, &agents)? {
             agents = find_built();
         }
         for agent in &agents {
@@ -61,7 +59,13 @@ pub(super) fn select_agents(
             agents.push(native_agent(session, &cache, kinds)?);
         }
         if agents.is_empty() {
-            return Err(missing_agent().with_hint("move the custom kinds to a library, such as src/lib.rs"));
+            let error = CliError::usage("missing mesos-iac agent: this program does not run on Linux hosts");
+            return Err(error.with_hint(match has_custom_agent_code() {
+                true => {
+                    "put the custom kinds in a crate of `mesos-iac new DIR --role`, and run `cargo run -- build-agent`"
+                }
+                false => "run `cargo run -- build-agent` in its project, or use `--agent FILE`",
+            }));
         }
         agents.sort_by_key(|agent| !is_usual(agent));
     }
@@ -80,28 +84,33 @@ pub(super) fn select_agents(
     Ok(programs)
 }
 
-fn missing_agent() -> CliError {
-    CliError::usage("missing mesos-iac agent: this program does not run on Linux hosts")
-}
-
-/// Builds an agent for each architecture of the definition, if `cargo run` has started this program. Otherwise, the
-/// user expects no build, and the project may be elsewhere.
-fn build_first_agents(session: &Session<'_>) -> Result<(), CliError> {
+/// Builds an agent for each declared architecture that `built` lacks, and returns whether it has built any. Hosts that
+/// declare none get the usual architecture, unless the user has chosen one with `build-agent`.
+///
+/// Builds only if `cargo run` has started this program. Otherwise, the user expects no build, and the project may be
+/// elsewhere.
+fn build_missing_agents(session: &Session<'_>, built: &[AgentExecutable]) -> Result<bool, CliError> {
     if Environment::variable("CARGO_MANIFEST_DIR").is_none() {
-        return Err(missing_agent().with_hint("run `cargo run -- build-agent` in its project, or use `--agent FILE`"));
+        return Ok(false);
     }
-    let hosts = session.cluster.hosts_and_pools().iter();
-    let declared = hosts.map(|host| {
-        host.declared_arch()
-            .map_or(default_architecture(), |arch| arch.0.as_str())
-    });
-    for architecture in declared.collect_tree::<BTreeSet<_>>() {
-        Environment::print_to_stderr(&format!(
-            "note: building the mesos-iac agent for {architecture} hosts; later runs reuse it\n"
-        ));
-        build_and_store_agent(session.terminal.environment, architecture)?;
+    let is_wanted = |architecture: &str| {
+        let mut hosts = session.cluster.hosts_and_pools().iter();
+        hosts.any(|host| match host.declared_arch() {
+            Some(declared) => declared.0 == architecture,
+            None => built.is_empty() && architecture == default_architecture(),
+        })
+    };
+    let mut has_built = false;
+    for architecture in MUSL_ARCHITECTURES {
+        if is_wanted(architecture) && !built.iter().any(|agent| agent.program.elf().arch.0 == architecture) {
+            Environment::print_to_stderr(&format!(
+                "note: building the mesos-iac agent for {architecture} hosts; later runs reuse it\n"
+            ));
+            build_and_store_agent(session.terminal.environment, architecture)?;
+            has_built = true;
+        }
     }
-    Ok(())
+    Ok(has_built)
 }
 
 /// Returns an agent for the architecture of this machine: a standalone one if possible, or else this program.
@@ -141,7 +150,7 @@ fn native_agent(
 fn explain_own_upload(size: usize) {
     let reason = match find_installed_agents().first() {
         _ if has_custom_agent_code() => "it has custom kinds or agent commands".to_owned(),
-        Some(agent) => format!("{} is from another version of mesos-iac", agent.display()),
+        Some(agent) => format!("{} was not built from the same mesos-iac", agent.display()),
         None => format!("no optimized {AGENT_FILE_NAME} is installed"),
     };
     let tenths = size.div_ceil(100_000);

@@ -17,6 +17,9 @@ pub(super) const ARCHITECTURES: [(&str, &str, &str); 4] = [
     ("ppc64le", "powerpc64le-unknown-linux-gnu", "powerpc64le-linux-gnu"),
 ];
 
+/// The architectures for which Rust's musl target needs no C compiler.
+pub(super) const MUSL_ARCHITECTURES: [&str; 2] = ["x86_64", "aarch64"];
+
 /// Returns the likely architecture of the hosts. It is unrelated to that of a Mac.
 pub(super) fn default_architecture() -> &'static str {
     match std::env::consts::ARCH {

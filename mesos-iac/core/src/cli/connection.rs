@@ -128,6 +128,11 @@ pub(super) fn prepare_access_unchecked(
     hosts: &[&Host],
 ) -> Result<Access, CliError> {
     let (local, remote): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| host.is_local());
+    if !crate::os::IS_LINUX && !local.is_empty() {
+        let names = fold_names(local.iter().map(|host| host.name()));
+        let error = CliError::usage(format!("cannot connect {names} to `local`: a host must run Linux"));
+        return Err(error.with_hint("select the other hosts with `--limit`, or use `--sandbox`"));
+    }
     if local.len() > 1 {
         let names = fold_names(local.iter().map(|host| host.name()));
         let error = CliError::usage(format!("several selected hosts connect to `local`: {names}"));

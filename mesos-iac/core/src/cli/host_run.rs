@@ -38,7 +38,6 @@ use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, escape_each_line, fold_names};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rustix::process::{Resource, getrlimit, setrlimit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::channel;
 
@@ -383,7 +382,8 @@ impl HostRun<'_> {
         for host in participants {
             tasks.push(self.build_ssh_task(host, hosts, may_deflate, &mut queued_bytes)?);
         }
-        raise_open_file_limit(participants.iter().filter(|host| host.has_coordination_data()).count());
+        // A host stays connected while it waits for other hosts, so there can be more connections than `--parallel`.
+        crate::os::allow_connections(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
         let (events, received) = channel();
         std::thread::scope(|scope| {
@@ -546,26 +546,6 @@ impl HostRun<'_> {
         };
         let error = CliError::from(error).with_hint(hint);
         Environment::print_to_stderr(&error.render(self.session.terminal.environment.stderr_style()));
-    }
-}
-
-/// Raises the open file limit so that all `hosts` can be connected at once. There can be more connections than
-/// `--parallel`, because a host stays connected while it waits for other hosts.
-fn raise_open_file_limit(hosts: usize) {
-    /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
-    const FILES_PER_HOST: u64 = 4;
-    /// macOS may reject a higher limit, although it reports no maximum.
-    const MACOS_LIMIT: u64 = 10_240;
-    let mut limit = getrlimit(Resource::Nofile);
-    let Some(current) = limit.current else { return };
-    let needed = current.saturating_add(FILES_PER_HOST * hosts as u64);
-    // Continue even if the limit cannot be raised. If the program later runs out of file descriptors, the affected
-    // connection reports the error.
-    for wanted in [needed, needed.min(MACOS_LIMIT).max(current)] {
-        limit.current = Some(wanted.min(limit.maximum.unwrap_or(u64::MAX)));
-        if setrlimit(Resource::Nofile, limit).is_ok() {
-            return;
-        }
     }
 }
 

@@ -74,6 +74,7 @@ fn parse_and_run(
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
 ) -> ExitCode {
+    crate::os::allow_usual_connections();
     let mut program = match registered::add_commands(program.subcommand(CompletionsArguments::command())) {
         Ok(program) => program,
         Err(error) => return report_result(Err(error), environment),

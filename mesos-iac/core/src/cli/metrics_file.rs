@@ -3,6 +3,7 @@
 use super::error::CliError;
 use super::own_files::check_replaceable;
 use crate::file_access::keep_readers;
+use crate::os;
 use crate::report::{FleetResults, PullStatus, write_metrics};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
@@ -45,7 +46,7 @@ pub(super) fn save(
         write_metrics(&mut out, cluster, results, now.as_secs())?;
         pulled.map_or(Ok(()), |status| status.write_metrics(&mut out))?;
         out.flush()?;
-        file.sync_all()?;
+        os::sync_all(file)?;
         fs::rename(draft, path)
     };
     create_draft(path)

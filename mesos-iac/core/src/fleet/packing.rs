@@ -12,9 +12,9 @@ const MAX_XZ_INPUT: usize = 24 << 20;
 /// The compression of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Packing {
-    /// Every host has gzip.
+    /// Compression with gzip, which every host has.
     Gzip,
-    /// A third smaller than gzip. Both the controller and the host need the program `xz`.
+    /// Compression with xz, which saves another third. Both the controller and the host need that program.
     Xz,
 }
 

@@ -82,7 +82,7 @@ impl ProgramError {
                 format!("run this program with `build-agent --arch {arch}`, and repeat the command without `--agent`")
             }
             Self::Unreadable { .. } | Self::NotElf { .. } => {
-                "select another agent with `--agent FILE`, or omit the option to upload this program".into()
+                "select another agent with `--agent FILE`, or omit the option".into()
             }
         }
     }

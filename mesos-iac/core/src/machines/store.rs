@@ -8,6 +8,7 @@ use super::{Addresses, MachineSpec, Provider, Seed};
 use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::{Cluster, Fingerprint, HostView, check_address, hex};
+use crate::os;
 use crate::words::HostName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -105,7 +106,7 @@ impl Store {
         let id_file = directory.join(ID_FILE);
         create_private_directory(&directory)?;
         let mut entries = fs::read_dir(&directory).map_err(file_error("read", &directory))?;
-        if entries.next().is_some() && !id_file.exists() {
+        if entries.any(|entry| !entry.is_ok_and(|entry| os::is_finder_file(entry.file_name()))) && !id_file.exists() {
             return Err(MachineError::invalid(
                 format!(
                     "invalid machine directory {}: it has files, but no {ID_FILE}",
@@ -190,7 +191,7 @@ impl Store {
             };
             keygen.run(&["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", "key"])?;
             File::open(&path)
-                .and_then(|key| key.sync_all())
+                .and_then(|key| os::sync_all(&key))
                 .map_err(file_error("write", &path))?;
         }
         stored()?.ok_or_else(|| {
@@ -229,7 +230,7 @@ impl Store {
 fn write_random_id(mut file: &File) -> io::Result<String> {
     let id = hex(&crate::random::bytes::<8>()?);
     file.write_all(id.as_bytes())?;
-    file.sync_all()?;
+    os::sync_all(file)?;
     Ok(id)
 }
 
@@ -347,8 +348,8 @@ pub(super) fn write_private_file(path: &Path, content: &str) -> Result<()> {
     let temporary = directory.join(".new");
     let mut file = create_private_file(&temporary)?;
     file.write_all(content.as_bytes())
-        .and_then(|()| file.sync_all())
+        .and_then(|()| os::sync_all(&file))
         .and_then(|()| fs::rename(&temporary, path))
-        .and_then(|()| File::open(directory)?.sync_all())
+        .and_then(|()| os::sync_all(&File::open(directory)?))
         .map_err(file_error("write", path))
 }

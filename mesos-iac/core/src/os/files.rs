@@ -2,7 +2,9 @@
 
 use rustix::fs::{self, AtFlags, FileType, Mode, OFlags, RawMode, Stat};
 use rustix::io::{Errno, Result, fcntl_dupfd_cloexec};
-use std::ffi::CString;
+use std::ffi::{CString, OsStr};
+use std::fs::File;
+use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 
 /// The error for a missing extended attribute.
@@ -95,17 +97,27 @@ pub(crate) fn open_in_root(root: impl AsFd, path: &str, flags: OFlags) -> Result
 pub(crate) fn flush(file: impl AsFd) -> Result<()> {
     // On macOS, `fsync` leaves the data in the disk's cache. Network file systems reject the stronger request.
     #[cfg(target_os = "macos")]
-    if !matches!(
-        fs::fcntl_fullfsync(&file),
-        Ok(()) | Err(Errno::NOTSUP | Errno::NOTTY | Errno::INVAL)
-    ) {
-        return Err(Errno::IO);
+    match fs::fcntl_fullfsync(&file) {
+        Err(Errno::NOTSUP | Errno::NOTTY | Errno::INVAL) => {}
+        flushed => return flushed,
     }
     fs::fsync(file)
 }
 
-/// Flushes the whole file system of `file`. The replacement flushes only `file`, which suffices for a sandbox. Other
-/// callers must check [`IS_LINUX`](super::IS_LINUX), and flush each file.
+/// Replaces [`File::sync_all`], which fails on the network file systems of macOS.
+pub(crate) fn sync_all(file: &File) -> io::Result<()> {
+    return_on_linux!(file.sync_all());
+    Ok(flush(file)?)
+}
+
+/// Replaces [`File::sync_data`], like [`sync_all`].
+pub(crate) fn sync_data(file: &File) -> io::Result<()> {
+    return_on_linux!(file.sync_data());
+    Ok(flush(file)?)
+}
+
+/// Flushes the whole file system of `file`. The replacement flushes only `file`, so a caller on the controller
+/// must check [`IS_LINUX`](super::IS_LINUX), and flush each file.
 pub(crate) fn flush_file_system(file: impl AsFd) -> Result<()> {
     return_on_linux!(fs::syncfs(file));
     fs::fsync(file)
@@ -164,4 +176,15 @@ pub(crate) fn replace_descriptor(new: impl AsFd, old: &mut OwnedFd) -> Result<()
 pub(crate) fn read_random(bytes: &mut [u8]) -> Result<usize> {
     return_on_linux!(rustix::rand::getrandom(bytes, rustix::rand::GetRandomFlags::empty()));
     Err(Errno::NOSYS)
+}
+
+/// Returns the text of `/proc/locks`, which lists the held locks. macOS has no such list.
+pub(crate) fn read_held_locks() -> Option<String> {
+    return_on_linux!(std::fs::read_to_string("/proc/locks").ok());
+    None
+}
+
+/// Returns whether `name` is the file that the Finder of macOS leaves in each directory that it has shown.
+pub(crate) fn is_finder_file(name: impl AsRef<OsStr>) -> bool {
+    !super::IS_LINUX && name.as_ref() == ".DS_Store"
 }

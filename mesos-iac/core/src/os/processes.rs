@@ -34,3 +34,31 @@ pub(crate) fn is_ignored(signal: i32) -> bool {
     shell.args(["-c", &format!("kill -{signal} $$")]);
     shell.output().is_ok_and(|output| output.status.success())
 }
+
+/// Raises the limit on open files, so that `count` more hosts can be connected at once.
+#[cfg(feature = "controller")]
+pub(crate) fn allow_connections(count: usize) {
+    /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
+    const FILES_PER_HOST: u64 = 4;
+    /// macOS may reject a higher limit, although it reports no maximum.
+    const MACOS_LIMIT: u64 = 10_240;
+    let mut limit = process::getrlimit(process::Resource::Nofile);
+    let Some(current) = limit.current else { return };
+    let needed = current.saturating_add(FILES_PER_HOST * count as u64);
+    // Continue even if the limit cannot be raised. If the program later runs out of file descriptors, the affected
+    // connection reports the error.
+    for wanted in [needed, needed.min(MACOS_LIMIT).max(current)] {
+        limit.current = Some(wanted.min(limit.maximum.unwrap_or(u64::MAX)));
+        if process::setrlimit(process::Resource::Nofile, limit).is_ok() {
+            return;
+        }
+    }
+}
+
+/// Raises the limit on open files to the 1,024 of Linux. macOS starts programs with 256.
+#[cfg(feature = "controller")]
+pub(crate) fn allow_usual_connections() {
+    if !super::IS_LINUX {
+        allow_connections((1024 - 256) / 4);
+    }
+}

@@ -32,6 +32,10 @@ fn find_keys(variables: Variables<'_>) -> impl Iterator<Item = (&'static str, Ke
             .map(|text| ("SOPS_AGE_KEY", Keys::Text(text))),
         file("SOPS_AGE_KEY_FILE"),
         default(config.as_deref(), "sops/age/keys.txt"),
+        default(
+            home.as_deref().filter(|_| !crate::os::IS_LINUX),
+            "Library/Application Support/sops/age/keys.txt",
+        ),
         command("SOPS_AGE_KEY_CMD"),
         file("SOPS_AGE_SSH_PRIVATE_KEY_FILE"),
         command("SOPS_AGE_SSH_PRIVATE_KEY_CMD"),

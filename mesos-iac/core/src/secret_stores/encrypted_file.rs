@@ -7,6 +7,7 @@ use super::{Address, Result, Scratch, Store, Variables, age, as_operand, file_er
 use crate::file_access::keep_readers;
 use crate::file_lock::FileLock;
 use crate::import::ansible::document::Document;
+use crate::os;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -201,9 +202,9 @@ impl<'f> EncryptedFile<'f> {
             let mut file = File::create_new(&temporary)?;
             keep_readers(&self.real_path, &file)?;
             file.write_all(stored)?;
-            file.sync_all()?;
+            os::sync_all(&file)?;
             fs::rename(&temporary, path)?;
-            File::open(self.directory())?.sync_all()
+            os::sync_all(&File::open(self.directory())?)
         };
         write().map_err(|error| {
             fs::remove_file(&temporary).ok();

@@ -1,6 +1,7 @@
 //! Crash-safe operations on the files in the state directory.
 
 use super::error::StateError;
+use crate::os;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -22,7 +23,7 @@ pub(crate) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), Stat
             .mode(0o600)
             .open(&temp_path)?;
         file.write_all(content)?;
-        file.sync_all()?;
+        os::sync_all(&file)?;
         std::fs::rename(&temp_path, path)?;
         sync_parent_directory(path)
     };
@@ -37,7 +38,7 @@ pub(super) fn append(path: &Path, text: &[u8]) -> Result<(), StateError> {
     let append = || -> io::Result<()> {
         let mut file = OpenOptions::new().append(true).mode(0o600).open(path)?;
         let length = file.metadata()?.len();
-        let written = file.write_all(text).and_then(|()| file.sync_data());
+        let written = file.write_all(text).and_then(|()| os::sync_data(&file));
         if written.is_err() {
             // Remove the partly written line, because the next appended line would be joined to it and become
             // unreadable.
@@ -103,7 +104,7 @@ pub(super) fn remove_temp_files(directory: &Path) -> Result<(), StateError> {
 /// Flushes a file's directory, so that the file's creation, renaming or removal survives a crash.
 pub(crate) fn sync_parent_directory(path: &Path) -> io::Result<()> {
     match path.parent() {
-        Some(directory) => File::open(directory)?.sync_all(),
+        Some(directory) => os::sync_all(&File::open(directory)?),
         None => Ok(()),
     }
 }

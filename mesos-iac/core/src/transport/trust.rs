@@ -1,5 +1,6 @@
 //! Adds host keys to a known-hosts file after the user has verified each key's fingerprint.
 
+use crate::os;
 use std::fs::{DirBuilder, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -60,7 +61,7 @@ fn append_line(file: &Path, line: &str) -> io::Result<()> {
     text.push('\n');
     // Write the line with a single call in append mode, so that concurrent runs don't mix their lines.
     file.write_all(text.as_bytes())?;
-    file.sync_all()
+    os::sync_all(&file)
 }
 
 #[cfg(test)]

@@ -108,7 +108,8 @@ fn resolve_empty_directory(directory: &Path) -> io::Result<PathBuf> {
     }
     if resolved.exists() {
         for entry in resolved.read_dir()? {
-            if entry?.file_name() != ".git" {
+            let name = entry?.file_name();
+            if name != ".git" && name != ".DS_Store" {
                 return Err(io::ErrorKind::DirectoryNotEmpty.into());
             }
         }
@@ -188,7 +189,7 @@ fn render_files(name: &str, is_role: bool, origin: &Origin, workspace: Workspace
         files.push((".github/workflows/ci.yml", [template!("workflow.yml"), steps].concat()));
         files.push((
             ".gitignore",
-            "/target/\n*.snap.new\n*.pending-snap\n.rejected-*\n".to_owned(),
+            "/target/\n*.snap.new\n*.pending-snap\n.rejected-*\n.DS_Store\n".to_owned(),
         ));
         files.push(("Cargo.lock", render_lock_file(origin)));
     }

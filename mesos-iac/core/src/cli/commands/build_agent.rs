@@ -3,7 +3,9 @@
 
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
-use crate::cli::built_agents::{ARCHITECTURES, BuiltAgents, Contents, default_architecture, modification_time};
+use crate::cli::built_agents::{
+    ARCHITECTURES, BuiltAgents, Contents, MUSL_ARCHITECTURES, default_architecture, modification_time,
+};
 use crate::cli::cargo_project::{Package, Project, cargo, output_of, tool};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
@@ -23,9 +25,6 @@ const PROFILE: &str =
 
 /// Flags for a static executable. A fixed address saves the table of relocations, and its work at each start.
 const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static";
-
-/// The architectures for which Rust's musl target needs no C compiler.
-const MUSL_ARCHITECTURES: [&str; 2] = ["x86_64", "aarch64"];
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
@@ -171,7 +170,16 @@ pub(in crate::cli) fn build_and_store_agent(
             .arg(&directory)
             .env("CARGO_ENCODED_RUSTFLAGS", RUST_FLAGS),
     )
-    .map_err(|error| CliError::failed("cannot build the agent").combine_with(error))?;
+    .map_err(|error| {
+        let error = CliError::failed("cannot build the agent").combine_with(error);
+        match target.ends_with("-musl") && !libraries.keys().all(|name| is_own_library(name)) {
+            true => error.with_hint(
+                "this build has no C compiler, so a crate with custom kinds must depend on mesos-iac with \
+                 `default-features = false`, as one of `mesos-iac new DIR --role` does",
+            ),
+            false => error,
+        }
+    })?;
 
     let (executable, agents) = (
         directory.join(target).join("agent/static-agent"),
@@ -189,8 +197,13 @@ pub(in crate::cli) fn build_and_store_agent(
     let omitted: Vec<&str> = crates.into_keys().filter(|kind| !kinds.contains(*kind)).collect();
     if !omitted.is_empty() {
         Environment::print_to_stderr(&format!(
-            "warning: the agent lacks the kinds {}, so runs that need them do not use it; move them to a library, such as src/lib.rs\n",
-            omitted.join(", ")
+            "warning: the agent lacks the kinds {}, so runs that need them do not use it; move them to {}\n",
+            omitted.join(", "),
+            if os::IS_LINUX {
+                "a library, such as src/lib.rs"
+            } else {
+                "a crate of `mesos-iac new DIR --role`"
+            }
         ));
     }
     let mut files = Vec::new();

@@ -5,6 +5,7 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::fleet::{CommandResult, run_command_with_output_limit};
+use crate::os;
 use crate::state::STATE_DIRECTORY;
 use crate::state::originals::ORIGINALS_DIRECTORY;
 use crate::words::{AbsPath, CommandLine, visible};
@@ -178,7 +179,7 @@ fn save_private_file(directory: &Path, file: &Path, content: &[u8]) -> io::Resul
         .open(&draft)?;
     let saved = opened
         .write_all(content)
-        .and_then(|()| opened.sync_all())
+        .and_then(|()| os::sync_all(&opened))
         .and_then(|()| fs::rename(&draft, file));
     if saved.is_err() {
         drop(fs::remove_file(&draft));

@@ -148,7 +148,7 @@ fn list_source_entries(top: &Path, options: &TreeOptions) -> Result<Vec<(String,
         for child in fs::read_dir(&directory).map_err(|error| read_error(&directory, error))? {
             let child = child.map_err(|error| read_error(&directory, error))?;
             let name = join_relative_path(&parent, &child.file_name().to_string_lossy());
-            if options.excludes(&name) {
+            if options.excludes(&name) || crate::os::is_finder_file(child.file_name()) {
                 continue;
             }
             if child.file_name().to_str().is_none() {

@@ -2,6 +2,7 @@
 
 use super::{DEFAULT_STORE, KeyChain, Site, SiteError, file_error, invalid_file, read_text};
 use crate::file_lock::FileLock;
+use crate::os;
 use crate::pull::format::{PrivateKey, PublicKey, Version};
 use crate::pull::store::temporary_name;
 use std::fs::{self, DirBuilder, File};
@@ -117,9 +118,9 @@ impl Site {
             .open(&temporary)?;
         let written = file
             .write_all(text.as_bytes())
-            .and_then(|()| file.sync_all())
+            .and_then(|()| os::sync_all(&file))
             .and_then(|()| fs::rename(&temporary, path));
         written.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-        File::open(directory)?.sync_all()
+        os::sync_all(&File::open(directory)?)
     }
 }

@@ -96,7 +96,7 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
 fn require_empty(store: &OperatorStore, address: &Address) -> Result<(), SiteError> {
     let mut result = Ok(());
     let listed = store.list("", |entry| {
-        if is_temporary(&entry.name) {
+        if is_temporary(&entry.name) || crate::os::is_finder_file(&entry.name) {
             return ControlFlow::Continue(());
         }
         result = Err(SiteError::usage(

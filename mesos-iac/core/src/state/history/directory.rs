@@ -215,7 +215,14 @@ impl HistoryDirectory {
     fn list(&self, directory: &str) -> io::Result<BTreeSet<PathBuf>> {
         match fs::read_dir(self.path.join(directory)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeSet::new()),
-            entries => entries?.map(|entry| Ok(entry?.path())).collect_tree(),
+            entries => entries?
+                .filter(|entry| {
+                    !entry
+                        .as_ref()
+                        .is_ok_and(|entry| crate::os::is_finder_file(entry.file_name()))
+                })
+                .map(|entry| Ok(entry?.path()))
+                .collect_tree(),
         }
     }
 }

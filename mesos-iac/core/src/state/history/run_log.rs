@@ -5,6 +5,7 @@ use super::entries::{LogEntry, RunProgress, to_line};
 use super::record::{Action, RecordedChange, RunRecord, RunResult};
 use super::system_journal;
 use crate::file_lock::FileLock;
+use crate::os;
 use rustix::fs::OFlags;
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -173,7 +174,7 @@ impl LogFile {
 
     fn flush(&mut self) {
         if let Some(lock) = self.lock.as_ref().filter(|_| self.directory.is_real_host) {
-            let flushed = lock.file().sync_all();
+            let flushed = os::sync_all(lock.file());
             self.keep_error(flushed);
         }
     }

@@ -4,6 +4,7 @@ use super::convert::command;
 use super::process::{Call, block_spawning};
 use super::selinux;
 use crate::model::SystemError;
+use crate::os;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -31,7 +32,7 @@ pub(crate) fn install_program(path: &Path, content: &[u8]) -> io::Result<()> {
         file.set_permissions(Permissions::from_mode(0o700))?;
         rustix::fs::access(&draft, rustix::fs::Access::EXEC_OK)?;
         file.write_all(content)?;
-        file.sync_all()
+        os::sync_all(&file)
     };
     let installed = write()
         .and_then(|()| selinux::label_as_executable(&draft.to_string_lossy()).map_err(io::Error::other))

@@ -7,6 +7,7 @@ use crate::cli::error::CliError;
 use crate::cli::in_lab::{is_in_lab, join_script_in_lab};
 use crate::compile::ChunkCompiler;
 use crate::model::{Cluster, Host};
+use crate::os;
 use crate::pull::format::Bytes;
 use crate::pull::publisher::store_agent;
 use crate::pull::site::KeyRole;
@@ -135,7 +136,7 @@ fn write_privately(path: &Path, text: &str) -> io::Result<()> {
         .open(&temporary)?;
     let written = file
         .write_all(text.as_bytes())
-        .and_then(|()| file.sync_all())
+        .and_then(|()| os::sync_all(&file))
         .and_then(|()| fs::rename(&temporary, path));
     written.inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
