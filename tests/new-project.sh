@@ -122,7 +122,7 @@ from_packages() {
 from_git() {
     git -C source branch team/stable
     install_program --git "file://$place/source" --branch team/stable mesos-iac --no-default-features --features new
-    [[ $(mesos-iac import 2>&1 || echo "status $?") == *'default features'*'status 1' ]]
+    [[ $(mesos-iac import 2>&1 || echo "status $?") == *'repeat `cargo install`'*'status 1' ]]
     mesos-iac new json --format json | grep -q '"Cargo.toml"'
     # The projects must use the commit of the program, although the branch has moved on.
     installed=$(git -C source rev-parse HEAD)

@@ -5,6 +5,10 @@ use quote::quote;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+/// The crates `mesos-iac-jinja` and `mesos-iac-macros`, as seen from `mesos-iac-core` in the repository. They shape the
+/// agent too, but cannot call this macro. In a registry, the version covers them.
+const HELPER_CRATES: [&str; 2] = ["../jinja", "../../mesos-iac-macros"];
+
 /// Hashes the source files of the crate in `directory`, and generates an expression that evaluates to the digest.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     // The controller searches the bytes of an agent executable for this digest. The leading `~` is rare in executables,
@@ -20,17 +24,25 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     }))
 }
 
-/// Returns a hexadecimal digest of all files in a crate's `src` directory. The same files must give the same digest
-/// with every Rust release, so this function uses FNV-1a instead of the standard library's hasher.
+/// Returns a hexadecimal digest of the version, and of all files in the `src` directories of a crate and its helpers.
+/// The same files must give the same digest with every Rust release, so this function uses FNV-1a instead of the
+/// standard library's hasher.
 fn crate_digest(directory: &Path) -> io::Result<String> {
-    let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
-    for path in list_files(&source)? {
-        let name = path.strip_prefix(&source).unwrap_or(&path);
-        let content = fs::read(&path)?;
-        let header = format!("{} {}\n", name.display(), content.len());
-        for byte in [header.into_bytes(), content].concat() {
-            digest = (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    let mut add = |bytes: &[u8]| {
+        for byte in bytes {
+            digest = (digest ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    };
+    add(env!("CARGO_PKG_VERSION").as_bytes());
+    let helpers = HELPER_CRATES.map(|helper| directory.join(helper).join("src"));
+    let helpers = helpers.into_iter().filter(|source| source.is_dir());
+    for source in [directory.join("src")].into_iter().chain(helpers) {
+        for path in list_files(&source)? {
+            let name = path.strip_prefix(&source).unwrap_or(&path);
+            let content = fs::read(&path)?;
+            add(format!("{} {}\n", name.display(), content.len()).as_bytes());
+            add(&content);
         }
     }
     Ok(format!("{digest:016x}"))
@@ -76,5 +88,17 @@ mod tests {
 
         fs::rename(path("model/host.rs"), path("model/mod.rs")).unwrap();
         assert_ne!(digest(), edited);
+    }
+
+    #[test]
+    fn digest_of_the_core_covers_its_helper_crates() {
+        let top = tempfile::tempdir().unwrap();
+        let mut digests = std::collections::BTreeSet::new();
+        for name in ["mesos-iac/core", "mesos-iac/jinja", "mesos-iac-macros"] {
+            let source = top.path().join(name).join("src");
+            fs::create_dir_all(&source).unwrap();
+            fs::write(source.join("lib.rs"), "").unwrap();
+            assert!(digests.insert(crate_digest(&top.path().join("mesos-iac/core")).unwrap()));
+        }
     }
 }

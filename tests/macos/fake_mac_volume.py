@@ -94,5 +94,6 @@ class Volume(Operations):
 if __name__ == "__main__":
     os.umask(0)
     # The kernel takes each spelling for another file, so it must not cache what it knows about one.
-    FUSE(Volume(sys.argv[1]), sys.argv[2], use_ino=True, allow_other=True, default_permissions=True,
+    # libfuse replaces an open file with two renames. With one thread, no other request falls between them.
+    FUSE(Volume(sys.argv[1]), sys.argv[2], nothreads=True, use_ino=True, allow_other=True, default_permissions=True,
          entry_timeout=0, attr_timeout=0, negative_timeout=0)

@@ -32,6 +32,13 @@ pub struct AgentCommand {
     pub module: &'static str,
 }
 
+#[cfg(feature = "controller")]
+impl AgentCommand {
+    pub(crate) fn crate_name(&self) -> &'static str {
+        self.module.split("::").next().unwrap_or_default()
+    }
+}
+
 inventory::collect!(AgentCommand);
 
 /// Source code digest of a library that is part of the agent.

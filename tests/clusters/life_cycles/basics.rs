@@ -11,6 +11,10 @@ pub(super) const CASES: &[Case] = &[
         cx.add(symlink("/srv/current", "/srv/release"));
         Ok(())
     }),
+    ("closed-port", |cx| {
+        cx.add(wait_for().port_closed("six:8098").timeout(Duration::from_secs(1)));
+        Ok(())
+    }),
     ("archive", |cx| {
         let digest = std::env::var("DIGEST").unwrap_or_default();
         cx.add(archive("/opt/app").from("/srv/app.tar").sha256(&digest));

@@ -105,16 +105,30 @@ const TESTS: &[Test] = &[
     }),
 ];
 
-// The test program is larger than a file may be, so it cannot install itself.
-const AGENT_TESTS: &[Test] = &[("installed_agent", |host| {
-    LifeCycle {
-        case: "agent",
-        is_applied: "cmp /usr/local/bin/mesos-iac-agent /var/lib/mesos-iac/agents/*",
-        drift: "echo edited >/usr/local/bin/mesos-iac-agent",
-        pruning: Pruning::Undoes("test ! -e /usr/local/bin/mesos-iac-agent"),
-    }
-    .verify(&host.with_static_agent());
-})];
+const AGENT_TESTS: &[Test] = &[
+    // The test program is larger than a file may be, so it cannot install itself.
+    ("installed_agent", |host| {
+        LifeCycle {
+            case: "agent",
+            is_applied: "cmp /usr/local/bin/mesos-iac-agent /var/lib/mesos-iac/agents/*",
+            drift: "echo edited >/usr/local/bin/mesos-iac-agent",
+            pruning: Pruning::Undoes("test ! -e /usr/local/bin/mesos-iac-agent"),
+        }
+        .verify(&host.with_static_agent());
+    }),
+    ("name_resolves_to_ipv6_loopback", |host| {
+        host.sh("ip -6 address flush dev eth0 && echo ::1 six >>/etc/hosts && \
+             systemd-run --socket-property=ListenStream=[::1]:8098 sleep infinity");
+        let host = host.with_static_agent();
+        host.assert_apply_fails("closed-port", "accepts connections");
+        host.sh(
+            r#"printf '#!/bin/sh\n[ $1 = -- ] || exit 64\nexec /usr/bin/getent "$@"\n' >/usr/local/bin/getent &&
+            chmod 755 /usr/local/bin/getent"#,
+        );
+        // This fake rejects options, as the `getent` of glibc 2.31 does.
+        host.assert_apply_fails("closed-port", "accepts connections");
+    }),
+];
 
 const RPM_TESTS: &[Test] = &[("yum_repository", |host| {
     LifeCycle {

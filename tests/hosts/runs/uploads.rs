@@ -149,8 +149,8 @@ pub(crate) fn program_finds_the_installed_agent(bed: &Bed) -> String {
     let ran = lab.run(&["apply", "--format", "json"], 0);
     let tenths = ran.parse_report().summary_number("agent_bytes").div_ceil(100_000);
     ran.assert_output_contains(&format!("receives this program ({}.{} MB)", tenths / 10, tenths % 10))
-        .assert_output_contains("bin/mesos-iac-agent was not built from the same")
-        .assert_output_contains("`build-agent`");
+        .assert_output_contains("bin/mesos-iac-agent does not match it")
+        .assert_output_contains("`cargo run -- build-agent`");
     assert!(
         !lab.run(&["apply"], 0).stderr.contains("build-agent"),
         "a run without an upload"

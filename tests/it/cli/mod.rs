@@ -1,5 +1,6 @@
 //! Tests the commands of a cluster program: their arguments, output and errors.
 
+mod agents;
 mod bad_input;
 mod completions;
 mod diff;

@@ -204,8 +204,8 @@ build_all() {
 
 # Prints the size of each upload. The runs also store the compressed agents for the measured runs.
 print_uploads() {
-    local form
-    on_hosts "echo $(gzip </usr/bin/xz | base64 -w 0) | base64 -d | gunzip >/opt/xz && chmod 755 /opt/xz"
+    local form host
+    for host in "${HOSTS[@]}"; do "$TESTBED" exec "$host" -- install -m 755 /dev/stdin /opt/xz </usr/bin/xz; done
     for build in "${BUILDS[@]}"; do
         select_build "$build"
         for form in xz gzip; do

@@ -8,10 +8,12 @@ use super::built_agents::{BuiltAgents, MUSL_ARCHITECTURES, default_architecture}
 use super::commands::build_and_store_agent;
 use super::environment::Environment;
 use super::error::CliError;
-use super::installed_agents::{AGENT_FILE_NAME, find_installed_agents, has_custom_agent_code};
+use super::installed_agents::{
+    AGENT_FILE_NAME, custom_commands, custom_kinds, find_installed_agents, has_custom_agent_code,
+};
 use super::session::Session;
 use crate::agent_main::agent_code_digest;
-use crate::fleet::{AgentProgram, AgentPrograms};
+use crate::fleet::{AgentProgram, AgentPrograms, Elf};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +79,9 @@ pub(super) fn select_agents(
         agents.push(agent);
     }
     let is_new = agents.first().is_some_and(|agent| agent.is_new);
+    for agent in &mut agents {
+        agent.program.on_slow_compression = Some(explain_slow_compression);
+    }
     let programs = AgentPrograms::new(agents.into_iter().map(|agent| agent.program));
     if is_new {
         programs.start_compression();
@@ -120,7 +125,12 @@ fn native_agent(
     kinds: &BTreeSet<&str>,
 ) -> Result<AgentExecutable, CliError> {
     let own_path = std::env::current_exe()?;
-    for path in find_agents_with_kinds(&own_path, kinds) {
+    // `--prune` also needs the custom kinds that the definition no longer uses.
+    let mut kinds = kinds.clone();
+    for kind in custom_kinds() {
+        kinds.insert(kind);
+    }
+    for path in find_agents_with_kinds(&own_path, &kinds).filter(|path| has_custom_commands(path)) {
         let agent = cache.open_agent(&path)?;
         if is_up_to_date(&agent, &own_path) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
@@ -131,8 +141,10 @@ fn native_agent(
         let mut installed = find_installed_agents()
             .into_iter()
             .filter_map(|path| cache.open_agent(&path).ok());
-        let is_native = |agent: &AgentExecutable| agent.program.elf().arch.0 == default_architecture();
-        if let Some(agent) = installed.find(|agent| agent.has_same_sources && is_native(agent)) {
+        // A static program runs on hosts whose C library is too old for a dynamic agent.
+        let fits =
+            |elf: &Elf| elf.arch.0 == default_architecture() && (elf.is_static || !cfg!(target_feature = "crt-static"));
+        if let Some(agent) = installed.find(|agent| agent.has_same_sources && fits(agent.program.elf())) {
             tracing::debug!(agent = %agent.program.path().display(), "found an installed agent");
             return Ok(agent);
         }
@@ -150,16 +162,32 @@ fn native_agent(
 fn explain_own_upload(size: usize) {
     let reason = match find_installed_agents().first() {
         _ if has_custom_agent_code() => "it has custom kinds or agent commands".to_owned(),
-        Some(agent) => format!("{} was not built from the same mesos-iac", agent.display()),
+        Some(agent) => format!("{} does not match it", agent.display()),
         None => format!("no optimized {AGENT_FILE_NAME} is installed"),
+    };
+    let remedy = match has_custom_agent_code() {
+        true => "put them in a library, and run `cargo run -- build-agent`",
+        false => "run `cargo run -- build-agent`, or install this version of mesos-iac with `cargo install`",
     };
     let tenths = size.div_ceil(100_000);
     Environment::print_to_stderr(&format!(
-        "note: each host without an agent receives this program ({}.{} MB), because {reason}; for a small agent, run \
-         `build-agent` once\n",
+        "note: each host without an agent receives this program ({}.{} MB), with the strings of its definition, because \
+         {reason}\nhint: for a small agent, {remedy}\n",
         tenths / 10,
         tenths % 10
     ));
+}
+
+fn explain_slow_compression() {
+    Environment::print_to_stderr("note: compressing the mesos-iac agent with xz; later runs reuse the result\n");
+}
+
+/// Returns whether the executable `agent` names each agent command that this program adds to those of mesos-iac.
+fn has_custom_commands(agent: &Path) -> bool {
+    let mut commands = custom_commands().peekable();
+    commands.peek().is_none()
+        || AgentProgram::read(agent)
+            .is_ok_and(|agent| commands.all(|command| agent.contains(command.name) && agent.contains(command.module)))
 }
 
 /// Returns whether `agent` was built from the same sources as this program (`own_path`). If not, prints a warning, but

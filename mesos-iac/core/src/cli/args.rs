@@ -152,7 +152,7 @@ pub(super) enum Command {
     Terminate(commands::TerminateArguments),
     /// Show SSH host keys and add them to the known hosts
     Trust(commands::TrustArguments),
-    /// Build a static agent for hosts with another architecture or an older C library
+    /// Build a small static agent, also for hosts with another architecture
     BuildAgent(commands::BuildAgentArguments),
 }
 
@@ -281,7 +281,7 @@ pub(super) struct TargetArguments {
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) connection: ConnectionArguments,
-    /// Agent executable to upload instead of this program. Repeat the option for each architecture
+    /// Agent executable to upload instead of the default one. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     pub(super) agent: Vec<PathBuf>,
 }

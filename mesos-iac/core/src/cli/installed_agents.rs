@@ -41,9 +41,16 @@ fn find_with(variable: impl Fn(&str) -> Option<OsString>) -> Vec<PathBuf> {
 /// Returns whether this program has code for hosts that an installed agent lacks. Even a kind that the definition no
 /// longer uses counts, because `--prune` needs it.
 pub(super) fn has_custom_agent_code() -> bool {
-    let commands = inventory::iter::<AgentCommand>().filter_map(|command| command.module.split("::").next());
-    let mut crates = registry::crates_of_kinds().into_values().chain(commands);
-    !crates.all(is_own_library)
+    custom_commands().next().is_some() || custom_kinds().next().is_some()
+}
+
+pub(super) fn custom_kinds() -> impl Iterator<Item = &'static str> {
+    let crates = registry::crates_of_kinds().into_iter();
+    crates.filter_map(|(kind, name)| (!is_own_library(name)).then_some(kind))
+}
+
+pub(super) fn custom_commands() -> impl Iterator<Item = &'static AgentCommand> {
+    inventory::iter::<AgentCommand>().filter(|command| !is_own_library(command.crate_name()))
 }
 
 #[cfg(test)]

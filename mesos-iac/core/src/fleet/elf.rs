@@ -59,6 +59,14 @@ impl Elf {
     }
 }
 
+/// Returns whether an executable ends before its table of sections, which linkers write last.
+pub(super) fn is_truncated(file: &[u8]) -> bool {
+    let (Ok(table), Ok(size), Ok(count)) = (u64_at(file, 40), u16_at(file, 58), u16_at(file, 60)) else {
+        return false;
+    };
+    table.saturating_add(u64::from(size) * u64::from(count)) > file.len() as u64
+}
+
 fn bytes_at<const N: usize>(file: &[u8], offset: usize) -> Result<[u8; N], ElfError> {
     let slice = offset
         .checked_add(N)
@@ -89,6 +97,7 @@ mod tests {
         let elf = Elf::parse(&file).unwrap();
         assert_eq!(elf.arch.0, std::env::consts::ARCH);
         assert!(!elf.is_static);
+        assert!(!is_truncated(&file) && is_truncated(&file[..file.len() / 2]));
         for length in 0..file.len().min(64) {
             assert!(Elf::parse(&file[..length]).is_err());
         }

@@ -35,7 +35,8 @@ impl Packing {
         }
     }
 
-    pub(super) fn compress(self, executable: &[u8], arch: &Arch) -> io::Result<Vec<u8>> {
+    /// Compresses an executable. Calls `on_slow_start` if that will take seconds.
+    pub(super) fn compress(self, executable: &[u8], arch: &Arch, on_slow_start: Option<fn()>) -> io::Result<Vec<u8>> {
         match self {
             Self::Gzip => {
                 let mut encoder = GzEncoder::new(Vec::with_capacity(executable.len() / 2), Compression::new(6));
@@ -43,12 +44,12 @@ impl Packing {
                 encoder.finish()
             }
             Self::Xz if executable.len() > MAX_XZ_INPUT => Err(io::ErrorKind::FileTooLarge.into()),
-            Self::Xz => run_xz(executable, arch),
+            Self::Xz => run_xz(executable, arch, on_slow_start),
         }
     }
 }
 
-fn run_xz(executable: &[u8], arch: &Arch) -> io::Result<Vec<u8>> {
+fn run_xz(executable: &[u8], arch: &Arch, on_start: Option<fn()>) -> io::Result<Vec<u8>> {
     let mut xz = Command::new("xz")
         .args(["--compress", "--check=crc32", "--threads=0", "--block-size=8MiB"])
         // The filters for the other architectures are newer than the xz of many hosts.
@@ -60,6 +61,9 @@ fn run_xz(executable: &[u8], arch: &Arch) -> io::Result<Vec<u8>> {
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()?;
+    if let Some(announce) = on_start {
+        announce();
+    }
     let mut input = xz.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
     std::thread::scope(|scope| {
         let writer = scope.spawn(move || input.write_all(executable));

@@ -1,5 +1,5 @@
 use super::compressed_agents;
-use super::elf::{Elf, ElfError};
+use super::elf::{Elf, ElfError, is_truncated};
 use super::packing::Packing;
 use crate::model::{Arch, Sha256Digest};
 use std::collections::BTreeMap;
@@ -28,6 +28,8 @@ pub struct AgentProgram {
     /// Receives the size of the first upload, before it starts.
     pub(crate) on_first_upload: Option<fn(usize)>,
     first_upload: Once,
+    /// Is called before a compression for which an upload waits several seconds.
+    pub(crate) on_slow_compression: Option<fn()>,
     /// Directory that keeps compressed agents between runs.
     pub(crate) cache: Option<PathBuf>,
     /// True if the agent is known to be built from the same library sources as this program.
@@ -105,7 +107,14 @@ impl AgentProgram {
         let is_other = file.read_exact_at(&mut magic, 0).is_ok() && magic != *b"\x7fELF";
         let limit = if is_other { HEADER_BYTES } else { u64::MAX };
         let bytes = read_up_to(file, limit).map_err(|error| ProgramError::unreadable(path, &error))?;
-        Self::new(path, Sha256Digest::of(&bytes), bytes, None)
+        let program = Self::new(path, Sha256Digest::of(&bytes), bytes, None)?;
+        match is_truncated(&program.bytes) {
+            true => Err(ProgramError::unreadable(
+                path,
+                &io::Error::other("the file is incomplete"),
+            )),
+            false => Ok(program),
+        }
     }
 
     /// Reads only the header of an executable whose digest is known. The rest is read later, if the executable has to
@@ -134,6 +143,7 @@ impl AgentProgram {
             compressed_with_xz: OnceLock::new(),
             on_first_upload: None,
             first_upload: Once::new(),
+            on_slow_compression: None,
             cache: None,
             has_same_sources: false,
         })
@@ -188,8 +198,9 @@ impl AgentProgram {
             .clone()
     }
 
-    /// Returns the executable compressed with xz, if this machine can do that.
+    /// Returns the executable compressed with xz, if this machine can do that and can keep the result.
     pub(crate) fn compressed_with_xz(&self) -> Option<Arc<[u8]>> {
+        self.cache.as_ref()?;
         let compress = || {
             self.load_or_compress(Packing::Xz)
                 .inspect_err(|error| tracing::debug!(%error, "cannot compress the agent with xz"))
@@ -220,14 +231,19 @@ impl AgentProgram {
     }
 
     fn compress(&self, packing: Packing) -> io::Result<Arc<[u8]>> {
+        let compress = |bytes| {
+            packing
+                .compress(bytes, &self.elf.arch, self.on_slow_compression)
+                .map(Arc::from)
+        };
         let Some(file) = &self.rest else {
-            return Ok(packing.compress(&self.bytes, &self.elf.arch)?.into());
+            return compress(&self.bytes);
         };
         let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
         // Another thread may read the file for the other form, so leave its position alone.
         file.read_exact_at(&mut bytes, 0)?;
         match Sha256Digest::of(&bytes).to_string() == self.digest {
-            true => Ok(packing.compress(&bytes, &self.elf.arch)?.into()),
+            true => compress(&bytes),
             false => Err(io::Error::other("the file changed during the run")),
         }
     }

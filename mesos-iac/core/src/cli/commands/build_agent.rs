@@ -1,6 +1,7 @@
 //! The command `build-agent`. Cargo cannot turn off the features of a dependency, so the command generates a crate
 //! that depends on the project's libraries without the controller.
 
+use crate::AgentCommand;
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
 use crate::cli::built_agents::{
@@ -28,7 +29,7 @@ const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=sta
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
-    /// Architecture of the hosts, as `uname -m` prints it [default: that of this machine; x86_64 on macOS]
+    /// Architecture of the hosts, as `uname -m` prints it. A Mac counts as x86_64 [default: that of this machine]
     #[expect(clippy::doc_markdown, reason = "the text is shown as help")]
     #[arg(long, value_parser = ARCHITECTURES.map(|(name, ..)| name))]
     arch: Option<String>,
@@ -142,12 +143,11 @@ pub(in crate::cli) fn build_and_store_agent(
     let project =
         Project::read().map_err(|error| error.with_hint("run `build-agent` in the Cargo project of this program"))?;
     let crates = registry::crates_of_kinds();
-    let with_commands =
-        inventory::iter::<crate::AgentCommand>().filter_map(|command| command.module.split("::").next());
+    let commands = inventory::iter::<AgentCommand>;
     let libraries: BTreeMap<&str, &Package> = crates
         .values()
         .copied()
-        .chain(with_commands)
+        .chain(commands().map(AgentCommand::crate_name))
         .filter_map(|name| Some((name, project.library(name)?)))
         .collect_tree();
     if !libraries.contains_key("mesos_iac_core") {
@@ -195,15 +195,20 @@ pub(in crate::cli) fn build_and_store_agent(
     agent.program.compressed_with_xz();
     let kinds = list_kinds(&executable, &crates, &libraries)?;
     let omitted: Vec<&str> = crates.into_keys().filter(|kind| !kinds.contains(*kind)).collect();
+    let library = match os::IS_LINUX {
+        true => "a library, such as src/lib.rs",
+        false => "a crate of `mesos-iac new DIR --role`",
+    };
     if !omitted.is_empty() {
         Environment::print_to_stderr(&format!(
-            "warning: the agent lacks the kinds {}, so runs that need them do not use it; move them to {}\n",
-            omitted.join(", "),
-            if os::IS_LINUX {
-                "a library, such as src/lib.rs"
-            } else {
-                "a crate of `mesos-iac new DIR --role`"
-            }
+            "warning: the agent lacks the kinds {}, so runs that need them do not use it; move them to {library}\n",
+            omitted.join(", ")
+        ));
+    }
+    for command in commands().filter(|command| !libraries.contains_key(command.crate_name())) {
+        Environment::print_to_stderr(&format!(
+            "warning: the agent lacks the command {}, so hosts cannot run it; move it to {library}\n",
+            command.name
         ));
     }
     let mut files = Vec::new();

@@ -32,7 +32,7 @@ pub(in crate::cli) struct FactsArguments {
     pub(in crate::cli) selection: Selection,
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,
-    /// Agent executable to upload instead of this program. Repeat the option for each architecture
+    /// Agent executable to upload instead of the default one. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     pub(in crate::cli) agent: Vec<PathBuf>,
     /// Store the facts in the cluster's facts file, for use in the definition

@@ -1,7 +1,6 @@
 use super::{FactValues, HostFacts};
 use crate::model::define::member_data::MemberData;
 use crate::model::{Error, HostView, Result};
-use crate::os;
 use crate::words::Location;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -87,7 +86,7 @@ impl FactsFile {
         let draft = path.with_extension(format!("{}.new", std::process::id()));
         let mut file = std::fs::File::create(&draft)?;
         let written = writeln!(file, "{text}")
-            .and_then(|()| os::sync_all(&file))
+            .and_then(|()| crate::os::sync_all(&file))
             .and_then(|()| std::fs::rename(&draft, path));
         written.inspect_err(|_| drop(std::fs::remove_file(&draft)))
     }

@@ -55,7 +55,7 @@ pub(in crate::cli) struct EnrollArguments {
     /// File for the join script, which contains secrets
     #[arg(short, long, value_name = "FILE", requires = "pool", conflicts_with_all = ["hosts", "limit"])]
     output: Option<PathBuf>,
-    /// Agent executable to upload instead of this program. Repeat the option for each architecture
+    /// Agent executable to upload instead of the default one. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     agent: Vec<PathBuf>,
     #[command(flatten)]

@@ -64,7 +64,7 @@ pub(in crate::cli) struct PublishArguments {
     /// Open one wave, and exit with 3. The next `publish` continues
     #[arg(long, help_heading = HEADING)]
     no_wait: bool,
-    /// Agent executable to store instead of this program. Repeat the option for each architecture
+    /// Agent executable to store instead of the default one. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     agent: Vec<PathBuf>,
     #[command(flatten)]
