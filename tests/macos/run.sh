@@ -52,7 +52,7 @@ portable() {
 }
 
 caseless() {
-    tests/images/install.sh python3-fusepy fuse3
+    tests/images/install.sh python3-llfuse fuse3
     portable_cargo build --examples --test it
     mkdir -m 1777 "$PLACE/stored" "$PLACE/volume"
     chmod 755 "$PLACE"
