@@ -49,6 +49,13 @@ fn copy_program(from: &Path, to: &Path) {
     assert!(copied.success());
 }
 
+/// Makes an agent look as if it had been built from other sources.
+fn change_source_digests(agent: &Path) {
+    let mut sed = Command::new("sed");
+    sed.args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"]).arg(agent);
+    assert!(sed.status().unwrap().success());
+}
+
 pub(crate) fn program_without_agent_uploads_itself(bed: &Bed) -> String {
     let mut figures = Vec::new();
     for (host, build, linked) in [
@@ -111,11 +118,7 @@ pub(crate) fn agent_of_other_version_is_not_selected(bed: &Bed) -> String {
     let current = lab.run(&["apply"], 0);
     assert!(is_uploaded() && !current.stderr.contains("another version"));
 
-    let mut change_digests = Command::new("sed");
-    change_digests
-        .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
-        .arg(&agent);
-    assert!(change_digests.status().unwrap().success());
+    change_source_digests(&agent);
     lab.run(&["apply"], 0).assert_output_contains("so it is not used");
     assert!(!is_uploaded());
     lab.with_agent(&agent)
@@ -141,11 +144,7 @@ pub(crate) fn program_finds_the_installed_agent(bed: &Bed) -> String {
     assert!(!lab.run(&["apply"], 0).stderr.contains("build-agent"));
     assert_eq!(bed.run_on(host, &format!("ls {AGENT_DIRECTORY}")).trim(), digest);
 
-    let mut change_digests = Command::new("sed");
-    change_digests
-        .args(["-i", "s/~sources:[0-9a-f]/~sources:x/g"])
-        .arg(&agent);
-    assert!(change_digests.status().unwrap().success());
+    change_source_digests(&agent);
     let ran = lab.run(&["apply", "--format", "json"], 0);
     let tenths = ran.parse_report().summary_number("agent_bytes").div_ceil(100_000);
     ran.assert_output_contains(&format!("receives this program ({}.{} MB)", tenths / 10, tenths % 10))
