@@ -5,7 +5,7 @@
 # programs.
 #
 # usage: upstream-packages.sh STEP...
-#   debian          replace large dependencies with empty packages, and let chrony start in a container
+#   debian          replace large dependencies with empty packages
 #   rocky           fill the host's repository
 #   docker          unpack Docker
 #   docker-site     serve a fake download site for Docker; needs `rocky` and `docker`
@@ -222,10 +222,6 @@ for step; do
     case $step in
         debian)
             fake_dependencies
-            # With -x, chronyd leaves the clock alone, which a container cannot set.
-            mkdir -p /etc/systemd/system/chrony.service.d
-            printf '%s\n' '[Unit]' ConditionCapability= '[Service]' ExecStart= 'ExecStart=!/usr/sbin/chronyd -x' \
-                >/etc/systemd/system/chrony.service.d/container.conf
             ;;
         rocky)
             unpack postgresql-15 postgresql-client-15 libpq5 nginx nginx-common busybox-static curl libcurl4 openssl \

@@ -14,6 +14,13 @@ mv /.lab-hosts /etc/hosts
 
 if [ "$PORT" != 22 ]; then sed -i "1i Port $PORT" /etc/ssh/sshd_config; fi
 
+# All hosts share the clock of the machine. With -x, chronyd leaves it alone.
+if [ -d /etc/apt ]; then
+    mkdir -p /usr/local/lib/systemd/system/chrony.service.d
+    printf '%s\n' '[Unit]' ConditionCapability= ConditionVirtualization= '[Service]' Environment=DAEMON_OPTS=-x \
+        EnvironmentFile= >/usr/local/lib/systemd/system/chrony.service.d/lab.conf
+fi
+
 if [ -n "${http_proxy:-}" ]; then
     env | grep '^[a-z]*_proxy=' >>/etc/environment
     # Turn off apt's HTTP pipelining, because the lab's proxy answers only one request per connection.
