@@ -18,6 +18,7 @@ const FORMATS: &[(&str, &str, &str)] = &[
     ("lock", "state/lock.rs", "Holder"),
     ("open-turns", "state/turns.rs", "TurnsFile"),
     ("relations", "run/relations.rs", "Related"),
+    ("fallbacks", "state/fallbacks.rs", "Fallback"),
     ("turn-log", "state/turn_log.rs", "TurnRecord"),
     ("revert", "state/undo.rs", "Armed"),
     ("undo-step", "state/undo.rs", "UndoStep"),

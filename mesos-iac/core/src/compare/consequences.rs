@@ -27,7 +27,7 @@ const PERMISSIONS: &str = "attributes directory_mode file_mode group mode owner"
 /// Options whose new value replaces the old one, and deletes nothing else.
 const SETTINGS: &str = "accepts_new_host_key action answers api archive backups clone_only command comment condition \
     connection_limit content content_only create create_home depth dump enabled extras find_links follows_server \
-    follows_tag from gid guard has_transaction header held home ignore_scripts immutable index_url is_hashed \
+    follows_tag from gid guard has_transaction header held home ignore_scripts immutable index_url initial_home is_hashed \
     is_optional is_requested issuer known_hosts label latest letters lists loaded logging login masked max_age \
     mode_change no_index observed_gid observed_uid one_shots only_if_missing options pass password passwords policies \
     ports prepend priority profile provides purge purpose recommends registry renewal_days request requirements \

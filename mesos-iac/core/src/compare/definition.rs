@@ -101,7 +101,7 @@ impl HostDetails {
             },
             Vec::new(),
         );
-        for entry in &catalog.entries {
+        for entry in catalog.ordered_entries() {
             let Entry {
                 id,
                 resource,

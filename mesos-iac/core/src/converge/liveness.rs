@@ -172,6 +172,10 @@ impl<'c> Run<'c, '_> {
             return;
         }
         for (id, reason) in self.find_stopped_services(|id| !self.failed.contains_key(id)) {
+            let reason = match self.liveness.running.get(id).copied() {
+                Some(entry) => self.fall_back(entry, Some(RefreshAction::Restart), reason),
+                None => reason,
+            };
             self.failed.insert(id, id);
             self.is_complete = Some(false);
             self.emit(Event::ResourceFinished {

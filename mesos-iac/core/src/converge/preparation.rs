@@ -55,7 +55,8 @@ impl<'c> Run<'c, '_> {
             let entry = change.entry;
             let prepared = self
                 .prepare()
-                .and_then(|()| self.record_undo_steps(&entry.id, &*entry.resource, Some(&change.diff)));
+                .and_then(|()| self.record_undo_steps(&entry.id, &*entry.resource, Some(&change.diff)))
+                .and_then(|()| self.save_fallbacks(&change));
             match prepared {
                 Ok(()) => {
                     self.keep_originals(&change);

@@ -311,7 +311,10 @@ impl Run<'_, '_> {
             }
             return;
         }
-        let predict = |orphan: &Orphan| plan_orphan(orphan.clone(), catalog, &PlanningSystem(system)).removal;
+        let predict = |orphan: &Orphan| match removals.find_keeper(&orphan.id) {
+            Some(_) => Planned::NoChange,
+            None => plan_orphan(orphan.clone(), catalog, &PlanningSystem(system)).removal,
+        };
         let mut waiting: Vec<_> = orphans.iter().map(|orphan| (orphan, predict(orphan))).collect();
         let refused = waiting
             .iter()
@@ -325,7 +328,7 @@ impl Run<'_, '_> {
         {
             let (orphan, _) = waiting.remove(next);
             let outcome = self
-                .decide_without_removal(catalog, orphan, &remaining)
+                .decide_without_removal(catalog, orphan, &remaining, &removals)
                 .unwrap_or_else(|| {
                     let outcome = self.remove_orphan(catalog, orphan, &removals, &mut unmanaged);
                     outcome.unwrap_or_else(OrphanOutcome::Failed)
@@ -367,6 +370,7 @@ impl Run<'_, '_> {
         catalog: &Catalog,
         orphan: &Orphan,
         remaining: &RemainingPaths,
+        removals: &Removals<'_>,
     ) -> Option<OrphanOutcome> {
         let is_planned = self.is_allowed_by_plan(orphan, |bounds| &bounds.removed)
             || self.is_allowed_by_plan(orphan, |bounds| &bounds.released);
@@ -376,6 +380,8 @@ impl Run<'_, '_> {
             OrphanOutcome::Kept(STOPPED_MESSAGE.to_owned())
         } else if let Some(reason) = remaining.reason_to_keep(orphan, self.system) {
             OrphanOutcome::Kept(reason)
+        } else if let Some(service) = removals.find_keeper(&orphan.id) {
+            OrphanOutcome::Released(format!("{service} keeps running, and needs it"))
         } else {
             let successor = crate::plan::find_resource_needing_orphan(orphan, catalog, self.system)?;
             let pruning = successor.resource.behavior().pruning();

@@ -180,6 +180,7 @@ impl<'c> Run<'c, '_> {
         } else {
             let preparation = self
                 .prepare()
+                .and_then(|()| self.guard_refresh(entry))
                 .and_then(|()| self.log_turn_refresh(entry, &pending))
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
@@ -212,18 +213,22 @@ impl<'c> Run<'c, '_> {
         let result = self.retry_call(refresh.entry, first, || refresh.execute(system));
         let StartedRefresh { entry, pending, caused } = refresh;
         let outcome = match result {
-            Ok(Refreshed::Done) => return self.finish_refresh(entry, &pending, RefreshOutcome::Done),
-            Ok(Refreshed::Needless) => RefreshOutcome::Satisfied,
-            Err(Error::System(error @ SystemError::Unknowable { .. })) => RefreshOutcome::Unknown(error.to_string()),
-            Err(error) => {
-                self.failed.insert(&entry.id, &entry.id);
-                let (is_recovered, outcome) = (
-                    self.recovered.contains(&entry.id),
-                    RefreshOutcome::Failed(error.to_string()),
-                );
-                return self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
+            Ok(refreshed) => {
+                self.fallbacks.record_refresh(&entry.id);
+                match (self.require_in_force(entry, true), refreshed) {
+                    (Err(objection), _) => RefreshOutcome::Failed(objection),
+                    (Ok(()), Refreshed::Done) => return self.finish_refresh(entry, &pending, RefreshOutcome::Done),
+                    (Ok(()), Refreshed::Needless) => RefreshOutcome::Satisfied,
+                }
             }
+            Err(Error::System(error @ SystemError::Unknowable { .. })) => RefreshOutcome::Unknown(error.to_string()),
+            Err(error) => RefreshOutcome::Failed(self.fall_back(entry, Some(pending.action), error.to_string())),
         };
+        if matches!(outcome, RefreshOutcome::Failed(_)) {
+            self.failed.insert(&entry.id, &entry.id);
+            let is_recovered = self.recovered.contains(&entry.id);
+            return self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
+        }
         self.cancel_refreshes(&entry.id, &caused);
         self.finish_refresh(entry, &pending, outcome);
     }

@@ -3,8 +3,7 @@
 use super::originals::removed_parts;
 use crate::kinds::{Command, Package};
 use crate::model::{
-    Catalog, Diff, Effect, Effects, Entry, Kind as _, Ledger, OwnedResource, Ownership, PathKind, ReadSystem, Reason,
-    Shown,
+    Catalog, Diff, Effect, Effects, Entry, Kind as _, Ledger, Ownership, PathKind, ReadSystem, Reason, Shown,
 };
 use crate::plan::{Plan, Planned, call_kind_catching_panics};
 use crate::words::{AbsPath, ResourceId};
@@ -21,7 +20,7 @@ pub(super) fn find_takeovers(
     let created = created.filter(|(_, owned)| owned.ownership == Ownership::Created);
     let mut created: HashSet<&ResourceId> = created.map(|(id, _)| id).collect();
     let orphans = ledger.owned.iter();
-    let orphans = orphans.filter(|(id, owned)| is_managed(owned) && !entries.contains_key(id));
+    let orphans = orphans.filter(|(id, owned)| owned.is_managed() && !entries.contains_key(id));
     let managed_paths = orphans.map(|(id, _)| id).chain(created.iter().copied());
     let mut managed_paths: Vec<&ResourceId> = managed_paths.collect();
     managed_paths.sort_by_key(|id| &id.key);
@@ -44,10 +43,7 @@ pub(super) fn find_takeovers(
         let Some(entry) = entries.get(&resource.id) else {
             continue;
         };
-        if ledger.owned.get(&entry.id).is_some_and(is_managed)
-            || replaced.iter().any(|id| id.kind == entry.id.kind)
-            || is_action(entry)
-        {
+        if ledger.is_managed(&entry.id) || replaced.iter().any(|id| id.kind == entry.id.kind) || is_action(entry) {
             continue;
         }
         let Effects { writes, provides, .. } = entry.resource.behavior().effects();
@@ -85,11 +81,6 @@ pub(super) fn find_takeovers(
         }
     }
     takeovers
-}
-
-/// Returns `false` if no run has completed the first change of an existing object.
-fn is_managed(owned: &OwnedResource) -> bool {
-    owned.desired.is_some() || owned.ownership == Ownership::Created
 }
 
 /// Returns whether an entry does something, instead of describing an object. These are the only exceptions.

@@ -206,7 +206,7 @@ impl MachineSpec {
 
 /// Returns the value of an attribute, or `None` if it is not set and has no default.
 fn optional_attribute<T: AttributeValue>(host: HostView<'_>, key: Key<T>) -> Result<Option<T>> {
-    if !host.is_set(key.name()) {
+    if !host.is_set(key) {
         return Ok(key.default_value());
     }
     let invalid = |error: crate::model::Error| MachineError::invalid(error.to_string(), origin_hint(host, key.name()));

@@ -77,6 +77,21 @@ impl<'r> Removals<'r> {
             && served(id).is_some_and(|own| own.needs.iter().all(|id| served(id).is_none()))
     }
 
+    /// Returns an undeclared service that keeps running, and whose safeguard lets it keep the orphan `id`.
+    pub(crate) fn find_keeper(&self, id: &ResourceId) -> Option<&'r ResourceId> {
+        let keeps = |(service, related): &(&ResourceId, &Related)| {
+            related.keeps_needs
+                && self.removable.contains_key(id)
+                && !self.removable.contains_key(service)
+                && self.relations.with_needs([*service], &self.declared).contains(id)
+                && self
+                    .system
+                    .unit(&full_unit_name(&service.key))
+                    .is_ok_and(|state| state.is_running())
+        };
+        self.relations.0.iter().find(keeps).map(|(service, _)| service)
+    }
+
     /// Returns the orphans that must stay while the removals of `refused` are impossible.
     pub(crate) fn find_holds(&self, refused: &BTreeSet<ResourceId>) -> Holds {
         let mut holds = Holds::new();
@@ -367,6 +382,11 @@ impl Plan {
                 };
             }
             return;
+        }
+        for orphan in &mut self.orphans {
+            if removals.find_keeper(&orphan.id).is_some() {
+                orphan.removal = Planned::NoChange;
+            }
         }
         let refused = self
             .orphans

@@ -3,7 +3,7 @@
 use super::call_kind::call_kind_catching_panics;
 use super::declared_text::DeclaredText;
 use super::types::{Plan, Planned};
-use crate::model::{Catalog, Diff, Entry, ReadSystem, SharedAnswers, Shown};
+use crate::model::{Catalog, Diff, Entry, Ledger, Objection, ReadSystem, Safeguards, SharedAnswers, Shown};
 use std::cell::LazyCell;
 use std::collections::HashMap;
 
@@ -39,13 +39,40 @@ pub(crate) fn plain_secret_warning(entry: &Entry, diff: &Diff, system: &dyn Read
     })
 }
 
+impl Planned {
+    /// Returns whether the resource differs from the host as it is now.
+    pub(super) const fn may_differ(&self) -> bool {
+        matches!(
+            self,
+            Self::WouldChange(_)
+                | Self::Unknown {
+                    as_it_stands: Some(_),
+                    ..
+                }
+        )
+    }
+}
+
 impl Plan {
     /// Returns the warnings of all resources. The plan must not be redacted yet.
-    pub(crate) fn warnings(&self, catalog: &Catalog, system: &dyn ReadSystem) -> Vec<String> {
+    pub(crate) fn warnings(&self, catalog: &Catalog, system: &dyn ReadSystem, ledger: &Ledger) -> Vec<String> {
         let known = catalog.resources().filter(|entry| !entry.depends_on_observed_values());
         let entries: HashMap<_, _> = known.map(|entry| (&entry.id, entry)).collect();
         let (mut unchanged, mut notes) = (Vec::new(), Vec::new());
+        let mut safeguards = Safeguards::new(catalog, system);
         for resource in &self.resources {
+            let id = &resource.id;
+            let objections = match &resource.planned {
+                Planned::NoChange if self.refreshes.iter().all(|refresh| refresh.target != *id) => {
+                    safeguards.ask_after(id, true, system)
+                }
+                planned if planned.may_differ() => {
+                    let objections = safeguards.ask_before_change(id, ledger.is_managed(id), true, system);
+                    Vec::from_iter(Objection::summarize(objections).and_then(Result::ok))
+                }
+                _ => Vec::new(),
+            };
+            notes.extend(objections.iter().map(|objection| format!("{id}: {objection}")));
             let Some(entry) = entries.get(&resource.id) else {
                 continue;
             };

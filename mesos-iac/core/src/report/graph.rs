@@ -53,7 +53,7 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
             quote_for_dot(&format!("cluster_{}", host.name())),
             quote_for_dot(host.name().as_str())
         );
-        for entry in &host.catalog.entries {
+        for entry in host.catalog.ordered_entries() {
             let shape = match entry.is_anchor() {
                 true if entry.id.is_observed_condition() => {
                     format!("shape=diamond, label={}", quote_for_dot(&entry.id.key))
@@ -116,7 +116,7 @@ pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
             "  subgraph h{number} [{}]",
             quote_for_mermaid(host.name().as_str())
         );
-        for entry in &host.catalog.entries {
+        for entry in host.catalog.ordered_entries() {
             let shape = match entry.is_anchor() {
                 true => format!("([{}])", quote_for_mermaid(&entry.id.key)),
                 false => format!("[{}]", quote_for_mermaid(&entry.id.to_string())),

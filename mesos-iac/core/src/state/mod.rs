@@ -7,6 +7,7 @@
 
 pub(crate) mod disk;
 mod error;
+mod fallbacks;
 pub(crate) mod history;
 mod journal;
 mod key;
@@ -25,6 +26,7 @@ mod turns;
 mod undo;
 
 pub use error::{Mismatch, StateError};
+pub(crate) use fallbacks::Fallback;
 pub(crate) use key::HostDigestKey;
 pub use lock::{Hold, Holder};
 pub(crate) use masked_files::MaskedFiles;

@@ -97,7 +97,7 @@ fn describe_resources(compiled: &Compiled, host: &CompiledHost) -> Vec<String> {
         let _infallible = writeln!(amendments.entry(&one.resource).or_default(), "  {one}");
     }
     let mut texts = Vec::new();
-    for entry in &host.catalog.entries {
+    for entry in host.catalog.ordered_entries() {
         let amended = amendments.remove(&entry.id).unwrap_or_default();
         for (condition, resource) in host.catalog.variants(entry) {
             let condition = condition.map(|condition| format!(" if {condition}"));

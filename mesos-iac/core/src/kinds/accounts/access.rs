@@ -32,15 +32,19 @@ pub(super) fn login_uid(system: &dyn ReadSystem) -> u32 {
         .unwrap_or(0)
 }
 
-/// Returns whether the account of a user has expired, which ends logins with keys too.
-pub(super) fn has_expired(user: &str, system: &dyn ReadSystem) -> bool {
+/// Returns the day on which the account of a user expires, counted from 1970.
+pub(super) fn expiry_day(user: &str, system: &dyn ReadSystem) -> Option<u64> {
     let shadow = read_text(system, "/etc/shadow").ok().flatten().unwrap_or_default();
     let fields = shadow
         .lines()
         .find_map(|line| line.strip_prefix(user)?.strip_prefix(':'));
-    let day = fields.and_then(|fields| fields.split(':').nth(6)?.parse::<u64>().ok());
+    fields?.split(':').nth(6)?.parse().ok()
+}
+
+/// Returns whether the account of a user has expired, which ends logins with keys too.
+pub(super) fn has_expired(user: &str, system: &dyn ReadSystem) -> bool {
     let today = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 86_400;
-    day.is_some_and(|day| day <= today)
+    expiry_day(user, system).is_some_and(|day| day <= today)
 }
 
 /// Returns the path whose mode keeps a user from reading `file`. A path with an ACL counts as readable.

@@ -149,6 +149,16 @@ impl AuthorizedKeys {
         Ok(self)
     }
 
+    /// Makes the keys absent if they are those of `user`, and returns whether they are.
+    pub(super) fn revoke_for(&mut self, user: &str) -> bool {
+        match self.scope {
+            _ if self.user != user => return false,
+            KeyRequirement::Exact => self.lines.clear(),
+            KeyRequirement::Present | KeyRequirement::Absent => self.scope = KeyRequirement::Absent,
+        }
+        true
+    }
+
     /// Returns whether the resource stands for the whole list of keys, or is the inverse of such a resource.
     fn is_list(&self) -> bool {
         self.name == key_file_id(&self.user, self.path.as_ref())

@@ -44,6 +44,12 @@ pub(super) fn absent_membership_effect(group: &str, user: &str) -> Effect {
 }
 
 impl GroupMember {
+    /// Makes the membership absent if it is one of `user`, and returns whether it is.
+    pub(super) fn revoke_for(&mut self, user: &str) -> bool {
+        self.present &= self.user != user;
+        self.user == user
+    }
+
     fn key(&self) -> String {
         format!("{}:{}", self.group, self.user)
     }

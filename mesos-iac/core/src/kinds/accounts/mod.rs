@@ -3,6 +3,7 @@
 mod access;
 mod authorized_key;
 mod authorized_keys;
+mod disabled;
 mod group;
 mod group_member;
 mod home;

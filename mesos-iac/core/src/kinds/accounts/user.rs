@@ -1,8 +1,12 @@
-use super::group_member::{absent_membership_effect, membership_effect};
+use super::authorized_keys::AuthorizedKeys;
+use super::disabled::{self, NO_LOGIN_SHELL};
+use super::group_member::{GroupMember, absent_membership_effect, membership_effect};
 use super::home;
 use super::password::{PASSWORD_PROPERTY, Password, hash_of};
 use crate::kinds::prelude::*;
+use crate::model::hooks::Adjuster;
 use crate::model::{AccountChange, Observed};
+use std::any::Any;
 
 /// Ensures that a user exists with the given ID, groups, home directory and shell.
 ///
@@ -43,6 +47,9 @@ pub struct User {
     comment: Option<String>,
     /// Sets the path of the home directory. Use [`create_home`](Self::create_home) to create it.
     home: Option<AbsPath>,
+    /// Sets the path of the home directory of a new user. An existing user keeps its home.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    initial_home: Option<AbsPath>,
     /// Sets the login shell. Unmanaged by default.
     shell: Option<AbsPath>,
     /// Creates a system account, with an ID from the range for system accounts. Has no effect on an existing user.
@@ -52,6 +59,11 @@ pub struct User {
     #[param(skip)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     password: Option<Password>,
+    /// Ends all access: expires the account, locks the password, removes the shell and the groups, and ends the user's
+    /// sessions and jobs. Overrides the other options, and the user's `group_member` and `authorized_keys`. A later
+    /// declaration with a shell ends the expiry.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    disabled: bool,
     /// True if the removal keeps the group with the user's name, because that group is older than the user.
     #[param(skip)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -128,6 +140,12 @@ impl User {
         &self.name
     }
 
+    /// Returns whether the user must be disabled or absent.
+    #[must_use]
+    pub const fn has_no_access(&self) -> bool {
+        self.disabled || !self.present
+    }
+
     fn uid(&self) -> Option<u32> {
         account_id(self.uid, self.observed_uid.as_deref())
     }
@@ -150,6 +168,12 @@ impl User {
         if !self.present {
             diff.push("exists", true, Shown::Absent);
             return Ok(diff.into());
+        }
+        let is_login_shell = |shell: &AbsPath| !["nologin", "false"].contains(&shell.file_name());
+        if self.disabled {
+            disabled::compare(&mut diff, &self.name, &account, system)?;
+        } else if self.shell.as_ref().is_some_and(is_login_shell) {
+            disabled::compare_enabled(&mut diff, &self.name, system);
         }
         let text = |value: Option<&AbsPath>| value.map(ToString::to_string);
         let number = |value: Option<u32>| value.map(|n| n.to_string());
@@ -202,6 +226,7 @@ impl Converge for User {
     merge_method!({
         name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,
         group: either, groups: either, comment: either, home: either, shell: either, password: either, keeps_group: equal, created_home: equal,
+        initial_home: either, disabled: any,
     }, |user, _host| {
         require_one_id(user.uid, user.observed_uid.as_deref())?;
         user.check_options().map(|()| user)
@@ -245,13 +270,22 @@ impl Converge for User {
             }
             return Ok(());
         }
+        let needs_usermod = |property: &str| {
+            !matches!(property, "home directory" | PASSWORD_PROPERTY) && !disabled::is_own_property(property)
+        };
         if diff.has("exists") {
-            system.create_user(&self.name, &self.account_change())?;
-        } else if diff
-            .changes
-            .iter()
-            .any(|change| !matches!(&*change.property, "home directory" | PASSWORD_PROPERTY))
-        {
+            let change = AccountChange {
+                home: self.home.clone().or_else(|| self.initial_home.clone()),
+                ..self.account_change()
+            };
+            system.create_user(&self.name, &change)?;
+        }
+        // This comes first, because `usermod` refuses some changes while the user has processes.
+        match self.disabled {
+            true => disabled::disable(&self.name, system)?,
+            false => disabled::enable(&self.name, diff, system)?,
+        }
+        if !diff.has("exists") && diff.changes.iter().any(|change| needs_usermod(&change.property)) {
             // Take the groups from the diff, because it includes the memberships declared by other resources, such as
             // `group_member`. Using `self.groups` would remove those memberships.
             let groups = diff.change("groups").map(|change| change.to.to_string());
@@ -326,8 +360,42 @@ impl Converge for User {
         }
     }
 
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        self.disabled.then_some(self)
+    }
+
+    fn verification(&self) -> Option<&dyn Verification> {
+        self.disabled.then_some(self)
+    }
+
     fn simulation(&self) -> Option<&dyn Simulation> {
         Some(self)
+    }
+}
+
+impl Compilation for User {
+    /// Takes away the access that other declarations give to a disabled user.
+    fn adjuster(&self) -> Option<Adjuster> {
+        let name = self.name.clone();
+        Some(Box::new(move |resource| {
+            let resource: &mut dyn Any = resource;
+            if let Some(user) = resource.downcast_mut::<Self>().filter(|user| user.name == name) {
+                (user.groups, user.password) = (Some(Vec::new()), Some(Password::Locked));
+                user.shell = AbsPath::new(NO_LOGIN_SHELL).ok();
+                true
+            } else if let Some(member) = resource.downcast_mut::<GroupMember>() {
+                member.revoke_for(&name)
+            } else {
+                let keys = resource.downcast_mut::<AuthorizedKeys>();
+                keys.is_some_and(|keys| keys.revoke_for(&name))
+            }
+        }))
+    }
+}
+
+impl Verification for User {
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        disabled::warnings(&self.name, system)
     }
 }
 
@@ -343,6 +411,7 @@ impl Pruning for User {
         let home = self
             .home
             .clone()
+            .or_else(|| self.initial_home.clone())
             .or_else(|| AbsPath::new(format!("/home/{}", self.name)).ok());
         Some(Box::new(Self {
             present: false,

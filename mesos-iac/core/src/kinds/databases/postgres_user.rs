@@ -6,6 +6,8 @@ use super::sql_password::{Password, redact_hash};
 use crate::kinds::prelude::*;
 use std::collections::BTreeMap;
 
+const HASH_PROPERTY: &str = "hash method";
+
 /// Ensures that a PostgreSQL user or role exists.
 ///
 /// Attributes and memberships that are not declared stay unchanged. A new user can log in, unless `.login(false)` is
@@ -121,12 +123,28 @@ impl PostgresUser {
         self.server.resource_key(&self.name)
     }
 
-    /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5.
+    /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5, unless
+    /// a login of the user needs SCRAM.
     fn hash_password(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
         let sql = "SELECT 'encryption', current_setting('password_encryption');";
         let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;
         let [encryption] = rows.find_first(&["encryption"]).unwrap_or_default();
+        let needs_scram = encryption == "md5" && self.needs_scram(system)?;
+        let encryption = if needs_scram { "scram-sha-256" } else { encryption };
         Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)
+    }
+
+    /// Returns whether `pg_hba.conf` lets the user log in only with SCRAM somewhere, where an MD5 hash cannot work. A
+    /// rule for all users counts only if no rule accepts MD5, because an old client may depend on that rule.
+    fn needs_scram(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let name = Postgres::quote_string(&self.name);
+        let sql = format!(
+            "SELECT 'rule', auth_method, ({name} = ANY(user_name))::text FROM pg_hba_file_rules \
+             WHERE user_name && ARRAY[{name}, 'all'] AND database <> ARRAY['replication'];"
+        );
+        let rows = self.server.client(Postgres::ADMIN)?.query(system, &sql)?;
+        Ok(rows.has(&["rule", "scram-sha-256", "true"])
+            || rows.has(&["rule", "scram-sha-256"]) && !rows.has(&["rule", "md5"]))
     }
 }
 
@@ -198,7 +216,11 @@ impl Converge for PostgresUser {
             let password = Password::reveal_for_postgres(system, secret)?;
             match user.map(|[_, stored, ..]| stored) {
                 None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
-                Some(stored) if password.matches_postgres_hash(&self.name, stored)? => {}
+                Some(stored) if password.matches_postgres_hash(&self.name, stored)? => {
+                    if stored.starts_with("md5") && !password.is_verifier() && self.needs_scram(system)? {
+                        diff.push(HASH_PROPERTY, "MD5", "SCRAM-SHA-256");
+                    }
+                }
                 Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
             }
         }
@@ -229,7 +251,10 @@ impl Converge for PostgresUser {
         if !self.present {
             return client.execute(system, &[format!("DROP ROLE {name}")]);
         }
-        let secret = self.password.as_ref().filter(|_| diff.has("password"));
+        let secret = self
+            .password
+            .as_ref()
+            .filter(|_| diff.has("password") || diff.has(HASH_PROPERTY));
         let verifier = secret.map(|secret| self.hash_password(system, secret)).transpose()?;
         let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
         let mut words = vec![format!("{verb} USER {name}")];

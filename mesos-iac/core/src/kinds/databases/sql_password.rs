@@ -50,7 +50,7 @@ impl Password {
     }
 
     /// Returns whether PostgreSQL would treat this password as an already computed hash (a verifier).
-    fn is_verifier(&self) -> bool {
+    pub(super) fn is_verifier(&self) -> bool {
         let is_md5 = |digits: &str| digits.len() == 32 && digits.bytes().all(|c| b"0123456789abcdef".contains(&c));
         scram_parameters(&self.0).is_some() || self.0.strip_prefix("md5").is_some_and(is_md5)
     }

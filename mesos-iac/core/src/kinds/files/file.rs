@@ -131,6 +131,9 @@ impl Declare for FileBuilder {
             )));
         }
         let problem = match self.backups {
+            _ if self.present && (self.path.ends_with('/') || self.path.ends_with("/.")) => {
+                Some("the path names a directory; add the name of the file, or use `directory(…)`")
+            }
             Some(0) => Some("`.backups(…)` must keep at least 1 backup"),
             Some(_) if self.only_if_missing => Some("`.only_if_missing()` cannot be combined with `.backups(…)`"),
             _ if self.only_if_missing && content.is_none() => Some("`.only_if_missing()` requires `.content(…)`"),

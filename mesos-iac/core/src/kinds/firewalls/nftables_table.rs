@@ -16,6 +16,9 @@ const RUNNING_TABLE_PROPERTY: &str = "now";
 /// Name of the diff property for the link that enables the systemd unit, which loads the table at boot.
 const AT_BOOT_PROPERTY: &str = "loaded at boot";
 
+/// Name of the diff property for the drop-in that loads the table after a stop of `nftables.service`.
+const AFTER_STOP_PROPERTY: &str = "loaded after a stop of nftables.service";
+
 /// An nftables table; see [`nftables_table()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
@@ -52,8 +55,8 @@ pub struct NftablesTable {
 /// that has the flag `dynamic` or `timeout`. Reloading the rules resets these counters and elements.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
-/// before the network starts. Starting or reloading `nftables.service` can flush all tables, so a drop-in for that
-/// service then loads the rules again. In a sandbox, only the files are written.
+/// before the network starts. Starting, reloading or stopping `nftables.service` can flush all tables, so drop-ins for that
+/// service then load the rules again; a host gets the one for stops once a run finds the service in use. In a sandbox, only the files are written.
 #[derive(Debug, Clone, Builder)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 #[builder(nftables_table, standalone)]
@@ -193,6 +196,22 @@ WantedBy=sysinit.target
         format!("{DROP_IN_DIRECTORY}/mesos-iac-{table}.conf")
     }
 
+    fn stop_drop_in_path(&self) -> Result<AbsPath> {
+        let table = self.table.replace(' ', "-");
+        Ok(AbsPath::new(format!(
+            "{DROP_IN_DIRECTORY}/mesos-iac-{table}.stop.conf"
+        ))?)
+    }
+
+    /// Returns whether a stop of `nftables.service` would leave the host without the table.
+    fn is_lost_at_stop(&self, system: &dyn ReadSystem) -> Result<bool> {
+        if system.is_simulated() || system.entry(&self.stop_drop_in_path()?)?.is_some() {
+            return Ok(false);
+        }
+        let state = system.unit("nftables.service")?;
+        Ok(state.is_running() || state.file_state == "enabled")
+    }
+
     /// Returns the path of the symlink that enables the table's systemd unit.
     fn enabling_link(&self) -> Result<AbsPath> {
         let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit_name());
@@ -203,7 +222,7 @@ WantedBy=sysinit.target
         let [rules, record] = ["nft", "loaded"].map(|extension| self.path_with_extension(extension));
         let files = [rules, record, self.unit_path(), self.drop_in_path()];
         let files = files.into_iter().map(|path| Ok(AbsPath::new(path)?));
-        files.chain([self.enabling_link()]).collect()
+        files.chain([self.stop_drop_in_path(), self.enabling_link()]).collect()
     }
 
     /// Returns the commands that delete the table. Deleting a missing table is an error, so the first command creates
@@ -271,6 +290,9 @@ impl Converge for NftablesTable {
         }
         let is_enabled = system.entry(&self.enabling_link()?)?.is_some();
         diff.compare(AT_BOOT_PROPERTY, Some(is_enabled), Some(true));
+        if self.is_lost_at_stop(system)? {
+            diff.push(AFTER_STOP_PROPERTY, false, true);
+        }
         // If the rule file changes, `apply` loads the table anyway. Otherwise, check that the table in the kernel still
         // matches the rules that were last loaded.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path_with_extension("nft"))) {
@@ -294,7 +316,9 @@ impl Converge for NftablesTable {
                 create_parents(system, file.path())?;
                 multi_file::apply(file, diff, system)?;
             }
-            if system.is_simulated() || !diff.has(RUNNING_TABLE_PROPERTY) && !diff.has(&format!("{rules} content")) {
+            // This run may have stopped `nftables.service` since the check.
+            let reasons = [RUNNING_TABLE_PROPERTY, AFTER_STOP_PROPERTY, &format!("{rules} content")];
+            if system.is_simulated() || !reasons.iter().any(|property| diff.has(property)) {
                 return Ok(());
             }
             run(system, &["nft", "-f", &rules])?;
@@ -307,8 +331,12 @@ impl Converge for NftablesTable {
             create_parents(system, &self.enabling_link()?)?;
             system.write_symlink(&self.enabling_link()?, &self.unit_path())?;
         }
+        if diff.has(AFTER_STOP_PROPERTY) {
+            let drop_in = format!("[Service]\nExecStopPost=-/usr/sbin/nft -f {rules}\n");
+            system.write_file(&self.stop_drop_in_path()?, &FileWrite::new(drop_in.as_bytes()))?;
+        }
         let mut properties = diff.changes.iter().map(|change| &change.property);
-        if properties.any(|property| property.starts_with("/etc/systemd/")) {
+        if properties.any(|property| property.starts_with("/etc/systemd/") || property == AFTER_STOP_PROPERTY) {
             system.reload_units()?;
         }
         Ok(())

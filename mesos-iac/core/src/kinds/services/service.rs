@@ -457,6 +457,9 @@ impl CurrentUnit<'_> {
             return Ok(());
         }
         let unit = &self.unit;
+        if let Some(reason) = &details.load_error {
+            return Err(unit_error(&action.to_string(), unit, reason));
+        }
         match action {
             RefreshAction::Reload if !details.can_reload => {
                 let reason = "its unit file has no `ExecReload=`; use `.restart_on(…)` instead of `.reload_on(…)`";
@@ -471,6 +474,9 @@ impl CurrentUnit<'_> {
     }
 }
 
+/// Directory of the units that systemd generates for init scripts.
+const GENERATED_UNITS: &str = "/run/systemd/generator.late";
+
 /// Prefixes and suffixes of property names in a diff.
 const WANTED_BY_PREFIX: &str = "wanted by ";
 const LINK_PREFIX: &str = "link ";
@@ -484,10 +490,13 @@ fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result
         return Ok(());
     }
     let details = system.unit_details(unit)?;
-    let reason = match details.is_some_and(|details| details.fails_condition) {
-        true => "a `Condition…=` of its unit file is not met",
-        false if action == UnitAction::Reload => "it ended during the reload, without an error",
-        false => "it ended right after its start, without an error",
+    let reason = match details.filter(|details| details.fails_condition) {
+        Some(details) => format!(
+            "a `Condition…=` of its unit file is not met: {}",
+            details.conditions.join(", ")
+        ),
+        None if action == UnitAction::Reload => "it ended during the reload, without an error".to_owned(),
+        None => "it ended right after its start, without an error".to_owned(),
     };
     Err(unit_error(action.verb(), unit, reason))
 }
@@ -571,6 +580,31 @@ fn unit_type(unit: &str) -> &str {
     unit.rsplit_once('.').map_or("", |(_, suffix)| suffix)
 }
 
+impl Verification for Service {
+    /// Asks an init script about its daemon, because systemd does not notice when such a daemon ends.
+    fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
+        let unit = self.unit();
+        let script = format!("/etc/init.d/{}", unit.trim_end_matches(".service"));
+        if system.is_simulated() || !exists(system, &script)? || !exists(system, format!("{GENERATED_UNITS}/{unit}"))? {
+            return Ok(Vec::new());
+        }
+        // Some scripts pass the question to systemd, unless this variable is set.
+        let words = [
+            "env",
+            "_SYSTEMCTL_SKIP_REDIRECT=1",
+            "SYSTEMCTL_SKIP_REDIRECT=1",
+            &script,
+            "status",
+        ];
+        let output = run_read_only(system, &words)?;
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).to_lowercase();
+        let has_ended = matches!(output.ended, Ended::Exit(1..=3)) && !text.contains("usage");
+        Ok(Vec::from_iter(has_ended.then(|| {
+            format!("systemd calls it active, but `{script} status` finds no daemon; run `systemctl restart {unit}`")
+        })))
+    }
+}
+
 impl Converge for Service {
     merge_method!({
         name: equal, enabled: either, running: either, masked: either, watch: either, ports: union,
@@ -578,6 +612,10 @@ impl Converge for Service {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         self.compare_with_host(system, None)
+    }
+
+    fn verification(&self) -> Option<&dyn Verification> {
+        (self.running == Some(true)).then_some(self)
     }
 
     fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {

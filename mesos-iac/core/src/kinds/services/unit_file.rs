@@ -93,7 +93,7 @@ impl UnitFileBuilder {
     }
 
     /// Sets the command that the service runs: the program and its arguments as separate words. Quotes, `%` and `$` are
-    /// escaped.
+    /// escaped. Overrides an earlier command, except in a drop-in or with `Type=oneshot`.
     ///
     /// To use specifiers or variables of systemd, call `.service("ExecStart", …)`.
     pub fn exec_start<W: AsRef<str>>(self, words: impl Words<W>) -> Self {
@@ -170,8 +170,17 @@ impl UnitFileBuilder {
         for (section, settings) in &self.sections {
             let gap = if text.is_empty() { "" } else { "\n" };
             let _infallible = writeln!(text, "{gap}[{section}]");
-            for (key, value) in settings {
-                let _infallible = writeln!(text, "{key}={value}");
+            let last = |name: &str| settings.iter().rposition(|(key, _)| key == name);
+            // systemd rejects a second command, unless an empty setting has discarded the first one.
+            let has_one_command = self.drop_in.is_none()
+                && last("Type").is_none_or(|index| settings[index].1 != "oneshot")
+                && settings
+                    .iter()
+                    .all(|(key, value)| key != "ExecStart" || !value.is_empty());
+            for (index, (key, value)) in settings.iter().enumerate() {
+                if !(has_one_command && key == "ExecStart" && last(key) != Some(index)) {
+                    let _infallible = writeln!(text, "{key}={value}");
+                }
             }
         }
         text

@@ -16,7 +16,7 @@ mod triggers;
 mod units;
 mod upgrades;
 
-pub use crate::model::warnings::{DECIMAL_MODE, JOB_MISREAD, SUDO_PATTERN};
+pub use crate::model::warnings::{AMENDMENT_MISSES_HOST, DECIMAL_MODE, JOB_MISREAD, SUDO_PATTERN};
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
@@ -32,3 +32,5 @@ pub use text::{BROKEN_CONTINUATION, BYTE_ORDER_MARK, CRLF_LINES, JINJA_HEADER, T
 pub use triggers::CONSTANT_TRIGGER;
 pub use units::{ENABLED_WITHOUT_INSTALL, RELOAD_UNSUPPORTED, RUNNING_ONE_SHOT, TIMER_NEVER_STARTS};
 pub use upgrades::UPGRADE_WITHOUT_RESTART;
+
+crate::lint_rule!([&AMENDMENT_MISSES_HOST]);

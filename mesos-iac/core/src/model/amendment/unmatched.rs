@@ -2,6 +2,7 @@
 
 use super::apply::{HostAmendment, starting_call};
 use super::methods::Action;
+use crate::model::warnings::AMENDMENT_MISSES_HOST;
 use crate::model::{Code, Cx, Draft, Problem, World, closest_name};
 use crate::words::{Location, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +64,37 @@ impl UnmatchedAmendments {
     }
 }
 
+impl Cx<'_> {
+    /// Warns about each unmatched amendment of a resource that this host has with another number in its name.
+    pub(crate) fn report_missed_amendments(&mut self) {
+        let without_digits = |id: &ResourceId| id.key.replace(|c: char| c.is_ascii_digit(), "");
+        let is_amended = |id: &ResourceId| self.amendments.iter().any(|one| one.target == *id);
+        let missed = self
+            .amendments
+            .iter()
+            .filter(|one| !one.has_matched && !one.amendment.is_optional);
+        let findings = missed.filter_map(|one| {
+            let similar = self.drafts.resources.iter().find(|draft| {
+                let id = &draft.parts.id;
+                id.kind == one.target.kind
+                    && one.covers_role(draft.role)
+                    && without_digits(id) == without_digits(&one.target)
+                    && !is_amended(id)
+            })?;
+            let message = format!("the amendment of {} misses this resource", one.target);
+            let finding = AMENDMENT_MISSES_HOST.finding(message).of(&similar.parts.id);
+            Some(
+                finding
+                    .at("amended", one.at().clone())
+                    .hint("add an amendment for this name too"),
+            )
+        });
+        for finding in findings.collect::<Vec<_>>() {
+            self.report(finding);
+        }
+    }
+}
+
 fn describe(one: &HostAmendment, cx: &Cx<'_>) -> Problem {
     let roles = match one.wrapper {
         Some(_) => "no included role",
@@ -70,7 +102,7 @@ fn describe(one: &HostAmendment, cx: &Cx<'_>) -> Problem {
     };
     let problem = Problem::new(Code::InvalidAmendment, format!("amended, but {roles} declares it"));
     let problem = problem.of(&one.target).at("amended", one.at().clone());
-    let drafts = || cx.drafts.resources.iter();
+    let drafts = || cx.drafts.resources.iter().chain(&cx.drafts.safeguards);
     if let Some(foreign) = drafts().find(|draft| draft.parts.id == one.target) {
         let hint = "include the role that declares it, or move the amendment to the host or cluster";
         return problem.at("declared", foreign.at.clone()).hint(hint);

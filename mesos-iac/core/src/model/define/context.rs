@@ -388,6 +388,10 @@ impl<'w> Cx<'w> {
         let id = self.resolve_id(&declaration);
         let (built, warnings) = capture_warnings(|| self.build_amended(declaration, id.as_ref()));
         match built {
+            Ok(parts) if id.as_ref().is_some_and(ResourceId::is_safeguard) => {
+                self.drafts.safeguards.push(Draft::new(parts, self.role, at));
+                Handle::failed(self.host.index())
+            }
             Ok(parts) => {
                 self.report_warnings(warnings, id.as_ref(), &at);
                 self.push_draft(parts, at, std::any::type_name::<A>())

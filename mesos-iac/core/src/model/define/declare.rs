@@ -603,6 +603,8 @@ pub(crate) type RenamedIds = BTreeMap<ResourceId, BTreeSet<ResourceId>>;
 #[derive(Debug, Default)]
 pub struct Drafts {
     pub(crate) resources: Vec<Draft>,
+    /// Safeguards, which belong to no role or stage and have no place in the order.
+    pub(crate) safeguards: Vec<Draft>,
     pub(crate) stages: Vec<StageDraft>,
     pub(crate) waits: Vec<Wait>,
     pub(crate) renamed: RenamedIds,

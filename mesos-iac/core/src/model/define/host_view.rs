@@ -179,10 +179,10 @@ impl<'w> HostView<'w> {
         })
     }
 
-    /// Returns whether any scope sets the attribute `key` for this host.
-    #[cfg(feature = "controller")]
-    pub(crate) fn is_set(&self, key: &str) -> bool {
-        !self.cluster.assignments(self.index, key).is_empty()
+    /// Returns whether any scope sets an attribute for this host, even to its default.
+    #[must_use]
+    pub fn is_set<T: AttributeValue>(&self, key: Key<T>) -> bool {
+        !self.cluster.assignments(self.index, key.name()).is_empty()
     }
 
     /// Reads the host's values for all fields of `A`, a struct with `#[derive(Attributes)]`.

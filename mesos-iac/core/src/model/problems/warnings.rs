@@ -43,6 +43,18 @@ pub static SUDO_PATTERN: Lint = Lint {
     page: include_str!("../../lint/pages/sudo-pattern.md"),
 };
 
+/// Lint for an amendment that misses a host on which its resource has another version number.
+#[cfg_attr(
+    not(feature = "lint"),
+    expect(unreachable_pub, reason = "only the module `lint` exports it")
+)]
+pub static AMENDMENT_MISSES_HOST: Lint = Lint {
+    name: "amendment-misses-host",
+    level: Level::Warning,
+    summary: "an amendment misses a host, on which its resource has another number in its name",
+    page: include_str!("../../lint/pages/amendment-misses-host.md"),
+};
+
 thread_local! {
     /// The warnings in the innermost call of `capture_warnings`. `None` outside of such a call.
     static WARNINGS: RefCell<Option<Vec<Finding>>> = const { RefCell::new(None) };

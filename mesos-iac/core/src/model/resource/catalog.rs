@@ -58,7 +58,10 @@ impl Entry {
     #[must_use]
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;
-        resource.is::<Anchor>() || resource.is::<Branches>() || resource.is::<crate::model::UsedFacts>()
+        resource.is::<Anchor>()
+            || resource.is::<Branches>()
+            || resource.is::<crate::model::UsedFacts>()
+            || resource.is::<crate::model::Safeguard>()
     }
 
     /// Returns the paths that the resource writes or edits when it applies `diff`.
@@ -233,6 +236,11 @@ impl Catalog {
         self.entries.iter().filter(|entry| !entry.is_anchor())
     }
 
+    /// Returns the entries without the safeguards, which snapshots, graphs and digests omit.
+    pub(crate) fn ordered_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(|entry| !entry.id.is_safeguard())
+    }
+
     /// Returns the entry of a resource.
     #[must_use]
     pub fn entry(&self, id: &ResourceId) -> Option<&Entry> {
@@ -329,6 +337,10 @@ impl Catalog {
     /// # Errors
     /// A resource cannot be serialized.
     pub fn to_canonical_json(&self) -> Result<String, serde_json::Error> {
+        self.to_json_with(&mut self.entries.iter())
+    }
+
+    fn to_json_with(&self, entries: &mut dyn Iterator<Item = &Entry>) -> Result<String, serde_json::Error> {
         // Serialize the catalog without entries first, then insert the entries one by one. Serializing a large catalog
         // in one call takes three times as long.
         let head = Self {
@@ -347,7 +359,7 @@ impl Catalog {
             return Err(serde::ser::Error::custom("a catalog without entries"));
         };
         let rest = text.split_off(start + marker.len());
-        for (index, entry) in self.entries.iter().enumerate() {
+        for (index, entry) in entries.enumerate() {
             if index > 0 {
                 text.push(b',');
             }
@@ -357,12 +369,14 @@ impl Catalog {
         String::from_utf8(text).map_err(serde::ser::Error::custom)
     }
 
-    /// Returns the hexadecimal SHA-256 digest of [`Catalog::to_canonical_json`].
+    /// Returns the hexadecimal SHA-256 digest of [`Catalog::to_canonical_json`], without the
+    /// [safeguards](crate::model::safeguard()).
     ///
     /// # Errors
     /// A resource cannot be serialized.
     pub fn digest(&self) -> Result<String, serde_json::Error> {
-        Ok(crate::model::hex(&Sha256::digest(self.to_canonical_json()?)))
+        let json = self.to_json_with(&mut self.ordered_entries())?;
+        Ok(crate::model::hex(&Sha256::digest(json)))
     }
 }
 

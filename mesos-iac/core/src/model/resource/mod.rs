@@ -15,6 +15,7 @@ mod owned_paths;
 mod retry;
 mod revert;
 mod run_context;
+mod safeguard;
 mod shared;
 mod step;
 
@@ -40,6 +41,8 @@ pub use retry::Retry;
 pub use revert::Revert;
 pub(crate) use run_context::ManagedObjects;
 pub use run_context::RunContext;
+pub(crate) use safeguard::{Objection, Safeguards};
+pub use safeguard::{Safeguard, SafeguardBuilder, safeguard};
 pub use step::Step;
 
 pub(crate) use artifact::archive_marker;

@@ -37,6 +37,11 @@ pub struct OwnedResource {
 }
 
 impl OwnedResource {
+    /// Returns `false` if no run has completed the first change of an existing object.
+    pub(crate) fn is_managed(&self) -> bool {
+        self.desired.is_some() || self.ownership == Ownership::Created
+    }
+
     /// Returns whether the resource had a secret when a run last changed or checked it.
     pub(crate) fn had_secret(&self) -> bool {
         self.desired
@@ -106,6 +111,10 @@ impl Ledger {
             Some(known) if is_same_desired_state(known, desired) => ChangeCause::Drift,
             Some(_) => ChangeCause::Definition,
         }
+    }
+
+    pub(crate) fn is_managed(&self, id: &ResourceId) -> bool {
+        self.owned.get(id).is_some_and(OwnedResource::is_managed)
     }
 
     /// Returns whether `target` has a pending refresh because the resource `cause` changed.

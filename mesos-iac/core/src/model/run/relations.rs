@@ -2,7 +2,7 @@
 //! needs this record to know what the orphan needs, and what has read it.
 
 use crate::collect::CollectTree as _;
-use crate::model::{Catalog, Effect, Effects, Ledger, Ownership, RefreshAction};
+use crate::model::{Catalog, Effect, Effects, Ledger, Ownership, RefreshAction, Safeguard};
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -22,6 +22,9 @@ pub(crate) struct Related {
     pub(crate) is_served: bool,
     /// True if the resource is no longer managed, but was left on the host.
     pub(crate) is_left: bool,
+    /// True for a service that keeps its needs as long as it runs.
+    #[serde(default)]
+    pub(crate) keeps_needs: bool,
 }
 
 /// Returns whether a resource owns an object in a server.
@@ -34,7 +37,13 @@ impl Relations {
     /// Returns the relations of `catalog`, with those of the undeclared resources that are still on the host.
     pub(crate) fn updated(&self, catalog: &Catalog, ledger: &Ledger) -> Self {
         let mut all = BTreeMap::<ResourceId, Related>::new();
-        for entry in &catalog.entries {
+        let keeping = catalog
+            .all::<Safeguard>()
+            .filter(|(_, safeguard)| safeguard.keeps_needs);
+        for id in keeping.flat_map(|(_, safeguard)| &safeguard.before) {
+            all.entry(id.clone()).or_default().keeps_needs = true;
+        }
+        for entry in catalog.ordered_entries() {
             let (own, behavior) = (all.entry(entry.id.clone()).or_default(), entry.resource.behavior());
             own.needs = entry.after.iter().map(|edge| edge.on.clone()).collect_tree();
             own.is_served = !behavior.declares_absence() && is_served(&behavior.effects());

@@ -52,7 +52,7 @@ forms! {
         /// Text between the double quotes of a JSON string. Special characters are escaped.
         Json,
         /// A double-quoted value in a shell script or a systemd `EnvironmentFile`. Special characters are escaped;
-        /// control characters are not allowed.
+        /// control characters other than line feeds are not allowed.
         EnvironmentFile,
         /// Text between single quotes in an HAProxy configuration. Quotes are escaped; control characters are not
         /// allowed.
@@ -88,7 +88,8 @@ impl SecretForm {
     const fn describe_valid_values(self) -> &'static str {
         match self {
             Self::Word => "one word without white space or control characters",
-            Self::Line | Self::EnvironmentFile | Self::HaProxyWord => "one line without control characters",
+            Self::Line | Self::HaProxyWord => "one line without control characters",
+            Self::EnvironmentFile => "text without control characters, except line feeds",
             Self::NameAndPassword => "`NAME:PASSWORD` on one line",
             Self::ZooKeeperPassword => "text without `@`, `/`, white space or control characters",
             Self::JavaProperty => "one ASCII word without `\\`",
@@ -103,7 +104,8 @@ impl SecretForm {
         let is_line = || !text.contains(char::is_control);
         match self {
             Self::Word => is_word(),
-            Self::Line | Self::EnvironmentFile | Self::HaProxyWord => is_line(),
+            Self::Line | Self::HaProxyWord => is_line(),
+            Self::EnvironmentFile => !text.contains(|c: char| c.is_control() && c != '\n'),
             Self::NameAndPassword => is_line() && text.find(':').is_some_and(|at| at > 0),
             Self::ZooKeeperPassword => is_word() && !text.contains(['@', '/']),
             Self::JavaProperty => is_word() && text.is_ascii() && !text.contains('\\'),
@@ -245,7 +247,7 @@ mod tests {
             (ZooKeeperPassword, "a:'\"\\,", &["a@b", "a/b", "a b", "a\n"]),
             (JavaProperty, "super:dGVzdA==", &["a\\", "a b", "ä", "a\n"]),
             (Json, "a\n", &[]),
-            (EnvironmentFile, "ä b", &["a\nb", "a\0"]),
+            (EnvironmentFile, "ä\nb", &["a\rb", "a\0"]),
             (HaProxyWord, "a \"b\"", &["a\nb"]),
         ] {
             assert!(write_in_form(form, valid).is_some(), "{form:?}");

@@ -85,9 +85,12 @@ impl UnitSettings {
         settings.map(|setting| setting.value.as_str()).collect()
     }
 
-    /// Returns whether the unit has a `Condition…=` setting, which can keep it from starting.
-    pub(crate) fn has_condition(&self) -> bool {
-        self.0.iter().any(|setting| setting.key.starts_with("Condition"))
+    /// Returns the `Condition…=` settings.
+    pub(crate) fn conditions(&self) -> Vec<String> {
+        let conditions = self.0.iter().filter(|setting| setting.key.starts_with("Condition"));
+        conditions
+            .map(|setting| format!("{}={}", setting.key, setting.value))
+            .collect()
     }
 
     /// Returns whether the file has settings for `systemctl enable`.

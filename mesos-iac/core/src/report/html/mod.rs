@@ -107,7 +107,7 @@ impl Tables {
 
     fn add_graph(&mut self, catalog: &Catalog) -> usize {
         let (mut positions, mut nodes) = (HashMap::<_, usize>::new(), Vec::new());
-        for (position, entry) in catalog.entries.iter().enumerate() {
+        for (position, entry) in catalog.ordered_entries().enumerate() {
             let encode_edge = |edge: &Edge| {
                 let kind = match entry.refresh_on.iter().any(|trigger| trigger.on == edge.on) {
                     true => "trigger",

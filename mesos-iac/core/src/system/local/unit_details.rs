@@ -109,7 +109,8 @@ impl Systemd {
             // The property `condition` is false if a `Condition…=` setting failed. But it is also false if systemd has
             // unloaded the unit from memory, even if the unit has no conditions. So check that the unit file declares a
             // condition.
-            fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
+            fails_condition: condition == Value::Flag(false) && !unit_text.conditions().is_empty(),
+            conditions: unit_text.conditions(),
             triggers: into_texts(triggers),
             dependents: [wanted, required, bound, upheld]
                 .into_iter()

@@ -1,0 +1,151 @@
+//! Restores the files of a service that no longer starts, if a safeguard asks for that. The host keeps the last working
+//! files until the service has read new ones, so a later run can restore them too.
+
+use super::event::Event;
+use super::executor::{Change, Run};
+use super::undo::{UndoOptions, undo_in_order, undo_steps};
+use crate::collect::CollectTree as _;
+use crate::kinds::Service;
+use crate::model::{Diff, Entry, LedgerRecord, RefreshAction};
+use crate::state::history::{Action, LogEntry, RecordedChange};
+use crate::state::{Fallback, UndoStep};
+use crate::words::{ResourceId, join_list};
+use std::collections::BTreeSet;
+
+/// The saved files of all services.
+#[derive(Default)]
+pub(super) struct Fallbacks {
+    saved: Vec<Fallback>,
+    /// Services that have read their new files in this run.
+    refreshed: BTreeSet<ResourceId>,
+}
+
+impl Fallbacks {
+    pub(super) fn load(directory: Option<&std::path::Path>) -> Self {
+        Self {
+            saved: directory.map(Fallback::read_all).unwrap_or_default(),
+            refreshed: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn record_refresh(&mut self, service: &ResourceId) {
+        self.refreshed.insert(service.clone());
+    }
+}
+
+impl Run<'_, '_> {
+    /// Saves the files of a change for each running service that it triggers and that a safeguard protects.
+    pub(super) fn save_fallbacks(&mut self, change: &Change<'_>) -> Result<(), String> {
+        let trigger = &change.entry.id;
+        for (target, _) in self.subscribers.targets_of(trigger) {
+            let Some(service) = target.as_kind::<Service>() else {
+                continue;
+            };
+            let is_saved = |one: &Fallback| one.service == target.id && one.trigger == *trigger;
+            if self.safeguards.restoring(&target.id).is_empty()
+                || self.fallbacks.saved.iter().any(is_saved)
+                || !self.system.unit(&service.unit()).is_ok_and(|state| state.is_running())
+            {
+                continue;
+            }
+            let mut steps = undo_steps(self.system, &*change.entry.resource, Some(&change.diff))
+                .map_err(|error| error.to_string())?;
+            steps.retain(|step| matches!(step, UndoStep::Path { .. }));
+            if !steps.is_empty() {
+                self.fallbacks.saved.push(Fallback {
+                    service: target.id.clone(),
+                    trigger: trigger.clone(),
+                    managed: self.store.ledger().owned.get(trigger).cloned(),
+                    steps,
+                });
+                self.write_fallbacks()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn write_fallbacks(&self) -> Result<(), String> {
+        let write = |directory| Fallback::write_all(&self.fallbacks.saved, directory);
+        self.store
+            .directory()
+            .map_or(Ok(()), write)
+            .map_err(|error| error.to_string())
+    }
+
+    /// Restores the files of a failed service, and returns `failure` with the result. `action` makes the service read
+    /// the restored files, and is `None` if the service has not read the new ones.
+    pub(super) fn fall_back(&mut self, entry: &Entry, action: Option<RefreshAction>, failure: String) -> String {
+        let own = self.fallbacks.saved.iter().filter(|one| one.service == entry.id);
+        let own: Vec<Fallback> = own.cloned().collect();
+        let Some(service) = entry.as_kind::<Service>() else {
+            return failure;
+        };
+        if own.is_empty() || self.safeguards.restoring(&entry.id).is_empty() {
+            return failure;
+        }
+        self.set_phase(&format!("restoring the files of {}", entry.id));
+        let mut steps: Vec<UndoStep> = own.iter().flat_map(|one| one.steps.clone()).collect();
+        if let Some(action) = action {
+            let name = service.unit();
+            steps.push(UndoStep::Unit {
+                file_state: self
+                    .system
+                    .unit(&name)
+                    .map(|state| state.file_state)
+                    .unwrap_or_default(),
+                was_running: true,
+                name,
+            });
+            let target = entry.resource.clone();
+            steps.push(UndoStep::Refresh { target, action });
+        }
+        self.has_changes = true;
+        let rollback = undo_in_order(&steps, self.system, UndoOptions::default());
+        let triggers = join_list(own.iter().map(|one| &one.trigger));
+        let result = match rollback.failed.is_empty() {
+            true => self.record_fallback(entry, own),
+            false => Err(rollback.failed.join("\n")),
+        };
+        match result {
+            Ok(()) => format!("{failure}\nrestored {triggers}, so the service runs with its previous settings"),
+            Err(error) => format!("{failure}\nthe previous state of {triggers} did not help: {error}"),
+        }
+    }
+
+    /// Records that the triggers of a service have their previous state, and that the service has read it.
+    fn record_fallback(&mut self, service: &Entry, restored: Vec<Fallback>) -> Result<(), String> {
+        self.system.sync().map_err(|error| error.to_string())?;
+        self.is_complete = self.is_complete.map(|_| false);
+        for one in &restored {
+            let trigger = self.values.catalog.entry(&one.trigger);
+            self.failed.extend(trigger.map(|trigger| (&trigger.id, &trigger.id)));
+            let change = RecordedChange::new(Action::Reverted, &one.trigger).with_paths(trigger, &Diff::new());
+            self.store.add_to_history(LogEntry::Change(change));
+            self.record_in_journal(vec![LedgerRecord::Forgiven {
+                target: service.id.clone(),
+                cause: one.trigger.clone(),
+            }]);
+        }
+        let managed = restored.into_iter().map(|one| (one.trigger, one.managed));
+        self.store
+            .restore_managed(managed.collect_tree())
+            .map_err(|error| error.to_string())?;
+        self.fallbacks.saved.retain(|one| one.service != service.id);
+        self.write_fallbacks()
+    }
+
+    /// Deletes the saved files of the services that work with their current files.
+    pub(super) fn discard_fallbacks(&mut self) {
+        let Fallbacks { saved, refreshed } = &mut self.fallbacks;
+        let (count, pending) = (saved.len(), &self.store.ledger().owed);
+        saved.retain(|one| {
+            let is_open = pending.contains_key(&one.service) || self.failed.contains_key(&one.service);
+            is_open && !refreshed.contains(&one.service) && !self.safeguards.restoring(&one.service).is_empty()
+        });
+        if saved.len() < count
+            && let Err(error) = self.write_fallbacks()
+        {
+            self.emit(Event::Noted(error));
+        }
+    }
+}
