@@ -29,6 +29,7 @@ examples! {
     marathon_apps "../../examples/marathon_apps.rs",
     nginx_workers "../../examples/nginx_workers.rs",
     photon_agents "../../examples/photon_agents.rs",
+    php_company "../../examples/php_company.rs",
     postgresql_replica "../../examples/postgresql_replica.rs",
     rolling_apps "../../examples/rolling_apps.rs",
     rolling_zookeeper "../../examples/rolling_zookeeper.rs",
@@ -44,7 +45,7 @@ examples! {
 /// published setup that has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 17] = [
+pub(crate) const EXAMPLES: [Example; 18] = [
     ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
     ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
     ("directory_service", directory_service::cluster, &[]),
@@ -53,6 +54,7 @@ pub(crate) const EXAMPLES: [Example; 17] = [
     ("marathon_apps", marathon_apps::cluster, &[]),
     ("nginx_workers", nginx_workers::cluster, &[]),
     ("photon_agents", photon_agents::cluster, &[]),
+    ("php_company", || php_company::cluster("13"), &[]),
     ("postgresql_replica", postgresql_replica::cluster, &[]),
     ("rolling_apps", rolling_apps::cluster, &[]),
     ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
@@ -68,11 +70,22 @@ pub(crate) const EXAMPLES: [Example; 17] = [
     ("web_shop", web_shop::cluster, &[]),
 ];
 
+/// Variables from which the examples read secrets.
+pub(crate) const SECRETS: [&str; 7] = [
+    "ALERT_WEBHOOK",
+    "BACKUP_PASSWORD",
+    "BACKUP_SSH_KEY",
+    "BLOG_PASSWORD",
+    "DATABASE_PASSWORD",
+    "REDIS_PASSWORD",
+    "SHOP_PASSWORD",
+];
+
 #[test]
 fn examples_match_snapshots() {
     for (name, cluster, _) in EXAMPLES {
         snapshot_settings().bind(|| match name {
-            "web_shop" => mesos_iac::assert_grouped_snapshot!(name, cluster()),
+            "php_company" | "web_shop" => mesos_iac::assert_grouped_snapshot!(name, cluster()),
             _ => assert_cluster_snapshot!(name, cluster()),
         });
     }
@@ -117,8 +130,7 @@ fn second_apply_of_examples_changes_nothing() {
         let lab = Lab::new(name);
         let run = |arguments: &[&str]| {
             lab.run_with(arguments, |command| {
-                // The examples `secrets` and `web_shop` read a secret from this variable.
-                command.env("DATABASE_PASSWORD", "test password");
+                command.envs(SECRETS.map(|name| (name, "test password")));
             })
         };
         run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
@@ -148,7 +160,8 @@ fn workloads_of_examples_match_snapshot() {
 fn examples_are_short_and_documented() {
     for (name, ..) in EXAMPLES {
         let text = std::fs::read_to_string(repository().join(format!("examples/{name}.rs"))).unwrap();
-        assert!(text.lines().count() < 150, "{name} has 150 lines or more");
+        let limit = if name == "php_company" { 100 } else { 149 };
+        assert!(text.lines().count() <= limit, "{name} has more than {limit} lines");
         assert!(text.starts_with("//! "), "{name} has no module documentation");
     }
 }

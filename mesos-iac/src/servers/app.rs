@@ -1,10 +1,11 @@
 //! An application as a systemd service.
 
+use super::alerts::Alert;
+use super::backups::Saved;
 use super::checks::{check_port, check_word};
-use super::endpoints::{Client, Exporter, Port, addresses_of};
-use super::postgres::Database;
+use super::endpoints::{Exporter, Port};
+use super::environment::{Environment, environment_methods};
 use crate::prelude::*;
-use std::collections::BTreeMap;
 
 /// Ensures that a program runs as a systemd service with a user of its own. A host can have many apps.
 ///
@@ -21,8 +22,8 @@ use std::collections::BTreeMap;
 ///     .secret_env("API_TOKEN", Secret::from_env("SHOP_TOKEN"));
 /// ```
 ///
-/// The service, the user and the group have the name of the app; existing ones are taken over. So is the working
-/// directory `/var/lib/NAME`. The app cannot write to `/usr` or `/etc`, nor read `/home`. Its variables are in
+/// The service, the user and the group have the name of the app; existing ones are taken over. So is
+/// `/var/lib/NAME`, the working directory and the home of a new user. The app cannot write to `/usr` or `/etc`, nor read `/home`. Its variables are in
 /// `/etc/apps/NAME.env`. The app restarts when its package, unit or variables change.
 #[derive(Debug, Role, Clone)]
 #[role(name = "app", instance = name)]
@@ -36,15 +37,7 @@ pub struct App {
     is_public: bool,
     health_path: Option<String>,
     metrics_path: Option<String>,
-    database: Option<String>,
-    variables: BTreeMap<String, Variable>,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-enum Variable {
-    Text(String),
-    Secret(Secret),
-    AddressesOf(String),
+    environment: Environment,
 }
 
 impl App {
@@ -59,8 +52,7 @@ impl App {
             is_public: false,
             health_path: None,
             metrics_path: None,
-            database: None,
-            variables: BTreeMap::new(),
+            environment: Environment::default(),
         }
     }
 
@@ -101,74 +93,11 @@ impl App {
         self
     }
 
-    /// Gives the app access to a [`Database`], and sets `PGHOST`, `PGPORT`, `PGDATABASE`, `PGUSER` and `PGPASSWORD`.
-    pub fn database(mut self, name: impl Into<String>) -> Self {
-        self.database = Some(name.into());
-        self
-    }
-
-    /// Gives the app access to a service, such as another app. `variable` gets a list of `ADDRESS:PORT`, separated by
-    /// commas.
-    pub fn uses(mut self, service: impl Into<String>, variable: impl Into<String>) -> Self {
-        self.variables
-            .insert(variable.into(), Variable::AddressesOf(service.into()));
-        self
-    }
-
-    /// Sets an environment variable.
-    pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        self.variables.insert(name.into(), Variable::Text(value.into()));
-        self
-    }
-
-    /// Sets an environment variable to a secret.
-    pub fn secret_env(mut self, name: impl Into<String>, value: Secret) -> Self {
-        self.variables.insert(name.into(), Variable::Secret(value));
-        self
-    }
+    environment_methods!();
 
     fn require_port(&self, method: &str) -> Result<u16> {
         let missing = || Error::message(format!("missing port: `.{method}(…)` needs `.port(…)`"));
         check_port(self.port.ok_or_else(missing)?)
-    }
-
-    fn environment_file(&self, cx: &Cx<'_>) -> Result<Content> {
-        let text = |name: &str, value: String| (name.to_owned(), Variable::Text(value));
-        let mut variables = BTreeMap::from_iter(self.port.map(|port| text("PORT", port.to_string())));
-        if let Some(name) = &self.database {
-            let login = Database::login(cx, name)?;
-            variables.extend([
-                text("PGHOST", login.address),
-                text("PGPORT", login.port.to_string()),
-                text("PGDATABASE", login.name),
-                text("PGUSER", login.user),
-                ("PGPASSWORD".to_owned(), Variable::Secret(login.password)),
-            ]);
-        }
-        variables.extend(self.variables.clone());
-        let mut content = Content::text("# Managed by mesos-iac.\n");
-        for (name, variable) in variables {
-            if check_word("variable name", &name, "_")?.starts_with(|c: char| c.is_ascii_digit()) {
-                return Err(Error::message(format!(
-                    "invalid variable name {name:?}: expected a letter or `_` at the start"
-                )));
-            }
-            let value = match variable {
-                Variable::Text(text) if text.contains(char::is_control) => {
-                    return Err(Error::message(format!(
-                        "invalid value of variable {name}: expected one line without control characters"
-                    )));
-                }
-                Variable::Text(text) => Content::text(text),
-                Variable::Secret(secret) => Content::secret(secret.source().clone()),
-                Variable::AddressesOf(service) => Content::text(addresses_of(cx, &service)?.join(",")),
-            };
-            content = content
-                .and(Content::text(format!("{name}=\"")))
-                .and(value.within(SecretForm::EnvironmentFile))
-                .and(Content::text("\"\n"));
-        }
-        Ok(content)
     }
 }
 
@@ -181,36 +110,15 @@ impl Declares for App {
         if let Some(path) = &self.metrics_path {
             cx.expose(Exporter::new(&self.name, self.require_port("metrics")?).path(path));
         }
-        if let Some(name) = &self.database {
-            cx.expose(Database::client(name));
-        }
-        for variable in self.variables.values() {
-            if let Variable::AddressesOf(service) = variable {
-                cx.expose(Client::of(service));
-            }
-        }
+        self.environment.expose_clients(cx);
+        cx.expose(Saved::directory(format!("/var/lib/{}", self.name)).stopping(&self.name));
+        cx.expose(Alert::service_down(&self.name));
         Ok(())
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        // systemd reads the text after a dot as the type of the unit.
-        let name = check_word("name of an app", &self.name, "-_")?;
-        if [
-            "root",
-            "ssh",
-            "sshd",
-            "cron",
-            "crond",
-            "dbus",
-            cx.login().unwrap_or("root"),
-        ]
-        .contains(&name)
-        {
-            return Err(Error::message(format!(
-                "invalid name of an app {name:?}: expected a name that no other user or service of the host has"
-            )));
-        }
-        if self.port.is_some() && self.variables.contains_key("PORT") {
+        let name = check_service_name(cx, "name of an app", &self.name)?;
+        if self.port.is_some() && self.environment.variables.contains_key("PORT") {
             return Err(Error::message("duplicate variable PORT: `.port(…)` already sets it"));
         }
         let program = match (&self.package, &self.version) {
@@ -220,10 +128,13 @@ impl Declares for App {
             (None, None) => None,
         };
         cx.add(group(name).system());
-        let account = cx.add(user(name).system().group(name));
+        let account = cx.add(user(name).system().group(name).initial_home(format!("/var/lib/{name}")));
         cx.add(directory("/etc/apps"));
         let path = format!("/etc/apps/{name}.env");
-        let variables = cx.add(file(&path).content(self.environment_file(cx)?).mode(0o600));
+        let variables = self
+            .environment
+            .to_file(cx, self.port.map(|port| ("PORT", port.to_string())))?;
+        let variables = cx.add(file(&path).content(variables).mode(0o600));
         let mut unit = service_unit(name, name, &self.command)
             .service("EnvironmentFile", path)
             .service("StateDirectory", name)
@@ -238,13 +149,32 @@ impl Declares for App {
             .port
             .into_iter()
             .fold(service(name), crate::ServiceBuilder::listens_on);
+        let running = running
+            .enabled()
+            .running()
+            .after((account, self.environment.local_servers(cx)));
+        let running = cx.add(running.restart_on((program, variables, unit)));
+
         cx.add(
-            running
-                .enabled()
-                .running()
-                .after(account)
-                .restart_on((program, variables, unit)),
+            safeguard(format!("app-restart/{name}"))
+                .restores_files()
+                .keeps_dependencies()
+                .before(running),
         );
+        cx.add(drop_in_safeguard(name).after(running));
+        let is_visible = r#"home=$(getent passwd "$1" | cut -d : -f 6); case $home in /home/*) ;; *) exit ;; esac
+            echo "the service cannot read its home $home, so libpq uses no TLS; stop it, and run \`usermod --home /var/lib/$1 $1\`"
+            exit 1"#;
+        if self.environment.postgres.is_some() {
+            let home = safeguard(format!("app-home/{name}")).script(is_visible, [name]);
+            cx.add(home.only_warns().before(variables));
+        }
+        let is_new = r#"old=$(systemctl show -p User --value "$1"); systemctl -q is-active "$1" || exit 0
+            head -n 2 "/etc/systemd/system/$1.service" 2>/dev/null | grep -qx "Description=$1" && [ -e "/etc/apps/$1.env" ] && exit
+            echo "the service $1 already runs as ${old:-root}, and the role would replace its unit and its variables; compare them with \`systemctl cat $1\`"
+            exit 1"#;
+        let existing = safeguard(format!("app-service/{name}")).script(is_new, [name]);
+        cx.add(existing.only_on_takeover().only_warns().before(unit));
         Ok(())
     }
 
@@ -255,6 +185,34 @@ impl Declares for App {
         let check = HostCheck::http(self.require_port("health_check")?, path);
         Ok(Some(RollingUpdate::one_at_a_time().health_check(check)))
     }
+}
+
+/// Checks the name of a service that gets a user of the same name.
+pub(super) fn check_service_name<'n>(host: &HostView<'_>, noun: &str, name: &'n str) -> Result<&'n str> {
+    let reserved = [
+        "root",
+        "ssh",
+        "sshd",
+        "cron",
+        "crond",
+        "dbus",
+        host.login().unwrap_or("root"),
+    ];
+    // systemd reads the text after a dot as the type of the unit.
+    match reserved.contains(&check_word(noun, name, "-_")?) {
+        true => Err(Error::message(format!(
+            "invalid {noun} {name:?}: expected a name that no other user or service of the host has"
+        ))),
+        false => Ok(name),
+    }
+}
+
+/// Returns a safeguard that warns if a drop-in overrides the unit of a role.
+pub(super) fn drop_in_safeguard(service: &str) -> crate::SafeguardBuilder {
+    let script = include_str!("safeguards/drop-in.sh");
+    safeguard(format!("drop-in/{service}"))
+        .script(script, [service])
+        .only_warns()
 }
 
 /// Returns the unit of a daemon that runs without privileges.

@@ -1,11 +1,11 @@
 //! Endpoints through which the server roles find each other.
 
 use super::checks::{check_port, check_word, parse_network};
-use super::firewall::has_firewall;
+use super::firewall::has_role;
 use crate::lint::{Level, Lint, LintCx, LintHost};
 use crate::prelude::*;
 use crate::{lint_rule, nearest};
-use mesos_iac_core::__private::CollectTree as _;
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -37,6 +37,8 @@ pub struct Port {
     pub(super) number: u16,
     pub(super) networks: Vec<String>,
     pub(super) is_public: bool,
+    /// True for a service of the server roles, which an app of the same name must not share.
+    is_built_in: bool,
 }
 
 impl Endpoint for Port {}
@@ -50,6 +52,7 @@ impl Port {
             number,
             networks: Vec::new(),
             is_public: false,
+            is_built_in: false,
         }
     }
 
@@ -73,6 +76,11 @@ impl Port {
         self
     }
 
+    pub(super) const fn built_in(mut self) -> Self {
+        self.is_built_in = true;
+        self
+    }
+
     /// Opens the port for `networks`, or for all addresses if the list is empty.
     pub(super) fn public_unless_limited_to(mut self, networks: &[String]) -> Self {
         self.is_public = networks.is_empty();
@@ -91,6 +99,12 @@ impl Port {
         self.number
     }
 
+    /// Returns whether `Client::of` means this port instead of a built-in service with its name. Further SSH ports only
+    /// add to that service.
+    fn overrides_built_in(&self) -> bool {
+        !self.is_built_in && self.service() != super::ssh::SERVICE
+    }
+
     pub(super) fn checked(self) -> Result<Self> {
         check_word("name of a service", &self.service, "-_./")?;
         check_port(self.number)?;
@@ -106,6 +120,7 @@ impl Port {
 #[must_use = "an endpoint has no effect until it is passed to `cx.expose`"]
 pub struct Client {
     service: Arc<str>,
+    is_built_in: bool,
 }
 
 impl Endpoint for Client {}
@@ -115,7 +130,13 @@ impl Client {
     pub fn of(service: impl AsRef<str>) -> Self {
         Self {
             service: service.as_ref().into(),
+            is_built_in: false,
         }
+    }
+
+    pub(super) const fn built_in(mut self) -> Self {
+        self.is_built_in = true;
+        self
     }
 }
 
@@ -127,6 +148,7 @@ pub struct Exporter {
     pub(super) job: String,
     pub(super) port: u16,
     pub(super) path: String,
+    pub(super) address: Option<IpAddr>,
 }
 
 impl Endpoint for Exporter {}
@@ -141,12 +163,19 @@ impl Exporter {
             job: job.into(),
             port,
             path: "/metrics".to_owned(),
+            address: None,
         }
     }
 
     /// Sets the path of the URL. Defaults to `/metrics`.
     pub fn path(mut self, path: impl Into<String>) -> Self {
         self.path = path.into();
+        self
+    }
+
+    /// Sets the only address on which the exporter listens. Defaults to the address of the host.
+    pub const fn address(mut self, address: IpAddr) -> Self {
+        self.address = Some(address);
         self
     }
 }
@@ -159,6 +188,8 @@ impl Exporter {
 pub fn addresses_of(cx: &Cx<'_>, service: &str) -> Result<Vec<String>> {
     let ports = reachable_endpoints::<Port>(cx);
     let offering = ports.iter().filter(|(_, port)| port.service() == service);
+    let is_overridden = offering.clone().any(|(_, port)| port.overrides_built_in());
+    let offering = offering.filter(|(_, port)| !(port.is_built_in && is_overridden));
     let addresses = offering.map(|(host, port)| socket_address(cx, host, port.number));
     let addresses = addresses.collect::<Result<Vec<_>>>()?;
     if addresses.is_empty() {
@@ -207,19 +238,42 @@ pub(super) fn socket_address<'w>(cx: &Cx<'w>, host: &HostView<'w>, port: u16) ->
 }
 
 /// The clients that the current host can see.
-pub(super) struct Clients<'w>(Vec<(HostView<'w>, Client)>);
+pub(super) struct Clients<'c, 'w> {
+    cx: &'c Cx<'w>,
+    others: Vec<(HostView<'w>, Client)>,
+    /// The services that the roles of users offer.
+    overridden: OnceCell<BTreeSet<Arc<str>>>,
+}
 
-impl<'w> Clients<'w> {
+impl<'c, 'w> Clients<'c, 'w> {
     /// Collects the clients on all other hosts.
-    pub(super) fn of(cx: &Cx<'w>) -> Self {
-        let mut clients = cx.endpoints::<Client>();
-        clients.retain(|(host, _)| host.index() != cx.index());
-        Self(clients)
+    pub(super) fn of(cx: &'c Cx<'w>) -> Self {
+        let mut others = cx.endpoints::<Client>();
+        others.retain(|(host, _)| *host != cx.host());
+        Self {
+            cx,
+            others,
+            overridden: OnceCell::new(),
+        }
     }
 
-    /// Returns the addresses of the clients of a service, sorted.
-    pub(super) fn addresses(&self, service: &str) -> Result<BTreeSet<IpAddr>> {
-        let clients = self.0.iter().filter(|(_, client)| *client.service == *service);
+    fn is_client(&self, client: &Client, port: &Port) -> bool {
+        let collect = || {
+            let ports = self.cx.endpoints::<Port>().into_iter().map(|(_, port)| port);
+            ports
+                .filter(Port::overrides_built_in)
+                .map(|port| port.service)
+                .collect()
+        };
+        client.service == port.service
+            && (client.is_built_in == port.is_built_in
+                || port.is_built_in && !self.overridden.get_or_init(collect).contains(&port.service))
+    }
+
+    /// Returns the addresses of the clients of a port, sorted.
+    pub(super) fn addresses(&self, port: &Port) -> Result<BTreeSet<IpAddr>> {
+        let service = port.service();
+        let clients = self.others.iter().filter(|(_, client)| self.is_client(client, port));
         let parse = |(host, _): &(HostView<'_>, Client)| {
             let address = host.addr()?;
             address.parse().map_err(|_| {
@@ -230,7 +284,7 @@ impl<'w> Clients<'w> {
                 ))
             })
         };
-        clients.map(parse).collect_tree()
+        clients.map(parse).collect()
     }
 }
 
@@ -246,12 +300,9 @@ lint_rule!(check_clients => [&UNKNOWN_SERVICE]);
 
 fn check_clients(cx: &LintCx<'_>) {
     let ports = cx.hosts().iter().flat_map(LintHost::endpoints::<Port>);
-    let offered: BTreeSet<&str> = ports
-        .map(Port::service)
-        .chain([Exporter::SERVICE, "ssh"])
-        .collect_tree();
+    let offered: BTreeSet<&str> = ports.map(Port::service).chain([Exporter::SERVICE, "ssh"]).collect();
     for host in cx.hosts() {
-        for Client { service } in host.endpoints::<Client>() {
+        for Client { service, .. } in host.endpoints::<Client>() {
             if !offered.contains(&**service) {
                 let hint = nearest(service, offered.iter().copied(), "expose a `Port` of this service");
                 let finding = UNKNOWN_SERVICE.finding(format!("no host offers the service `{service}`"));
@@ -270,7 +321,8 @@ fn is_closed_to_pools(cx: &LintCx<'_>, service: &str) -> bool {
     let mut is_offered = false;
     for host in cx.hosts().iter().filter(|host| host.view().pool_name().is_none()) {
         for port in host.endpoints::<Port>().filter(|port| port.service() == service) {
-            let filters_clients = has_firewall(host) || service.starts_with("postgres/");
+            let filters_clients =
+                has_role(host, "firewall") || service.starts_with("postgres/") || service.starts_with("mariadb/");
             if port.is_public || !port.networks.is_empty() || !filters_clients {
                 return false;
             }

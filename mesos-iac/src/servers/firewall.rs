@@ -1,11 +1,14 @@
 //! A firewall whose rules follow from the endpoints of the cluster.
 
 use super::checks::{check_line, is_debian, parse_network};
+use super::docker::DockerHost;
 use super::endpoints::{Clients, Exporter, Port};
 use super::ssh::{self, SshHardening};
+use crate::Dependencies as _;
 use crate::lint::{Level, Lint, LintCx};
 use crate::lint_rule;
 use crate::prelude::*;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// Settings of [`Firewall`].
@@ -15,13 +18,20 @@ pub struct FirewallSettings {
     /// Further rules in the syntax of nftables. They come before the rules of the roles.
     #[attr(default = [])]
     rules: Vec<String>,
+    /// Answers no pings. Other ICMP messages stay open, because connections need them.
+    #[attr(default = false)]
+    blocks_pings: bool,
+    /// Also blocks the ports that containers publish, or that the host forwards with NAT. `DockerHost` implies this.
+    #[attr(default = false)]
+    covers_containers: bool,
 }
 
 /// Blocks all incoming connections, except those to the [`Port`]s and [`Exporter`]s that the roles of the host expose.
 ///
 /// If no role exposes the service `ssh`, the firewall opens the ports of [`SshSettings`](super::SshSettings). A run
 /// fails before it changes the rules if no program listens on any of these ports. ICMP, replies and the loopback
-/// interface stay open. Outgoing and forwarded traffic, such as that of containers, is not filtered.
+/// interface stay open. Outgoing and forwarded traffic is not filtered. With [`DockerHost`], the same rules cover the ports
+/// that containers publish.
 ///
 /// The rules are the nftables table `inet firewall`. On Red Hat, the role stops firewalld, which would block the ports.
 #[derive(Debug, Role, Clone, Copy, Default)]
@@ -32,6 +42,8 @@ pub struct Firewall;
 #[template("firewall.nft.j2")]
 struct Rules {
     rules: Vec<String>,
+    blocks_pings: bool,
+    covers_containers: bool,
 }
 
 impl Declares for Firewall {
@@ -41,28 +53,61 @@ impl Declares for Firewall {
             ports.extend(ssh::ports(cx)?);
         }
         let exporters = cx.endpoints_here::<Exporter>().into_iter();
-        ports.extend(exporters.map(|exporter| Port::tcp(Exporter::SERVICE, exporter.port)));
+        ports.extend(exporters.map(|exporter| Port::tcp(Exporter::SERVICE, exporter.port).built_in()));
         ports.sort_by_key(|port| (port.number, port.protocol, port.service.clone()));
         ports.dedup();
 
         let clients = Clients::of(cx);
-        let mut rules = cx.attributes::<FirewallSettings>()?.rules;
+        let FirewallSettings {
+            mut rules,
+            blocks_pings,
+            covers_containers,
+        } = cx.attributes()?;
+        let covers_containers = covers_containers || cx.has_role::<DockerHost>();
         rules.iter().try_for_each(|rule| check_line("rule", rule).map(drop))?;
+        let mut open = BTreeSet::new();
         for port in &ports {
-            rules.extend(rules_for(&port.clone().checked()?, &clients)?);
+            let own = rules_for(&port.clone().checked()?, &clients)?;
+            open.extend((!own.is_empty()).then(|| port.number.to_string()));
+            rules.extend(own);
         }
         let nftables = cx.add(package("nftables"));
         let listening = cx.add(ssh_assertion(&ports).after(role::<SshHardening>().if_any()));
-        let table = nftables_table("firewall").rules(Rules { rules });
+        let table = nftables_table("firewall").rules(Rules {
+            rules,
+            blocks_pings,
+            covers_containers,
+        });
         let table = cx.add(table.after((nftables, listening)));
-        if !is_debian(cx)? {
-            cx.add(service("firewalld").disabled().stopped().after(table));
+        let mut last = Vec::new();
+        match is_debian(cx)? {
+            true => table.add_to(&mut last),
+            false => cx
+                .add(service("firewalld").disabled().stopped().after(table))
+                .add_to(&mut last),
         }
+
+        let others = include_str!("safeguards/other-firewalls.sh");
+        let blocked = safeguard("firewall-ports").script(others, open);
+        for question in [
+            blocked,
+            safeguard("other-firewalls").script(others, [""; 0]).only_warns(),
+        ] {
+            cx.add(question.or_after(&service("nftables")).after(last.clone()));
+        }
+        let numbers = ports.iter().map(|port| port.number.to_string());
+        let listeners = safeguard("firewall-listeners").script(include_str!("safeguards/listeners.sh"), numbers);
+        let listeners = if covers_containers {
+            listeners
+        } else {
+            listeners.only_on_takeover()
+        };
+        cx.add(listeners.only_warns().before(table));
         Ok(())
     }
 }
 
-fn rules_for(port: &Port, clients: &Clients<'_>) -> Result<Vec<String>> {
+fn rules_for(port: &Port, clients: &Clients<'_, '_>) -> Result<Vec<String>> {
     let rule = |source: &str| {
         format!(
             "{source}{} dport {} accept # {}",
@@ -73,7 +118,7 @@ fn rules_for(port: &Port, clients: &Clients<'_>) -> Result<Vec<String>> {
         return Ok(vec![rule("")]);
     }
     let version = |address: &IpAddr| if address.is_ipv4() { "ip" } else { "ip6" };
-    let clients = Vec::from_iter(clients.addresses(&port.service)?);
+    let clients = Vec::from_iter(clients.addresses(port)?);
     let mut rules = Vec::new();
     for addresses in clients.chunk_by(|one, two| one.is_ipv4() == two.is_ipv4()) {
         let list: Vec<String> = addresses.iter().map(ToString::to_string).collect();
@@ -118,14 +163,34 @@ pub static UNEXPOSED_PORT: Lint = Lint {
 
 lint_rule!(check_ports => [&UNEXPOSED_PORT]);
 
-pub(super) fn has_firewall(host: &crate::lint::LintHost<'_>) -> bool {
+/// Lint for a limit on addresses that no firewall enforces.
+pub static MISSING_FIREWALL: Lint = Lint {
+    name: "missing-firewall",
+    level: Level::Warning,
+    summary: "a port is open to all addresses, because the host lacks the role `Firewall`",
+    page: include_str!("pages/missing-firewall.md"),
+};
+
+lint_rule!([&MISSING_FIREWALL]);
+
+/// Reports a list of networks that has no effect on this host.
+pub(super) fn report_unused_networks(cx: &mut Cx<'_>, key: Key<Vec<String>>) -> Result<()> {
+    if !cx.has_role::<Firewall>() && !cx.get(key)?.is_empty() {
+        let finding = MISSING_FIREWALL.finding(format!("`{}` limits nothing", key.name()));
+        cx.report(finding.hint("add the role `Firewall`"));
+    }
+    Ok(())
+}
+
+/// Returns whether a host has the server role with this name.
+pub(super) fn has_role(host: &crate::lint::LintHost<'_>, name: &str) -> bool {
     let mut roles = host.provenance().roles.iter();
-    roles.any(|role| role.role == "mesos_iac.firewall")
+    roles.any(|role| role.role.strip_prefix("mesos_iac.") == Some(name))
 }
 
 fn check_ports(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        if !has_firewall(host) {
+        if !has_role(host, "firewall") {
             continue;
         }
         let is_exposed = |number| {

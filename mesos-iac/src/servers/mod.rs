@@ -6,14 +6,22 @@
 //! | [`SshHardening`] | logins only with keys | [`SshSettings`] |
 //! | [`TimeSync`], [`TimeServer`] | chrony | [`TimeSettings`] |
 //! | [`SecurityUpdates`] | daily installation of security updates | [`UpdateSettings`] |
-//! | [`Site`], [`Nginx`] | static files, redirects and proxies | one instance per site; [`NginxSettings`] |
-//! | [`Database`], [`Postgres`] | PostgreSQL with backups | one instance per database; [`PostgresSettings`] |
+//! | [`Site`], [`Nginx`] | static files, redirects, proxies and PHP, with certificates | one instance per site; [`NginxSettings`], [`AcmeSettings`] |
+//! | [`PhpPool`] | PHP-FPM | one instance per pool; [`PhpSettings`] |
+//! | [`Database`], [`Postgres`] | PostgreSQL | one instance per database; [`PostgresSettings`] |
+//! | [`MariaDatabase`], [`MariaDb`] | MariaDB | one instance per database; [`MariaDbSettings`] |
+//! | [`Redis`] | Redis with a password | [`RedisSettings`] |
+//! | [`DockerHost`] | Docker behind the firewall | [`DockerHostSettings`] |
 //! | [`App`] | a program as a systemd service | one instance per app |
 //! | [`NodeExporter`], [`Prometheus`] | monitoring | [`NodeExporterSettings`], [`PrometheusSettings`] |
+//! | [`Alertmanager`] | alerts by mail or webhook | [`AlertSettings`] |
+//! | [`Backups`] | encrypted backups that leave the host | [`BackupSettings`] |
 //! | [`Firewall`] | blocks all ports that no role exposes | [`FirewallSettings`] |
+//! | [`Fail2ban`] | bans addresses whose logins fail | [`Fail2banSettings`] |
+//! | [`StrictHardening`] | the strict level of hardening | [`StrictSettings`] |
 //!
-//! The roles find each other through the endpoints [`Port`], [`Client`] and [`Exporter`]. Other roles can expose these
-//! endpoints too. Hosts must declare their operating system.
+//! The roles find each other through the endpoints [`Port`], [`Client`], [`Exporter`], [`Saved`], [`Alert`] and
+//! [`Metrics`]. Other roles can expose these endpoints too. Hosts must declare their operating system.
 //!
 //! ```standalone_crate
 //! use mesos_iac::prelude::*;
@@ -30,24 +38,54 @@
 //! ```
 
 mod account;
+mod acme;
+mod alertmanager;
+mod alerts;
 mod app;
+mod backups;
 mod checks;
+mod database;
+mod docker;
 mod endpoints;
+mod environment;
+mod fail2ban;
 mod firewall;
+mod hardening;
+mod logins;
+mod mariadb;
 mod monitoring;
 mod nginx;
+mod nginx_syntax;
+mod php;
 mod postgres;
+mod redis;
 mod security_updates;
+mod server_block;
+mod site;
 mod ssh;
 mod time;
 
-pub use account::Account;
+pub use account::{Account, LEAVER_KEEPS_ACCESS};
+pub use acme::AcmeSettings;
+pub use alertmanager::{AlertSettings, Alertmanager};
+pub use alerts::{Alert, Metrics, UNHEARD_ALERT};
 pub use app::App;
+pub use backups::{BackupSettings, Backups, Saved};
+pub use checks::REPLACED_DEFAULTS;
+pub use database::Database;
+pub use docker::{DockerHost, DockerHostSettings};
 pub use endpoints::{Client, Exporter, Port, UNKNOWN_SERVICE, addresses_of};
-pub use firewall::{Firewall, FirewallSettings, UNEXPOSED_PORT};
+pub use fail2ban::{Fail2ban, Fail2banSettings};
+pub use firewall::{Firewall, FirewallSettings, MISSING_FIREWALL, UNEXPOSED_PORT};
+pub use hardening::{StrictHardening, StrictSettings};
+pub use logins::DatabaseLogin;
+pub use mariadb::{MariaDatabase, MariaDb, MariaDbSettings};
 pub use monitoring::{NodeExporter, NodeExporterSettings, Prometheus, PrometheusSettings};
-pub use nginx::{Nginx, NginxSettings, Site};
-pub use postgres::{Database, DatabaseLogin, Postgres, PostgresSettings};
+pub use nginx::{Nginx, NginxSettings};
+pub use php::{PhpPool, PhpSettings};
+pub use postgres::{Postgres, PostgresSettings};
+pub use redis::{Redis, RedisLogin, RedisSettings};
 pub use security_updates::{SecurityUpdates, UpdateSettings};
+pub use site::{SITE_MISREAD, Site};
 pub use ssh::{SSH_LOCKOUT, SshHardening, SshSettings};
 pub use time::{TimeServer, TimeSettings, TimeSync};

@@ -3,15 +3,21 @@
 //! Hosts of the Debian family install the packages of their distribution. The Red Hat family has no such packages, so
 //! its hosts download the releases of the Prometheus project.
 
-use super::app::service_unit;
-use super::checks::{check_port, check_word, is_debian};
+use super::alertmanager::{self, AlertSettings, Alertmanager};
+use super::alerts::{self, has_alertmanager};
+use super::app::{drop_in_safeguard, service_unit};
+use super::checks::{check_duration, check_port, check_word, is_debian};
 use super::endpoints::{Client, Exporter, Port, socket_address};
+use super::firewall::{Firewall, MISSING_FIREWALL};
+use super::hardening::{SANDBOX, StrictHardening};
 use crate::prelude::*;
 use crate::{Dependencies as _, Dependency};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 
 const USER: &str = "prometheus";
+const CONFIG: &str = "/etc/prometheus/prometheus.yml";
 
 /// A program of the Prometheus project.
 struct Program {
@@ -86,6 +92,66 @@ impl Program {
     }
 }
 
+/// The service of a program of the Prometheus project.
+pub(super) struct Daemon {
+    pub(super) name: &'static str,
+    /// The program and the flags of the role.
+    pub(super) command: Vec<String>,
+    /// The flags of the user.
+    pub(super) flags: Vec<String>,
+    /// Flags that attributes set, each with whether the definition sets the attribute.
+    pub(super) decided: Vec<(&'static str, bool)>,
+    /// The hint for a host whose daemon has other flags.
+    pub(super) advice: &'static str,
+}
+
+impl Daemon {
+    pub(super) fn unit(&self, cx: &Cx<'_>) -> crate::UnitFileBuilder {
+        let unit = service_unit(self.name, USER, &[&self.command[..], &self.flags].concat());
+        let sandbox = SANDBOX.into_iter().filter(|_| cx.has_role::<StrictHardening>());
+        sandbox.fold(unit, |unit, (key, value)| unit.service(key, value))
+    }
+
+    /// Protects the flags of an existing daemon before the first change of `files`, and keeps the daemon running.
+    pub(super) fn declare_safeguards(
+        &self,
+        cx: &mut Cx<'_>,
+        files: impl crate::Dependencies,
+        running: Handle<Service>,
+    ) {
+        let name = self.name;
+        let decided = self.decided.iter().filter_map(|(flag, is_set)| is_set.then_some(*flag));
+        let decided: Vec<&str> = decided
+            .chain(self.flags.iter().filter_map(|flag| flag.split('=').next()))
+            .collect();
+        let arguments = [name, self.advice, &decided.join(" ")].map(str::to_owned).into_iter();
+        let arguments = arguments.chain(self.command.iter().skip(1).cloned());
+        let flags = safeguard(format!("flags/{name}")).script(include_str!("safeguards/flags.sh"), arguments);
+        cx.add(flags.only_on_takeover().before(files));
+        // The unit of the package could have a shorter retention, or a wider address.
+        cx.add(
+            safeguard(format!("restart/{name}"))
+                .restores_files()
+                .keeps_dependencies()
+                .before(running),
+        );
+        cx.add(drop_in_safeguard(name).after(running));
+    }
+}
+
+fn listen_flag(address: Option<IpAddr>, port: u16) -> String {
+    let address = address.map_or_else(
+        || format!(":{port}"),
+        |address| SocketAddr::new(address, port).to_string(),
+    );
+    format!("--web.listen-address={address}")
+}
+
+fn exporter(job: &str, address: Option<IpAddr>, port: u16) -> Exporter {
+    let address = address.filter(|address| !address.is_unspecified());
+    address.into_iter().fold(Exporter::new(job, port), Exporter::address)
+}
+
 /// Settings of [`NodeExporter`].
 #[derive(Debug, Attributes)]
 #[attributes(prefix = "servers.node_exporter")]
@@ -93,6 +159,9 @@ pub struct NodeExporterSettings {
     /// TCP port.
     #[attr(default = 9100)]
     port: u16,
+    /// The only address on which the daemon listens. Defaults to all addresses.
+    #[attr(default = None)]
+    address: Option<IpAddr>,
     /// Further flags, such as `--collector.systemd`.
     #[attr(default = [])]
     flags: Vec<String>,
@@ -114,8 +183,12 @@ pub struct NodeExporter;
 
 impl Declares for NodeExporter {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(Exporter::new("node", check_port(cx.get(NodeExporterSettings::PORT)?)?));
-        Ok(())
+        let port = check_port(cx.get(NodeExporterSettings::PORT)?)?;
+        cx.expose(exporter("node", cx.get(NodeExporterSettings::ADDRESS)?, port));
+        match cx.hosts_with::<Alertmanager>().is_empty() {
+            true => Ok(()),
+            false => alerts::expose_host_alerts(cx),
+        }
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -123,16 +196,31 @@ impl Declares for NodeExporter {
         let (program, installation) =
             NODE_EXPORTER.install(cx, NodeExporterSettings::URL, NodeExporterSettings::SHA256)?;
         let metrics = cx.add(directory("/var/lib/node-exporter").mode(0o755));
+        let (name, flags) = (NODE_EXPORTER.debian_package, cx.get(NodeExporterSettings::FLAGS)?);
         let mut command = vec![
             program,
-            format!("--web.listen-address=:{port}"),
+            listen_flag(cx.get(NodeExporterSettings::ADDRESS)?, port),
             "--collector.textfile.directory=/var/lib/node-exporter".to_owned(),
         ];
-        command.extend(cx.get(NodeExporterSettings::FLAGS)?);
-        let name = NODE_EXPORTER.debian_package;
-        let unit = cx.add(service_unit(name, USER, &command));
+        if has_alertmanager(cx) {
+            let lacks_units = !flags.iter().any(|flag| flag == "--collector.systemd");
+            command.extend(lacks_units.then(|| "--collector.systemd".to_owned()));
+            alerts::declare_metrics(cx, metrics);
+            // The exporter asks systemd over this bus.
+            let bus = cx.add(package("dbus"));
+            cx.add(service("dbus").running().after(bus));
+        }
+        let daemon = Daemon {
+            name,
+            command,
+            flags,
+            decided: vec![("--web.listen-address", cx.is_set(NodeExporterSettings::ADDRESS))],
+            advice: "set `address`, `port` or `flags` in `NodeExporterSettings`; metrics in files belong in /var/lib/node-exporter",
+        };
+        let unit = cx.add(daemon.unit(cx));
         let running = service(name).enabled().running().listens_on(port);
-        cx.add(running.after(metrics).restart_on((installation, unit)));
+        let running = cx.add(running.after(metrics).restart_on((installation, unit)));
+        daemon.declare_safeguards(cx, unit, running);
         Ok(())
     }
 }
@@ -144,6 +232,9 @@ pub struct PrometheusSettings {
     /// TCP port.
     #[attr(default = 9090)]
     port: u16,
+    /// The only address on which the daemon listens. Defaults to all addresses.
+    #[attr(default = None)]
+    address: Option<IpAddr>,
     /// Networks from which the firewall accepts queries, besides the clients of the service `prometheus`.
     #[attr(default = [])]
     networks: Vec<String>,
@@ -153,9 +244,15 @@ pub struct PrometheusSettings {
     /// Time for which samples are kept, in the syntax of Prometheus.
     #[attr(default = "15d")]
     retention: String,
+    /// Directory of the samples. The default is that of Debian's package.
+    #[attr(default = "/var/lib/prometheus/metrics2")]
+    directory: AbsPath,
     /// Further flags.
     #[attr(default = [])]
     flags: Vec<String>,
+    /// YAML that is appended to `prometheus.yml`: further jobs, indented by two spaces, and then further sections.
+    #[attr(default = "")]
+    config: String,
     /// URL of the release on the Red Hat family. Defaults to version 3.2.1 for the declared architecture, or `x86_64`.
     #[attr(default_with = |host| Ok(PROMETHEUS.release(host)?.0))]
     url: String,
@@ -167,7 +264,7 @@ pub struct PrometheusSettings {
 /// Ensures that Prometheus runs, and scrapes itself and every [`Exporter`] of the cluster; see [`PrometheusSettings`].
 ///
 /// Each target has the label `host`, and the label `environment` if its host has one. Prometheus loads the rules in
-/// `/etc/prometheus/rules/*.yml`.
+/// `/etc/prometheus/rules/*.yml`. If the cluster has an [`Alertmanager`], these include each [`Alert`](super::Alert).
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "prometheus")]
 pub struct Prometheus;
@@ -189,7 +286,9 @@ struct Job {
 #[template("prometheus.yml.j2")]
 struct PrometheusYml {
     scrape_interval: String,
+    alertmanagers: Vec<String>,
     jobs: Vec<Job>,
+    rest: String,
 }
 
 impl Declares for Prometheus {
@@ -197,12 +296,17 @@ impl Declares for Prometheus {
         let port = cx.get(PrometheusSettings::PORT)?;
         cx.expose(
             Port::tcp("prometheus", port)
+                .built_in()
                 .open_to(cx.get(PrometheusSettings::NETWORKS)?)
                 .checked()?,
         );
-        cx.expose(Exporter::new("prometheus", port));
-        cx.expose(Client::of(Exporter::SERVICE));
-        Ok(())
+        cx.expose(exporter("prometheus", cx.get(PrometheusSettings::ADDRESS)?, port));
+        cx.expose(Client::of(Exporter::SERVICE).built_in());
+        if cx.hosts_with::<Alertmanager>().is_empty() {
+            return Ok(());
+        }
+        cx.expose(Client::of(alertmanager::SERVICE).built_in());
+        alerts::expose_cluster_alerts(cx)
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -211,53 +315,86 @@ impl Declares for Prometheus {
         let promtool = program.replace("/prometheus", "/promtool");
         cx.add(directory("/etc/prometheus"));
         cx.add(directory("/etc/prometheus/rules"));
+        let address = cx.get(PrometheusSettings::ADDRESS)?;
+        if !cx.has_role::<Firewall>() && address.is_none_or(|address| address.is_unspecified()) {
+            let finding = MISSING_FIREWALL.finding("Prometheus answers all addresses, without a login");
+            cx.report(finding.hint("add the role `Firewall`, or set `servers.prometheus.address`"));
+        }
+        let alertmanager = |host: &HostView<'_>| {
+            let address = socket_address(cx, host, host.get(AlertSettings::PORT)?)?;
+            Ok(serde_json::json!(address).to_string())
+        };
         let config = PrometheusYml {
             scrape_interval: check_duration(cx, PrometheusSettings::SCRAPE_INTERVAL)?,
+            alertmanagers: cx
+                .hosts_with::<Alertmanager>()
+                .iter()
+                .map(alertmanager)
+                .collect::<Result<_>>()?,
             jobs: jobs(cx)?,
+            rest: cx.get(PrometheusSettings::CONFIG)?.trim_end().to_owned(),
         };
-        let config = file("/etc/prometheus/prometheus.yml").content(config);
-        let config = cx.add(
-            config
-                .verify([&promtool, "check", "config", "{}"])
-                .after(installation.clone()),
-        );
-        let mut command = vec![
-            program,
-            "--config.file=/etc/prometheus/prometheus.yml".to_owned(),
-            // Use the directory of Debian's package, so that a host keeps the samples that it already has.
-            "--storage.tsdb.path=/var/lib/prometheus/metrics2".to_owned(),
-            format!(
-                "--storage.tsdb.retention.time={}",
-                check_duration(cx, PrometheusSettings::RETENTION)?
-            ),
-            format!("--web.listen-address=:{port}"),
-        ];
-        command.extend(cx.get(PrometheusSettings::FLAGS)?);
-        let unit = service_unit("prometheus", USER, &command).service("StateDirectory", "prometheus");
+        let config = file(CONFIG)
+            .content(config)
+            .verify([&promtool, "check", "config", "{}"]);
+        let config = cx.add(config.after(installation.clone()));
+        let mut files = vec![config];
+        if has_alertmanager(cx) {
+            let rules = file("/etc/prometheus/rules/mesos-iac.yml").content(alerts::render_rules(cx)?);
+            files.push(
+                cx.add(
+                    rules
+                        .verify([&promtool, "check", "rules", "{}"])
+                        .after(installation.clone()),
+                ),
+            );
+        }
+        let retention = check_duration(cx, PrometheusSettings::RETENTION)?;
+        let daemon = Daemon {
+            name: "prometheus",
+            command: vec![
+                program,
+                format!("--config.file={CONFIG}"),
+                format!("--storage.tsdb.path={}", cx.get(PrometheusSettings::DIRECTORY)?),
+                format!("--storage.tsdb.retention.time={retention}"),
+                listen_flag(address, port),
+            ],
+            flags: cx.get(PrometheusSettings::FLAGS)?,
+            decided: vec![
+                ("--storage.tsdb.path", cx.is_set(PrometheusSettings::DIRECTORY)),
+                (
+                    "--storage.tsdb.retention.time",
+                    cx.is_set(PrometheusSettings::RETENTION),
+                ),
+                ("--web.listen-address", cx.is_set(PrometheusSettings::ADDRESS)),
+            ],
+            advice: "set `retention`, `address`, `port`, `directory` or `flags` in `PrometheusSettings`",
+        };
+        let unit = daemon.unit(cx).service("StateDirectory", "prometheus");
         let unit = cx.add(unit.service("ExecReload", "/bin/sh -c 'kill -HUP $MAINPID'"));
         let running = service("prometheus").enabled().running().listens_on(port);
-        cx.add(running.restart_on((installation, unit)).reload_on(config));
-        Ok(())
-    }
-}
+        let running = cx.add(running.restart_on((installation, unit)).reload_on(files));
 
-/// Reads an attribute that holds a duration such as `1h30m`.
-fn check_duration(cx: &Cx<'_>, key: Key<String>) -> Result<String> {
-    let text = cx.get(key)?;
-    let mut units = text.split(|c: char| c.is_ascii_digit()).filter(|unit| !unit.is_empty());
-    let has_valid_ends = text.starts_with(|c: char| c.is_ascii_digit()) && text.ends_with(char::is_alphabetic);
-    match has_valid_ends && units.all(|unit| ["y", "w", "d", "h", "m", "s", "ms"].contains(&unit)) {
-        true => Ok(text),
-        false => Err(Error::message(format!(
-            "invalid `{}` {text:?}: expected a duration such as 15s, 2h or 30d",
-            key.name()
-        ))),
+        daemon.declare_safeguards(cx, (config, unit), running);
+        let advice = "move its jobs and other sections to `servers.prometheus.config`";
+        let own = safeguard("prometheus-config").script(include_str!("safeguards/unedited.sh"), [CONFIG, advice]);
+        cx.add(own.only_on_takeover().before((config, unit)));
+        Ok(())
     }
 }
 
 fn jobs(cx: &Cx<'_>) -> Result<Vec<Job>> {
     let (mut jobs, mut seen) = (BTreeMap::<String, Vec<Target>>::new(), BTreeSet::new());
-    for (host, Exporter { job, port, path }) in cx.endpoints() {
+    for (
+        host,
+        Exporter {
+            job,
+            port,
+            path,
+            address,
+        },
+    ) in cx.endpoints()
+    {
         check_word("name of a job", &job, "-_.")?;
         if !path.starts_with('/') || path.contains('?') {
             return Err(Error::message(format!(
@@ -265,7 +402,12 @@ fn jobs(cx: &Cx<'_>) -> Result<Vec<Job>> {
                 host.name()
             )));
         }
-        let address = socket_address(cx, &host, check_port(port)?)?;
+        let address = match address {
+            // Another host cannot scrape a loopback address.
+            Some(address) if address.is_loopback() && host != cx.host() => continue,
+            Some(address) => SocketAddr::new(address, check_port(port)?).to_string(),
+            None => socket_address(cx, &host, check_port(port)?)?,
+        };
         if !seen.insert((job.clone(), address.clone(), path.clone())) {
             continue;
         }

@@ -1,14 +1,22 @@
-//! nginx and its sites.
+//! nginx, which serves the sites of a host.
 
-use super::checks::{check_line, check_port, check_word, is_debian};
-use super::endpoints::{Client, Port, addresses_of};
+use super::alerts::Alert;
+use super::checks::{check_line, check_word, is_debian, report_lost_defaults};
+use super::nginx_syntax::{Statement, statements};
+use super::server_block::ServerBlock;
+use super::site::{ServedSite, Site};
 use crate::prelude::*;
-use mesos_iac_core::__private::CollectTree as _;
-use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-const CONFIG: &str = "/etc/nginx/nginx.conf";
-const HELPER: &str = "/usr/local/sbin/nginx-helper";
+pub(super) const CONFIG: &str = "/etc/nginx/nginx.conf";
+pub(super) const HELPER: &str = "/usr/local/sbin/nginx-helper";
+
+/// Directives that belong outside of the block `http`.
+const MAIN_DIRECTIVES: &str = "env load_module pcre_jit thread_pool timer_resolution user worker_cpu_affinity \
+    worker_priority worker_processes worker_rlimit_core worker_rlimit_nofile worker_shutdown_timeout";
+
+/// Directives that belong into the block `events`.
+const EVENT_DIRECTIVES: &str = "accept_mutex accept_mutex_delay multi_accept use";
 
 /// Settings of [`Nginx`].
 #[derive(Debug, Attributes)]
@@ -43,306 +51,121 @@ pub struct NginxSettings {
 #[role(name = "nginx")]
 pub struct Nginx;
 
-/// A site of [`Nginx`]. A host can have many sites. The first one on a port also answers requests for unknown names.
-///
-/// ```
-/// use mesos_iac::prelude::*;
-/// use mesos_iac::servers::Site;
-///
-/// let web = host("web")
-///     .role(Site::new("shop.example").alias("www.shop.example").proxy_to("shop"))
-///     .role(Site::new("docs.example").root("/srv/docs"));
-/// ```
-#[derive(Debug, Role, Clone, PartialEq)]
-#[role(name = "site", instance = domain)]
-#[must_use = "a role has no effect until it is passed to `.role(…)`"]
-pub struct Site {
-    domain: String,
-    aliases: Vec<String>,
-    port: Option<u16>,
-    source: Option<Source>,
-    tls: Option<Tls>,
-    directives: Vec<String>,
-}
-
-/// The origin of a site's answers.
-#[derive(Debug, Clone, PartialEq)]
-enum Source {
-    Directory(String),
-    Service(String),
-    Redirect(String),
-}
-
-#[derive(Debug, Clone, PartialEq)]
-struct Tls {
-    certificate_path: String,
-    key_path: String,
-    /// The certificate and the key, if the role writes them.
-    content: Option<(String, Secret)>,
-}
-
-impl Site {
-    /// Creates the role for the site with this domain name.
-    pub fn new(domain: impl Into<String>) -> Self {
-        Self {
-            domain: domain.into(),
-            aliases: Vec::new(),
-            port: None,
-            source: None,
-            tls: None,
-            directives: Vec::new(),
-        }
-    }
-
-    /// Adds another name of the site, such as `*.shop.example`.
-    pub fn alias(mut self, name: impl Into<String>) -> Self {
-        self.aliases.push(name.into());
-        self
-    }
-
-    /// Sets the port. Defaults to 80, or to 443 with TLS.
-    pub const fn port(mut self, port: u16) -> Self {
-        self.port = Some(port);
-        self
-    }
-
-    /// Serves the files in a directory. The role does not create the directory.
-    pub fn root(mut self, directory: impl Into<String>) -> Self {
-        self.source = Some(Source::Directory(directory.into()));
-        self
-    }
-
-    /// Passes requests to all hosts that offer a service: an [`App`](super::App) of this name, or another [`Port`].
-    pub fn proxy_to(mut self, service: impl Into<String>) -> Self {
-        self.source = Some(Source::Service(service.into()));
-        self
-    }
-
-    /// Redirects requests to a URL such as `https://shop.example`. The path of the request is appended.
-    pub fn redirect_to(mut self, url: impl Into<String>) -> Self {
-        self.source = Some(Source::Redirect(url.into()));
-        self
-    }
-
-    /// Uses TLS with a certificate chain and a key in PEM format. With the default port, port 80 redirects to HTTPS.
-    pub fn tls(mut self, certificate: impl Into<String>, key: Secret) -> Self {
-        // Keep both in one file, so that a run verifies and replaces them together.
-        let path = format!("/etc/nginx/{}.pem", self.domain);
-        self.tls = Some(Tls {
-            certificate_path: path.clone(),
-            key_path: path,
-            content: Some((certificate.into(), key)),
-        });
-        self
-    }
-
-    /// Like [`Site::tls`], but with files that are already on the host.
-    pub fn tls_files(mut self, certificate: impl Into<String>, key: impl Into<String>) -> Self {
-        self.tls = Some(Tls {
-            certificate_path: certificate.into(),
-            key_path: key.into(),
-            content: None,
-        });
-        self
-    }
-
-    /// Adds text in the syntax of nginx to the `server` block, such as `location /ping { return 200; }`.
-    pub fn directive(mut self, text: impl Into<String>) -> Self {
-        self.directives.push(text.into());
-        self
-    }
-
-    fn main_port(&self) -> u16 {
-        self.port.unwrap_or(if self.tls.is_some() { 443 } else { 80 })
-    }
-
-    const fn redirects_to_https(&self) -> bool {
-        self.tls.is_some() && self.port.is_none()
-    }
-
-    fn ports(&self) -> impl Iterator<Item = u16> {
-        [self.main_port()]
-            .into_iter()
-            .chain(self.redirects_to_https().then_some(80))
-    }
-
-    fn names(&self) -> impl Iterator<Item = &String> {
-        [&self.domain].into_iter().chain(&self.aliases)
-    }
-
-    fn check(&self) -> Result<()> {
-        for name in self.names() {
-            check_word("name of a site", name, "-_.*")?;
-        }
-        if let Some(tls) = &self.tls {
-            quote_path(&tls.certificate_path)?;
-            quote_path(&tls.key_path)?;
-        }
-        match &self.source {
-            Some(Source::Directory(path)) => quote_path(path).map(drop),
-            Some(Source::Redirect(url)) if !url.starts_with("http://") && !url.starts_with("https://") => {
-                Err(Error::message(format!(
-                    "invalid URL {url:?}: expected `http://` or `https://` at the start"
-                )))
-            }
-            Some(Source::Redirect(url)) => quote("URL", url).map(drop),
-            None if self.directives.is_empty() => Err(Error::message(
-                "the site has no content: add `.root(…)`, `.proxy_to(…)`, `.redirect_to(…)` or `.directive(…)`",
-            )),
-            Some(Source::Service(_)) | None => Ok(()),
-        }
-    }
-
-    fn to_server_block(&self, cx: &Cx<'_>) -> Result<ServerBlock> {
-        let mut block = ServerBlock {
-            domain: self.domain.clone(),
-            names: self.names().cloned().collect(),
-            port: self.main_port(),
-            redirects_to_https: self.redirects_to_https(),
-            directives: self.directives.clone(),
-            ..ServerBlock::default()
-        };
-        if let Some(tls) = &self.tls {
-            block.certificate = Some(quote_path(&tls.certificate_path)?);
-            block.key = Some(quote_path(&tls.key_path)?);
-        }
-        match &self.source {
-            Some(Source::Directory(path)) => block.root = Some(quote_path(path)?),
-            // The site reports an unknown service itself, so that the error names the line of the site.
-            Some(Source::Service(service)) => block.backends = addresses_of(cx, service).unwrap_or_default(),
-            Some(Source::Redirect(url)) => block.redirect = Some(quote("URL", url.trim_end_matches('/'))?),
-            None => {}
-        }
-        Ok(block)
-    }
-}
-
-/// Escapes text for use between double quotes. nginx has no escape for `$`, which starts a variable.
-fn quote(noun: &str, text: &str) -> Result<String> {
-    if check_line(noun, text)?.contains('$') {
-        return Err(Error::message(format!(
-            "invalid {noun} {text:?}: expected text without `$`; to use a variable, write a `.directive(…)`"
-        )));
-    }
-    Ok(text.replace('\\', "\\\\").replace('"', "\\\""))
-}
-
-fn quote_path(path: &str) -> Result<String> {
-    quote("path", AbsPath::new(path)?.as_str())
-}
-
-/// Endpoint that passes a site to the role [`Nginx`] on the same host.
-#[derive(Debug, Clone)]
-struct ServedSite(Site);
-
-impl Endpoint for ServedSite {}
-
-impl Declares for Site {
-    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
-        cx.include(Nginx);
-        Ok(())
-    }
-
-    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        self.check()?;
-        let networks = cx.get(NginxSettings::NETWORKS)?;
-        for port in self.ports() {
-            cx.expose(
-                Port::tcp("nginx", check_port(port)?)
-                    .public_unless_limited_to(&networks)
-                    .checked()?,
-            );
-        }
-        if let Some(Source::Service(service)) = &self.source {
-            cx.expose(Client::of(service));
-        }
-        cx.expose(ServedSite(self.clone()));
-        Ok(())
-    }
-
-    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if let Some(Source::Service(service)) = &self.source {
-            addresses_of(cx, service)?;
-        }
-        let Some((tls, (certificate, key))) = self.tls.as_ref().and_then(|tls| Some((tls, tls.content.as_ref()?)))
-        else {
-            return Ok(());
-        };
-        let content = Content::text(format!("{}\n", certificate.trim_end())).and(Content::secret(key.source().clone()));
-        let pem = file(&tls.key_path)
-            .content(content)
-            .mode(0o600)
-            .verify([HELPER, "verify", "{}"]);
-        let pem = pem.after((resource::<Package>("nginx"), resource::<File>(HELPER)));
-        let pem = cx.add(pem.before(resource::<File>(CONFIG)));
-        cx.add(service("nginx").reload_on(pem));
-        Ok(())
-    }
-}
-
-#[derive(Default, Serialize)]
-struct ServerBlock {
-    domain: String,
-    names: Vec<String>,
-    port: u16,
-    redirects_to_https: bool,
-    certificate: Option<String>,
-    key: Option<String>,
-    root: Option<String>,
-    redirect: Option<String>,
-    backends: Vec<String>,
-    directives: Vec<String>,
-}
-
 #[derive(Template)]
 #[template("nginx.conf.j2")]
 struct NginxConf {
-    user: &'static str,
-    modules: &'static str,
-    worker_connections: u32,
+    main: Vec<String>,
+    events: Vec<String>,
+    http: Vec<String>,
     /// The text before the port in each `listen` directive of a site.
     addresses: &'static [&'static str],
-    options: Vec<String>,
     sites: Vec<ServerBlock>,
 }
 
+/// Returns the options as directives. nginx needs a log format before its use.
+fn option_lines(options: &BTreeMap<String, String>) -> Result<Vec<String>> {
+    let mut lines = Vec::<String>::new();
+    for (name, arguments) in options {
+        let end = if arguments.trim_end().ends_with('}') && name != "log_format" {
+            ""
+        } else {
+            ";"
+        };
+        let line = format!(
+            "{} {}{end}",
+            check_word("directive", name, "_")?,
+            check_line("argument", arguments)?
+        );
+        let formats = statements(&line)
+            .into_iter()
+            .filter(|one| one.starts_with(&["log_format"]));
+        let formats: Vec<&str> = formats.filter_map(|one| one.0.split_whitespace().nth(1)).collect();
+        let uses_format = |other: &String| other.split([' ', ';']).any(|word| formats.contains(&word));
+        let position = lines
+            .iter()
+            .position(|other| other.starts_with("access_log") && uses_format(other));
+        lines.insert(position.unwrap_or(lines.len()), line);
+    }
+    Ok(lines)
+}
+
+/// Returns the lines of a block: the role's own, unless an option overrides them, and then the options.
+fn with_options(own: &[String], options: Vec<String>) -> Vec<String> {
+    let is_overridden = |line: &&String| {
+        let overrides = |option: &String| Statement(option).is_same_setting(Statement(line));
+        !line.starts_with("include ") && options.iter().any(overrides)
+    };
+    let own: Vec<String> = own.iter().filter(|line| !is_overridden(line)).cloned().collect();
+    [own, options].concat()
+}
+
+fn render(cx: &Cx<'_>, sites: &[Site]) -> Result<NginxConf> {
+    let settings: NginxSettings = cx.attributes()?;
+    let (user, modules) = match is_debian(cx)? {
+        true => ("www-data", "/etc/nginx/modules-enabled"),
+        false => ("nginx", "/usr/share/nginx/modules"),
+    };
+    let mut options = option_lines(&settings.options)?;
+    let mut take = |is_match: &dyn Fn(&str) -> bool| options.extract_if(.., |line| is_match(line)).collect::<Vec<_>>();
+    let is_one_of = |names: &str, line: &str| names.split(' ').any(|name| Statement(line).starts_with(&[name]));
+    let (main, events) = (
+        take(&|line| is_one_of(MAIN_DIRECTIVES, line)),
+        take(&|line| is_one_of(EVENT_DIRECTIVES, line)),
+    );
+    let own_main = [
+        format!("user {user};"),
+        format!("include {modules}/*.conf;"),
+        "worker_processes auto;".to_owned(),
+        "pid /run/nginx.pid;".to_owned(),
+        "error_log /var/log/nginx/error.log;".to_owned(),
+    ];
+    let own_http = [
+        "include /etc/nginx/mime.types;",
+        "default_type application/octet-stream;",
+        "server_names_hash_bucket_size 512;",
+    ];
+    let block = |site| ServerBlock::of(site, cx, &options);
+    Ok(NginxConf {
+        sites: sites.iter().map(block).collect::<Result<_>>()?,
+        main: with_options(&own_main, main),
+        events: with_options(
+            &[format!("worker_connections {};", settings.worker_connections)],
+            events,
+        ),
+        http: with_options(&own_http.map(str::to_owned), options),
+        addresses: if settings.uses_ipv6 { &["", "[::]:"] } else { &[""] },
+    })
+}
+
 impl Declares for Nginx {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        cx.expose(Alert::service_down("nginx"));
+        Ok(())
+    }
+
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let settings: NginxSettings = cx.attributes()?;
-        let sites = cx
+        let sites: Vec<Site> = cx
             .endpoints_here::<ServedSite>()
             .into_iter()
             .map(|served| served.0)
-            .collect::<Vec<_>>();
+            .collect();
         check_sites_fit_together(&sites)?;
-        let option = |(name, arguments): (&String, &String)| {
-            let name = check_word("directive", name, "_")?;
-            Ok(format!("{name} {};", check_line("argument", arguments)?))
-        };
-        let is_debian = is_debian(cx)?;
-        let config = NginxConf {
-            user: if is_debian { "www-data" } else { "nginx" },
-            modules: if is_debian {
-                "/etc/nginx/modules-enabled"
-            } else {
-                "/usr/share/nginx/modules"
-            },
-            worker_connections: settings.worker_connections,
-            addresses: if settings.uses_ipv6 { &["", "[::]:"] } else { &[""] },
-            options: settings.options.iter().map(option).collect::<Result<_>>()?,
-            sites: sites
-                .iter()
-                .map(|site| site.to_server_block(cx))
-                .collect::<Result<_>>()?,
-        };
-        if !is_debian && config.sites.iter().any(|site| !site.backends.is_empty()) {
+        report_lost_defaults(cx, NginxSettings::OPTIONS)?;
+        super::firewall::report_unused_networks(cx, NginxSettings::NETWORKS)?;
+        let config = render(cx, &sites)?;
+        if !is_debian(cx)? && config.sites.iter().any(ServerBlock::has_backends) {
             let has_selinux = cx.observe(existence_of("/sys/fs/selinux/enforce"))?;
             cx.when_observed(&has_selinux, |cx| {
                 cx.add(selinux_boolean("httpd_can_network_connect").value(true))
             });
         }
+        let keeps_sites = config.http.iter().any(|line| line.contains("sites-enabled"));
         let nginx = cx.add(package("nginx"));
-        let helper = cx.add(file(HELPER).content(include_str!("nginx-helper.sh")).mode(0o755));
+        let helper = cx.add(
+            file(HELPER)
+                .content(include_str!("scripts/nginx-helper.sh"))
+                .mode(0o755),
+        );
         cx.add(directory("/etc/systemd/system/nginx.service.d"));
         let reload = unit_file("nginx.service").drop_in("reload").service("ExecReload", "");
         cx.add(
@@ -353,15 +176,27 @@ impl Declares for Nginx {
         let config = file(CONFIG)
             .content(config)
             .verify(["/usr/sbin/nginx", "-t", "-c", "{}"]);
-        let config = cx.add(config.after(nginx));
-        let ports = sites
-            .iter()
-            .flat_map(Site::ports)
-            .collect_tree::<std::collections::BTreeSet<_>>();
+        let pools: Vec<_> = sites.iter().filter_map(Site::pool_service).collect();
+        let config = cx.add(config.after((nginx, pools)));
+        let ports: BTreeSet<u16> = sites.iter().flat_map(Site::ports).collect();
         let unit = ports
             .into_iter()
             .fold(service("nginx"), crate::ServiceBuilder::listens_on);
-        cx.add(unit.enabled().running().reload_on(config));
+        let unit = cx.add(unit.enabled().running().reload_on(config));
+
+        let advice = "move them to /etc/nginx/conf.d or to `servers.nginx.options`";
+        let own = safeguard("nginx-config").script(include_str!("safeguards/unedited.sh"), [CONFIG, advice]);
+        cx.add(own.only_on_takeover().before(config));
+        if !keeps_sites {
+            let enabled = safeguard("nginx-sites").script(include_str!("safeguards/nginx-sites.sh"), [""; 0]);
+            cx.add(enabled.only_on_takeover().before(config));
+        }
+        cx.add(
+            safeguard("nginx-reload")
+                .restores_files()
+                .keeps_dependencies()
+                .before(unit),
+        );
         Ok(())
     }
 }
@@ -370,21 +205,21 @@ impl Declares for Nginx {
 fn check_sites_fit_together(sites: &[Site]) -> Result<()> {
     let (mut names, mut protocols) = (BTreeMap::new(), BTreeMap::new());
     for site in sites {
-        let domain = &site.domain;
+        let own = &site.name;
         for port in site.ports() {
             let uses_tls = site.tls.is_some() && port == site.main_port();
             if let Some((other, _)) = protocols
-                .insert(port, (domain, uses_tls))
+                .insert(port, (own, uses_tls))
                 .filter(|other| other.1 != uses_tls)
             {
                 return Err(Error::message(format!(
-                    "sites {other} and {domain} share port {port}, but only one uses TLS there: change one `.port(…)`"
+                    "sites {other} and {own} share port {port}, but only one uses TLS there: change one `.port(…)`"
                 )));
             }
             for name in site.names() {
-                if let Some(other) = names.insert((name.to_lowercase(), port), domain) {
+                if let Some(other) = names.insert((name.to_lowercase(), port), own) {
                     return Err(Error::message(format!(
-                        "sites {other} and {domain} both have the name {name} on port {port}: remove one name"
+                        "sites {other} and {own} both have the name {name} on port {port}: remove one name"
                     )));
                 }
             }

@@ -1,7 +1,9 @@
 //! Daily installation of security updates.
 
-use super::checks::{check_word, is_debian};
+use super::checks::{check_line, check_word, is_debian};
 use crate::prelude::*;
+
+const APT_CONFIG: &str = "/etc/apt/apt.conf.d/60security-updates";
 
 /// Settings of [`SecurityUpdates`].
 #[derive(Debug, Attributes)]
@@ -10,9 +12,15 @@ pub struct UpdateSettings {
     /// Reboots the host after an update that needs it. The reboot ignores rolling updates.
     #[attr(default = false)]
     reboots: bool,
-    /// Names of packages that are not updated.
+    /// Time of such a reboot on the Debian family, such as `04:30`. By default, it follows the update at once.
+    #[attr(default = None)]
+    reboot_time: Option<String>,
+    /// Names of packages that are not updated. `*` stands for any text.
     #[attr(default = [])]
     excluded: Vec<String>,
+    /// Further origins of updates on the Debian family, such as `origin=Docker` or `Docker:bookworm`.
+    #[attr(default = [])]
+    origins: Vec<String>,
 }
 
 /// Ensures that the host installs the security updates of its distribution every day, with unattended-upgrades or
@@ -28,7 +36,9 @@ pub struct SecurityUpdates;
 #[template("unattended-upgrades.j2")]
 struct AptConf {
     reboots: bool,
+    reboot_time: Option<String>,
     patterns: Vec<String>,
+    origins: Vec<String>,
 }
 
 #[derive(Template)]
@@ -38,21 +48,53 @@ struct DnfConf {
     excluded: Vec<String>,
 }
 
+fn check_time(time: &str) -> Result<()> {
+    let is_below = |digits: &str, limit| digits.len() == 2 && digits.parse::<u8>().is_ok_and(|number| number < limit);
+    match time.split_once(':') {
+        Some((hour, minute)) if is_below(hour, 24) && is_below(minute, 60) => Ok(()),
+        _ => Err(Error::message(format!(
+            "invalid `servers.updates.reboot_time` {time:?}: expected a time such as 04:30"
+        ))),
+    }
+}
+
 impl Declares for SecurityUpdates {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let UpdateSettings { reboots, excluded } = cx.attributes()?;
+        let UpdateSettings {
+            reboots,
+            reboot_time,
+            excluded,
+            origins,
+        } = cx.attributes()?;
         for name in &excluded {
-            check_word("package name", name, "-_.+")?;
+            check_word("package name", name, "-_.+*")?;
+        }
+        reboot_time.iter().try_for_each(|time| check_time(time))?;
+        if let Some(origin) = origins
+            .iter()
+            .find(|origin| check_line("", origin).is_err() || origin.contains('"'))
+        {
+            return Err(Error::message(format!(
+                "invalid origin {origin:?}: expected one line without quotes"
+            )));
         }
         let (installed, timers) = if is_debian(cx)? {
             let tool = cx.add(package("unattended-upgrades"));
-            let to_pattern = |name: &String| format!("^{}$", name.replace('.', "[.]").replace('+', "[+]"));
+            let to_pattern =
+                |name: &String| format!("^{}$", name.replace('.', "[.]").replace('+', "[+]").replace('*', ".*"));
             let patterns = excluded.iter().map(to_pattern).collect();
-            let config = file("/etc/apt/apt.conf.d/60security-updates").content(AptConf { reboots, patterns });
-            (
-                (tool, cx.add(config)),
-                &["apt-daily.timer", "apt-daily-upgrade.timer"][..],
-            )
+            let others = safeguard("update-origins").script(include_str!("safeguards/update-origins.sh"), &origins);
+            let config = cx.add(file(APT_CONFIG).content(AptConf {
+                reboots,
+                reboot_time,
+                patterns,
+                origins,
+            }));
+            cx.add(others.only_on_takeover().before(config));
+            let in_force =
+                safeguard("update-settings").script(include_str!("safeguards/update-settings.sh"), [APT_CONFIG]);
+            cx.add(in_force.after(config));
+            ((tool, config), &["apt-daily.timer", "apt-daily-upgrade.timer"][..])
         } else {
             let tool = cx.add(package("dnf-automatic"));
             let config = file("/etc/dnf/automatic.conf").content(DnfConf { reboots, excluded });

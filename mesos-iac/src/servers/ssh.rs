@@ -1,11 +1,14 @@
 //! Strict settings for the OpenSSH server.
 
-use super::checks::{check_line, check_port, check_word, is_debian};
+use super::account::{Account, NeedsNoPassword};
+use super::checks::{check_line, check_port, check_word, is_debian, report_lost_defaults};
 use super::endpoints::Port;
+use super::hardening::{SSH_OPTIONS, StrictHardening};
 use crate::lint::{Level, Lint};
 use crate::lint_rule;
 use crate::prelude::*;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 pub(super) const SERVICE: &str = "ssh";
 const CONFIG: &str = "/etc/ssh/sshd_config.d/00-hardening.conf";
@@ -67,7 +70,12 @@ pub(super) fn ports(host: &HostView<'_>) -> Result<Vec<Port>> {
     if numbers.is_empty() {
         numbers.push(host.ssh_port().unwrap_or(22));
     }
-    let port = |number| Port::tcp(SERVICE, number).public_unless_limited_to(&networks).checked();
+    let port = |number| {
+        Port::tcp(SERVICE, number)
+            .built_in()
+            .public_unless_limited_to(&networks)
+            .checked()
+    };
     numbers.into_iter().map(port).collect()
 }
 
@@ -79,8 +87,18 @@ impl Declares for SshHardening {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         // Reject the families whose SSH server has another layout.
-        is_debian(cx)?;
-        let settings: SshSettings = cx.attributes()?;
+        let name = if is_debian(cx)? { "ssh" } else { "sshd" };
+        let mut settings: SshSettings = cx.attributes()?;
+        let is_strict = cx.has_role::<StrictHardening>();
+        match is_strict {
+            true => settings.make_strict(),
+            false => report_lost_defaults(cx, SshSettings::OPTIONS)?,
+        }
+        super::firewall::report_unused_networks(cx, SshSettings::NETWORKS)?;
+        let (login, accounts) = (cx.login().unwrap_or("root"), cx.endpoints_here::<NeedsNoPassword>());
+        // Root must keep its login until the other one works.
+        let has_account = !settings.allows_root && accounts.iter().any(|account| account.0 == login);
+        let account = has_account.then(|| role::<Account>().instance(login));
         if let Some(problem) = settings.find_lockout(cx) {
             let finding = SSH_LOCKOUT
                 .finding(problem)
@@ -93,7 +111,7 @@ impl Declares for SshHardening {
             config
                 .mode(0o600)
                 .verify(["/usr/sbin/sshd", "-t", "-f", "{}"])
-                .after(server),
+                .after((server, account)),
         );
         // A configuration from an older release lacks this line, and the server would then ignore the settings.
         let include = line("/etc/ssh/sshd_config").content("Include /etc/ssh/sshd_config.d/*.conf");
@@ -103,11 +121,68 @@ impl Declares for SshHardening {
         let unit = service("ssh").named_on(Family::RedHat, "sshd");
         let unit = cx.add(unit.restart_on((config, include)).immediately());
         cx.add(settings.assertion_of_effect().after((unit, config, include)));
+
+        let restart = safeguard("ssh-restart").restores_files();
+        // Without the role's file, the server would leave the ports that people and firewalls know.
+        let restart = if settings.ports.is_empty() {
+            restart
+        } else {
+            restart.keeps_dependencies()
+        };
+        cx.add(restart.before(unit));
+        let server = safeguard("ssh-server").script(include_str!("safeguards/ssh-server.sh"), [name, CONFIG, login]);
+        cx.add(server.after(unit));
+        if settings
+            .option("PasswordAuthentication")
+            .is_some_and(|value| value == "no")
+        {
+            let matches = safeguard("ssh-matches").script(include_str!("safeguards/ssh-matches.sh"), [""; 0]);
+            cx.add(matches.only_warns().after(unit));
+            let declared = accounts.into_iter().map(|account| account.0);
+            let passwords = safeguard("ssh-passwords").script(include_str!("safeguards/ssh-passwords.sh"), declared);
+            cx.add(passwords.only_on_takeover().before(config));
+        }
+        if is_strict {
+            let has_key = "! keys=$(/usr/sbin/sshd -T 2>/dev/null) || echo \"$keys\" | sed -n 's/^hostkey //p' |
+                xargs -n 1 ssh-keygen -lf 2>/dev/null | grep -qE '(ED25519|RSA).$' && exit
+                echo 'the server has only an ECDSA key, which the strict level rejects; run `ssh-keygen -A`, and trust the new key'
+                exit 1";
+            cx.add(safeguard("ssh-host-keys").script(has_key, [""; 0]).before(config));
+        }
         Ok(())
     }
 }
 
 impl SshSettings {
+    fn option(&self, name: &str) -> Option<&String> {
+        let mut options = self.options.iter();
+        options.find_map(|(keyword, value)| keyword.eq_ignore_ascii_case(name).then_some(value))
+    }
+
+    /// Adds the default and the strict options, except those to which the definition gives another value.
+    fn make_strict(&mut self) {
+        let mut all = Self::OPTIONS.default_value().unwrap_or_default();
+        self.options.retain(|keyword, value| all.get(keyword) != Some(value));
+        all.extend(SSH_OPTIONS.map(|(keyword, value)| (keyword.to_owned(), value.to_owned())));
+        all.retain(|keyword, _| self.option(keyword).is_none());
+        self.options.extend(all);
+    }
+
+    /// Returns whether `ListenAddress` leaves out the port or the address family with which others reach the host.
+    fn is_unreachable(&self, host: &HostView<'_>, port: u16) -> bool {
+        let own = host.addr().ok().and_then(|address| address.parse::<IpAddr>().ok());
+        let is_local = own.is_some_and(|address| address.is_loopback());
+        let family = self.option("AddressFamily").zip(own);
+        let Some(word) = self.option("ListenAddress").and_then(|value| value.split(' ').next()) else {
+            return family.is_some_and(|(family, own)| family == if own.is_ipv4() { "inet6" } else { "inet" });
+        };
+        let with_port = word.rsplit_once(':').filter(|_| word.parse::<IpAddr>().is_err());
+        let address = with_port.map_or(word, |(address, _)| address).trim_matches(['[', ']']);
+        let is_loopback =
+            address == "localhost" || address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+        with_port.is_some_and(|(_, other)| other.parse() != Ok(port)) || is_loopback && !is_local
+    }
+
     fn render(&self) -> Result<String> {
         let root = if self.allows_root { "prohibit-password" } else { "no" };
         let mut lines = vec!["# Managed by mesos-iac.".to_owned(), format!("PermitRootLogin {root}")];
@@ -154,10 +229,7 @@ impl SshSettings {
     /// Describes a setting that rejects the declared login of the host.
     fn find_lockout(&self, host: &HostView<'_>) -> Option<String> {
         let (user, port) = (host.login().unwrap_or("root"), host.ssh_port().unwrap_or(22));
-        let option = |name: &str| {
-            let mut options = self.options.iter();
-            options.find_map(|(keyword, value)| keyword.eq_ignore_ascii_case(name).then_some(value))
-        };
+        let option = |name: &str| self.option(name);
         let is_match = |pattern: &str| {
             let pattern = regex::escape(pattern).replace(r"\*", ".*").replace(r"\?", ".");
             regex::Regex::new(&format!("^{pattern}$")).is_ok_and(|pattern| pattern.is_match(user))
@@ -171,6 +243,15 @@ impl SshSettings {
         } else if option("AllowUsers").is_some_and(|users| !users.split(' ').any(may_match))
             || option("DenyUsers").is_some_and(|users| users.split(' ').any(is_match))
             || option("PubkeyAuthentication").is_some_and(|value| value.eq_ignore_ascii_case("no"))
+            || option("AuthorizedKeysFile").is_some_and(|files| files == "none")
+                && option("AuthorizedKeysCommand")
+                    .or(option("TrustedUserCAKeys"))
+                    .is_none()
+            || ["MaxAuthTries", "MaxSessions"]
+                .into_iter()
+                .filter_map(option)
+                .any(|limit| limit == "0")
+            || self.is_unreachable(host, port)
             || option("AuthenticationMethods").is_some_and(|lists| !lists.split(' ').any(is_key_enough))
         {
             Some(format!("`servers.ssh.options` locks out {user}"))

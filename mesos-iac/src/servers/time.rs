@@ -1,11 +1,16 @@
 //! Time synchronization with chrony.
 
+use super::alerts::Alert;
 use super::checks::{check_word, is_debian};
 use super::endpoints::{Client, Clients, Port};
 use crate::prelude::*;
 use std::net::IpAddr;
 
 const SERVICE: &str = "time";
+
+fn port() -> Port {
+    Port::udp(SERVICE, 123).built_in()
+}
 
 /// Settings of [`TimeSync`].
 #[derive(Debug, Attributes)]
@@ -26,7 +31,7 @@ pub struct TimeSync;
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "time-server")]
 #[include(TimeSync)]
-#[expose(Port::udp(SERVICE, 123))]
+#[expose(port())]
 pub struct TimeServer;
 
 #[derive(Template)]
@@ -41,13 +46,15 @@ impl Declares for TimeSync {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let servers = cx.hosts_with::<TimeServer>();
         if !servers.is_empty() && !servers.contains(cx) && cx.pool_name().is_none() {
-            cx.expose(Client::of(SERVICE));
+            cx.expose(Client::of(SERVICE).built_in());
         }
+        cx.expose(Alert::service_down(if is_debian(cx)? { "chrony" } else { "chronyd" }));
         Ok(())
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let (servers, is_server) = (cx.hosts_with::<TimeServer>(), cx.has_role::<TimeServer>());
+        let are_sources_decided = cx.is_set(TimeSettings::SOURCES) || !servers.is_empty() && !is_server;
         let mut sources = Vec::new();
         // A time server answers only the addresses in the definition, so the members of a pool cannot use it.
         if servers.is_empty() || is_server || cx.pool_name().is_some() {
@@ -67,7 +74,7 @@ impl Declares for TimeSync {
         }
         let clients = match is_server {
             true => Clients::of(cx)
-                .addresses(SERVICE)?
+                .addresses(&port())?
                 .iter()
                 .map(ToString::to_string)
                 .collect(),
@@ -84,7 +91,12 @@ impl Declares for TimeSync {
         });
         let config = cx.add(config.verify(["/usr/sbin/chronyd", "-p", "-f", "{}"]).after(chrony));
         let unit = service("chrony").named_on(Family::RedHat, "chronyd");
-        cx.add(unit.enabled().running().restart_on(config));
+        let unit = cx.add(unit.enabled().running().restart_on(config));
+
+        let script = include_str!("safeguards/time-sources.sh");
+        let existing = safeguard("time-sources").script(script, [are_sources_decided.to_string()]);
+        cx.add(existing.only_on_takeover().before((other, chrony, config)));
+        cx.add(safeguard("time-restart").restores_files().before(unit));
         Ok(())
     }
 }

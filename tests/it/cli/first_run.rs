@@ -1,6 +1,6 @@
 //! Tests the short report of a sandbox: its length, its suggestions, and the lines that it must never omit.
 
-use crate::examples::EXAMPLES;
+use crate::examples::{EXAMPLES, SECRETS};
 use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path, repository};
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -26,7 +26,7 @@ impl Example {
 
     fn run_with(&self, arguments: &[&str]) -> ProgramOutput {
         self.lab.run_with(arguments, |command| {
-            command.arg0(&self.program).env("DATABASE_PASSWORD", PASSWORD);
+            command.arg0(&self.program).envs(SECRETS.map(|name| (name, PASSWORD)));
         })
     }
 

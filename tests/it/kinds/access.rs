@@ -272,7 +272,7 @@ fn invalid_declarations_are_rejected() {
     rejects!(postgres_schema("pg_own", "shop") => "does not reserve");
 }
 
-/// Role that declares the certificate of an nginx site, as in the example in `docs/guide/server-roles.md`.
+/// Role that declares the certificate of an nginx site, as in the example in `docs/guide/certificates.md`.
 #[derive(Role, Clone)]
 #[role(name = "shop-certificate")]
 #[resource(private_key("/etc/shop.key"))]

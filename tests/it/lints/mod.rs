@@ -69,6 +69,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         overrides::cases(),
         releases::cases(),
         roles::cases(),
+        roles::server_cases(),
         security::cases(),
         units::cases(),
     ]

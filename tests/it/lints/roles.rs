@@ -3,7 +3,10 @@
 use super::Case;
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
-use mesos_iac::servers::{self, Client, Port, SshHardening, SshSettings};
+use mesos_iac::servers::{
+    self, Account, AlertSettings, Alertmanager, Client, NodeExporter, Port, Postgres, Prometheus, Site, SshHardening,
+    SshSettings,
+};
 use mesos_iac::testing::one_host_per_family;
 
 const CONTACT: Key<String> = Key::new("lints.contact");
@@ -48,4 +51,65 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster().role(SshHardening).set(SshSettings::PORTS, [22, 2222]),
         },
     ]
+}
+
+pub(super) fn server_cases() -> Vec<Case> {
+    vec![
+        Case {
+            lint: &servers::LEAVER_KEEPS_ACCESS,
+            bad: || {
+                cluster()
+                    .role(Account::new("ben").disabled())
+                    .replace(user("ben"), "test")
+            },
+            good: || {
+                cluster()
+                    .role(Account::new("ben").disabled())
+                    .amend(user("ben"), |it| it.shell("/bin/sh"), "test")
+            },
+        },
+        Case {
+            lint: &servers::MISSING_FIREWALL,
+            bad: || cluster().role(Prometheus),
+            good: || cluster().role(Prometheus).role(servers::Firewall),
+        },
+        Case {
+            lint: &servers::REPLACED_DEFAULTS,
+            bad: || {
+                cluster()
+                    .role(SshHardening)
+                    .set(SshSettings::OPTIONS, [("MaxAuthTries", "3")])
+            },
+            good: || {
+                cluster()
+                    .role(SshHardening)
+                    .set_entry(SshSettings::OPTIONS, "MaxAuthTries", "3")
+            },
+        },
+        Case {
+            lint: &servers::SITE_MISREAD,
+            bad: || cluster().role(Site::new("a.test").redirect_to("http://b.test").root("/srv")),
+            good: || cluster().role(Site::new("a.test").root("/srv").redirect_to("http://b.test")),
+        },
+        Case {
+            lint: &servers::UNHEARD_ALERT,
+            bad: alerts,
+            good: || alerts().role(NodeExporter),
+        },
+        Case {
+            lint: &lint::AMENDMENT_MISSES_HOST,
+            bad: || two_releases().amend(package("postgresql-15"), |it| it.version("15.1"), "test"),
+            good: || two_releases().amend(package("postgresql-15").if_any(), |it| it.version("15.1"), "test"),
+        },
+    ]
+}
+
+fn alerts() -> ClusterBuilder {
+    let cluster = one_host_per_family(Family::Debian).role(Prometheus).role(Alertmanager);
+    cluster.set(AlertSettings::WEBHOOKS, vec![Secret::from_env("HOOK")])
+}
+
+fn two_releases() -> ClusterBuilder {
+    let hosts = host("old").os(Os::debian("12")).and(host("new").os(Os::debian("13")));
+    Cluster::new("lab").hosts(hosts).role(Postgres)
 }

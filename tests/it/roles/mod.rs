@@ -12,6 +12,7 @@ mod marathon;
 mod mesos;
 mod rendered;
 mod rpm;
+mod server_findings;
 mod servers;
 mod settings;
 mod updates;

@@ -89,7 +89,7 @@ fn create_root_directory(files: &BTreeSet<(String, String)>) -> tempfile::TempDi
         write(path, text, 0o644);
         for line in text
             .lines()
-            .filter(|line| line.starts_with("Exec") && !line.ends_with('='))
+            .filter(|line| line.starts_with("Exec") && line.find('=') != Some(line.len() - 1))
         {
             let program = line
                 .split_once('=')

@@ -1,4 +1,4 @@
-//! Tests the server roles without hosts. `cargo hosts server-roles` and `cargo hosts web-shop` test their daemons.
+//! Tests the server roles without hosts. The area `servers` of the tests on hosts asks their daemons.
 
 use crate::model::composition::part;
 use mesos_iac::prelude::*;
@@ -43,9 +43,9 @@ fn each_role_converges_alone_on_both_families() {
         database("a"),
         app(),
         NodeExporter,
-        Prometheus,
         Firewall
     );
+    assert_idempotent!(both_families().role(Prometheus).build());
 }
 
 /// Returns the rules of a host's firewall that open ports.
@@ -164,7 +164,7 @@ fn invalid_settings_are_rejected() {
             "`.health_check(…)` needs `.port(…)`",
         ),
         (one().role(app().version("1")), "`.version(…)` needs `.package(…)`"),
-        (one().role(app().env("A", "x\nB=y")), "expected one line"),
+        (one().role(app().env("A", "x\rB=y")), "without control characters"),
         (one().role(app().env("A B", "x")), "invalid variable name"),
         (one().role(app().port(1).env("PORT", "2")), "duplicate variable PORT"),
         (one().role(App::new("cron", ["/usr/bin/x"])), "invalid name of an app"),

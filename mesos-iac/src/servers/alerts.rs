@@ -1,0 +1,294 @@
+//! Rules for alerts, and the metrics that roles provide for them.
+
+use super::alertmanager::{AlertSettings, Alertmanager};
+use super::checks::{check_duration, check_word, is_duration, shell_words};
+
+use crate::lint::{Level, Lint, LintCx};
+use crate::lint_rule;
+use crate::prelude::*;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const METRICS_SCRIPT: &str = "/usr/local/sbin/host-metrics";
+
+/// Endpoint for a rule that [`Prometheus`](super::Prometheus) evaluates if the cluster has an [`Alertmanager`].
+///
+/// ```standalone_crate
+/// use mesos_iac::prelude::*;
+/// use mesos_iac::servers::Alert;
+///
+/// #[derive(Role, Clone)]
+/// #[role(name = "mail")]
+/// #[expose(Alert::service_down("postfix"))]
+/// #[expose(Alert::new("HighLoad", "node_load15{$hosts} > 8").lasting("1h").summary("the load is {{ $value }}"))]
+/// struct Mail;
+/// ```
+///
+/// Equal alerts of several hosts become one rule. `$hosts` in the expression selects the hosts that expose the alert.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[must_use = "an endpoint has no effect until it is passed to `cx.expose`"]
+pub struct Alert {
+    name: String,
+    expression: String,
+    summary: String,
+    delay: Option<String>,
+    /// The label `unit`, which tells apart rules with the same name.
+    unit: Option<String>,
+}
+
+impl Endpoint for Alert {}
+
+impl Alert {
+    /// Creates an alert that fires while an expression of Prometheus has results.
+    pub fn new(name: impl Into<String>, expression: impl Into<String>) -> Self {
+        let name = name.into();
+        Self {
+            summary: name.clone(),
+            name,
+            expression: expression.into(),
+            delay: None,
+            unit: None,
+        }
+    }
+
+    /// Creates the alert `ServiceDown` for a service of systemd.
+    pub fn service_down(service: &str) -> Self {
+        let (unit, state) = unit_state(service, "active");
+        // systemd stops listing a unit that is neither active nor enabled.
+        let expression = format!(r#"up{{job="node",$hosts}} == 1 unless on (host) {state}"#);
+        Self::new("ServiceDown", expression).about(unit, "is not running")
+    }
+
+    /// Creates an alert for a one-shot service whose latest run has failed.
+    pub fn job_failed(name: impl Into<String>, service: &str) -> Self {
+        let (unit, state) = unit_state(service, "failed");
+        Self::new(name, state).about(unit, "has failed")
+    }
+
+    fn about(mut self, unit: String, problem: &str) -> Self {
+        self.summary = format!("{unit} {problem}");
+        self.unit = Some(unit);
+        self
+    }
+
+    /// Sets the time for which the expression must hold, such as `15m`. Defaults to `servers.alerts.delay`.
+    pub fn lasting(mut self, duration: impl Into<String>) -> Self {
+        self.delay = Some(duration.into());
+        self
+    }
+
+    /// Sets the message, as a template of Prometheus. The name of the host is put before it.
+    pub fn summary(mut self, text: impl Into<String>) -> Self {
+        self.summary = text.into();
+        self
+    }
+}
+
+/// Returns the full name of a service, and the expression that holds while it is in a state.
+fn unit_state(service: &str, state: &str) -> (String, String) {
+    let unit = format!("{}.service", service.trim_end_matches(".service"));
+    let name = json!(unit);
+    (
+        unit,
+        format!(r#"node_systemd_unit_state{{name={name},state="{state}",$hosts}} == 1"#),
+    )
+}
+
+/// Endpoint for a command that prints metrics in the text format of Prometheus. If the cluster has an [`Alertmanager`],
+/// root runs the command every minute, and the [`NodeExporter`](super::NodeExporter) of the host publishes its output.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use = "an endpoint has no effect until it is passed to `cx.expose`"]
+pub struct Metrics(Vec<String>);
+
+impl Endpoint for Metrics {}
+
+impl Metrics {
+    /// Creates the endpoint for a program with its arguments.
+    pub fn printed_by<W: Into<String>>(command: impl crate::Words<W>) -> Self {
+        Self(command.into_words().map(Into::into).collect())
+    }
+}
+
+/// Returns whether the current host sees an [`Alertmanager`].
+pub(super) fn has_alertmanager(cx: &Cx<'_>) -> bool {
+    !cx.hosts_with::<Alertmanager>().is_empty()
+}
+
+/// Exposes the alerts that concern every host.
+pub(super) fn expose_host_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
+    let long = check_duration(cx, AlertSettings::LONG_DELAY)?;
+    cx.expose(Alert::new("HostDown", r#"up{job="node",$hosts} == 0"#).summary("the host does not answer"));
+    let real = r#"{fstype!~"tmpfs|ramfs|squashfs|iso9660",$hosts}"#;
+    let is_writable = format!("and node_filesystem_readonly{real} == 0");
+    let share = f64::from(cx.get(AlertSettings::MIN_FREE_PERCENT)?) / 100.0;
+    for (name, free, all, noun) in [
+        ("DiskFull", "avail_bytes", "size_bytes", "space"),
+        ("InodesFull", "files_free", "files", "inodes"),
+    ] {
+        let is_low = format!("node_filesystem_{free}{real} / node_filesystem_{all}{real} < {share} {is_writable}");
+        let summary = format!("{{{{ $labels.mountpoint }}}} has {{{{ $value | humanizePercentage }}}} free {noun}");
+        cx.expose(Alert::new(name, is_low).summary(summary));
+    }
+    let fills = format!(
+        "predict_linear(node_filesystem_avail_bytes{real}[6h], 86400) < 0 \
+         and node_filesystem_avail_bytes{real} / node_filesystem_size_bytes{real} < 0.4"
+    );
+    cx.expose(
+        Alert::new("DiskFills", fills)
+            .lasting(&long)
+            .summary("{{ $labels.mountpoint }} will be full within a day"),
+    );
+    let is_stale = r#"time() - node_textfile_mtime_seconds{file=~".*/host\\.prom",$hosts} > 600 or node_textfile_scrape_error{$hosts} == 1"#;
+    cx.expose(Alert::new("MetricsOld", is_stale).summary("the metrics of backups and certificates are old or invalid"));
+    for (name, expression, summary) in [
+        (
+            "HostDrifted",
+            "mesos_iac_agent_differences{$hosts} > 0",
+            "the host differs from its release",
+        ),
+        (
+            "HostStoppedPulling",
+            "mesos_iac_agent_is_pulling{$hosts} == 0",
+            "the host no longer pulls",
+        ),
+        (
+            "PullFailed",
+            "mesos_iac_agent_has_failed{$hosts} == 1",
+            "the host cannot apply its release",
+        ),
+    ] {
+        let summary = format!("{summary}: see `mesos-iac-agent status`");
+        cx.expose(Alert::new(name, expression).lasting(&long).summary(summary));
+    }
+    cx.expose(Metrics::printed_by([
+        "sh",
+        "-c",
+        include_str!("scripts/pull-metrics.sh"),
+    ]));
+    Ok(())
+}
+
+/// Exposes the alerts that Prometheus evaluates once for the cluster.
+pub(super) fn expose_cluster_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
+    let long = check_duration(cx, AlertSettings::LONG_DELAY)?;
+    let is_down = r#"up{job!="node"} == 0 unless on (host) up{job="node"} == 0"#;
+    cx.expose(Alert::new("ExporterDown", is_down).summary("the job {{ $labels.job }} does not answer"));
+    // These are the metrics of `status --metrics`. Their label `host` has been renamed.
+    for (name, metric, summary) in [
+        (
+            "HostDrifted",
+            r#"mesos_iac_host_state{state="drifted"}"#,
+            "`status` finds changes by hand",
+        ),
+        (
+            "HostStoppedPulling",
+            r#"mesos_iac_pull_host_state{state="silent"}"#,
+            "the store has no recent report",
+        ),
+    ] {
+        let expression = format!(r#"label_replace({metric} == 1, "host", "$1", "exported_host", "(.+)")"#);
+        cx.expose(Alert::new(name, expression).lasting(&long).summary(summary));
+    }
+    Ok(())
+}
+
+/// Returns the file with the rules of all visible hosts. Texts are quoted as in JSON, which is also valid YAML.
+pub(super) fn render_rules(cx: &Cx<'_>) -> Result<String> {
+    let (delay, muted) = (check_duration(cx, AlertSettings::DELAY)?, cx.get(AlertSettings::MUTED)?);
+    let mut hosts = BTreeMap::<Alert, Vec<String>>::new();
+    for (host, alert) in cx.endpoints::<Alert>() {
+        hosts
+            .entry(alert)
+            .or_default()
+            .push(regex::escape(host.name().as_str()).replace(r"\-", "-"));
+    }
+    let mut text = "# Managed by mesos-iac.\ngroups:\n  - name: mesos-iac\n    rules:\n".to_owned();
+    for (alert, mut hosts) in hosts.into_iter().filter(|(alert, _)| !muted.contains(&alert.name)) {
+        let name = check_word("name of an alert", &alert.name, "_")?;
+        let delay = alert.delay.as_ref().unwrap_or(&delay);
+        if !is_duration(delay) {
+            return Err(Error::message(format!(
+                "invalid time {delay:?} of alert {name}: expected a duration such as 15s, 2h or 30d"
+            )));
+        }
+        hosts.dedup();
+        let expression = json!(
+            alert
+                .expression
+                .replace("$hosts", &format!("host=~{}", json!(hosts.join("|"))))
+        );
+        let summary = json!(format!("{{{{ $labels.host }}}}: {}", alert.summary));
+        let labels = alert
+            .unit
+            .map(|unit| format!("        labels: {{unit: {}}}\n", json!(unit)));
+        text.extend([
+            format!(
+                "      - alert: {}\n        expr: {expression}\n        for: {delay}\n",
+                json!(name)
+            ),
+            labels.unwrap_or_default(),
+            format!("        annotations: {{summary: {summary}}}\n"),
+        ]);
+    }
+    Ok(text)
+}
+
+/// Declares the timer that writes the [`Metrics`] of the host to a file in `directory`.
+pub(super) fn declare_metrics(cx: &mut Cx<'_>, directory: Handle<Directory>) {
+    let commands = cx.endpoints_here::<Metrics>();
+    let lines: String = commands
+        .iter()
+        .map(|Metrics(words)| shell_words(words) + "\n")
+        .collect();
+    let script = format!(
+        "#!/bin/sh\n# Managed by mesos-iac.\nset -C; cd /var/lib/node-exporter && rm -f host.new || exit\n\
+         {{\n{lines}}} >host.new\nmv host.new host.prom\n"
+    );
+    let script = cx.add(file(METRICS_SCRIPT).content(script).mode(0o755));
+    let unit = unit_file("host-metrics")
+        .unit("Description", "Metrics for alerts")
+        .service("Type", "oneshot")
+        .exec_start([METRICS_SCRIPT])
+        .service("TimeoutStartSec", "50")
+        .service("LogLevelMax", "notice")
+        .service("SyslogLevel", "notice");
+    let unit = cx.add(unit);
+    let schedule = timer("host-metrics")
+        .on_active(Duration::from_secs(1))
+        .on_unit_active(Duration::from_secs(60));
+    let schedule = cx.add(schedule.accuracy(Duration::from_secs(1)));
+    let running = service("host-metrics.timer").enabled().running();
+    cx.add(running.restart_on((schedule, script)).after((unit, directory)));
+}
+
+/// Lint for alerts that no one evaluates, or whose metrics are missing.
+pub static UNHEARD_ALERT: Lint = Lint {
+    name: "unheard-alert",
+    level: Level::Warning,
+    summary: "the cluster has `Alertmanager`, but lacks `Prometheus`, or a host with alerts lacks `NodeExporter`",
+    page: include_str!("pages/unheard-alert.md"),
+};
+
+lint_rule!(check_exporters => [&UNHEARD_ALERT]);
+
+fn check_exporters(cx: &LintCx<'_>) {
+    let watchers = cx
+        .hosts()
+        .iter()
+        .filter(|host| super::firewall::has_role(host, "alertmanager"));
+    let environments: Vec<_> = watchers.map(|host| host.view().environment()).collect();
+    for host in cx
+        .hosts()
+        .iter()
+        .filter(|host| environments.contains(&host.view().environment()))
+    {
+        let has_alerts = host
+            .endpoints::<Alert>()
+            .any(|alert| alert.expression.contains("$hosts"));
+        if has_alerts && !super::firewall::has_role(host, "node-exporter") {
+            let finding = UNHEARD_ALERT.finding("the alerts of this host have no metrics");
+            cx.report(finding.on(host.name()).hint("add the role `NodeExporter`"));
+        }
+    }
+}

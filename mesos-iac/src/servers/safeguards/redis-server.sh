@@ -1,0 +1,23 @@
+# Fails if the role would lock out the clients of an existing server, or lose its keys.
+# usage: IS-PORT-DECIDED OPTION...
+config=/etc/redis/redis.conf is_port_decided=$1
+shift
+[ -f $config ] || exit 0
+setting() { sed -n "s/^$1  *\"\\{0,1\\}\\([^\"]*\\).*/\\1/p" $config | tail -n 1; }
+port=$(setting port) password=$(setting requirepass)
+ask() { [ -z "$password" ] || export REDISCLI_AUTH="$password"; timeout 5 redis-cli -p "${port:-6379}" "$@" 2>/dev/null; }
+if systemctl -q is-active redis-server; then
+    ask info | grep -qE '^db[0-9]|^connected_clients:([2-9]|1[0-9])|^total_connections_received:[0-9]{2}|NOAUTH' || exit 0
+else
+    find "$(setting dir)" -type f -size +100c 2>/dev/null | grep -q . || exit 0
+fi
+status=0
+if [ "$is_port_decided" != true ] && [ "${port:-6379}" != 6379 ]; then
+    echo "the server listens on port $port, but the role would move it to 6379; set \`servers.redis.port\`"
+    status=1
+fi
+if [ -z "$password" ] && ! grep -q '^include /etc/redis/mesos-iac.conf' $config; then
+    echo 'the server is in use without a password, and the role would lock out clients that do not send one'
+    status=1
+fi
+exit $status
