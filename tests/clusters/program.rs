@@ -30,6 +30,7 @@ mod plans;
 mod pulling;
 mod secret_stores;
 mod server_roles;
+mod servers;
 mod shop;
 mod simulated_pull;
 mod storage_profiles_before;
@@ -74,6 +75,7 @@ fn selected_cluster() -> Result<Cluster> {
         "pulling" => pulling::cluster(),
         "secret_stores" => secret_stores::cluster(),
         "server_roles" => server_roles::cluster(),
+        "servers" => servers::cluster(),
         "shop" => shop::cluster(),
         "shop_with_checkout" => shop::with_checkout(),
         "shop_with_reports" => shop::with_reports(),

@@ -32,6 +32,7 @@ mod pull;
 mod rolling;
 mod runner;
 mod runs;
+mod servers;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
 mod support;
@@ -48,6 +49,7 @@ const AREAS: &[runner::Area] = &[
     ("mesos", mesos::groups),
     ("kernel", kernel::groups),
     ("pull", pull::groups),
+    ("servers", servers::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),
     ("life_cycles", life_cycles::groups),

@@ -2,11 +2,11 @@
 # Turns the lab's image of a Debian release into a system for test hosts: adds test users and an offline package
 # repository. Expects the image in DIRECTORY/root, and creates the repository in DIRECTORY/repo.
 #
-# usage: debian.sh DIRECTORY VERSION PUBLIC_KEY_FILE
+# usage: debian.sh DIRECTORY VERSION PUBLIC_KEY_FILE [PACKAGE_LIST]
 set -euo pipefail
 umask 022
 HERE=$(cd "$(dirname "$0")" && pwd)
-readonly HERE DIRECTORY=$1 VERSION=$2 PUBLIC_KEY=$3
+readonly HERE DIRECTORY=$1 VERSION=$2 PUBLIC_KEY=$3 PACKAGE_LIST=${4-}
 # shellcheck source=repository.sh
 . "$HERE/repository.sh"
 

@@ -13,6 +13,10 @@ readonly OFFERED_PACKAGES=(
 
 # Prints the packages that hosts with this release of Debian can install.
 offered_packages() {
+    if [[ -n $PACKAGE_LIST ]]; then
+        sed -n "s/^\(all\|$VERSION\): //p" "$HERE/$PACKAGE_LIST"
+        return
+    fi
     case $VERSION in
         12) echo "${OFFERED_PACKAGES[@]}" ;;
         sid) echo dnf5 rpm createrepo-c gnupg file python3 ;;

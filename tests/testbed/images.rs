@@ -25,17 +25,21 @@ const COMPLETE_MARKER: &str = "complete";
 enum Source {
     /// The lab's image of this Debian release, completed by `debian.sh`.
     Debian(&'static str),
+    /// Like [`Self::Debian`], but the repository offers the packages in `server-packages.txt`.
+    Servers(&'static str),
     /// A parent system, and the scripts in `layers/` that change it.
     Layer(&'static str, &'static [&'static str]),
 }
 
 const RPM_SCRIPTS: &[&str] = &["rpm-distribution.sh", "rpm-packages.sh", "rpm-repository.sh"];
 
-const SYSTEMS: [(&str, Source); 12] = [
+const SYSTEMS: [(&str, Source); 14] = [
     ("debian11", Source::Debian("11")),
     ("debian12", Source::Debian("12")),
     ("debian13", Source::Debian("13")),
     ("debian-sid", Source::Debian("sid")),
+    ("servers12", Source::Servers("12")),
+    ("servers13", Source::Servers("13")),
     ("java", Source::Layer("debian12", &["java.sh"])),
     ("rpm", Source::Layer("debian12", &["rpm-tools.sh"])),
     // No stable release of Debian has dnf 5.
@@ -78,25 +82,30 @@ impl Images {
     /// Builds a system and its parents, unless they are up to date.
     pub(crate) fn system(&self, name: &str) -> Result<System> {
         match *source_of(name)? {
-            Source::Debian(version) => self.debian(name, version),
+            Source::Debian(version) => self.debian(name, version, None),
+            Source::Servers(version) => self.debian(name, version, Some("server-packages.txt")),
             Source::Layer(parent, scripts) => self.layer(name, self.system(parent)?, scripts),
         }
     }
 
-    fn debian(&self, name: &str, version: &str) -> Result<System> {
+    fn debian(&self, name: &str, version: &str, package_list: Option<&str>) -> Result<System> {
         let upstream = Upstream::new(env::var("http_proxy").ok(), env::var("no_proxy").ok());
         let recipe = Recipe::of(&Os::debian(version))?.offline_base().upstream(upstream);
         let mut inputs = Sha256::new_with_prefix(recipe.name());
         inputs.update(fs::read(&self.public_key)?);
-        hash_recipes(
-            &mut inputs,
-            &["debian.sh", "repository.sh", "fixtures"].map(PathBuf::from),
-        )?;
+        let files = ["debian.sh", "repository.sh", "fixtures"]
+            .into_iter()
+            .chain(package_list);
+        hash_recipes(&mut inputs, &files.map(PathBuf::from).collect::<Vec<_>>())?;
         let directory = self.build_once(name, inputs, |directory, lock| {
             recipe.build(&directory.join("root"))?;
             let mut script = Command::new(recipes().join("debian.sh"));
             run_script(
-                script.arg(directory).arg(version).arg(&self.public_key),
+                script
+                    .arg(directory)
+                    .arg(version)
+                    .arg(&self.public_key)
+                    .args(package_list),
                 directory,
                 lock,
             )

@@ -13,7 +13,7 @@ mod rpm_random;
 mod selinux;
 mod server_roles;
 mod systems;
-mod upstream;
+pub(crate) mod upstream;
 mod web_shop;
 
 use crate::group::Group;

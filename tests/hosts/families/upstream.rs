@@ -27,7 +27,7 @@ pub(super) fn download(host: &Host<'_>, path: &str) -> (String, String) {
 
 /// Applies the definition, and asserts that the next run changes nothing.
 #[track_caller]
-pub(super) fn converge(program: &Program<'_>) {
+pub(crate) fn converge(program: &Program<'_>) {
     let first = program.start(&["apply", "--detailed-exitcode"]);
     first.wait_at_most(Duration::from_secs(900)).expect(2);
     let second = program.run_and_parse_report(&["apply"], 0);
@@ -38,7 +38,7 @@ pub(super) fn converge(program: &Program<'_>) {
 }
 
 /// Logs in to the host with the `ssh` program and the key of the testbed, and runs a command.
-pub(super) fn run_over_ssh(host: &Host<'_>, options: &[&str], command: &str) -> Output {
+pub(crate) fn run_over_ssh(host: &Host<'_>, options: &[&str], command: &str) -> Output {
     let bed = host.bed;
     let known_hosts = format!("-oUserKnownHostsFile={}", bed.known_hosts().display());
     let alias = format!("-oHostKeyAlias={}", bed.address(host.name));
@@ -55,7 +55,7 @@ pub(super) fn run_over_ssh(host: &Host<'_>, options: &[&str], command: &str) -> 
 }
 
 #[track_caller]
-pub(super) fn run_as(host: &Host<'_>, user: &str, command: &str) -> String {
+pub(crate) fn run_as(host: &Host<'_>, user: &str, command: &str) -> String {
     let output = run_over_ssh(host, &["-l", user], command);
     assert!(output.status.success(), "{}: {output:?}", host.name);
     String::from_utf8(output.stdout).unwrap()
@@ -70,7 +70,7 @@ pub(super) fn get(from: &Host<'_>, to: &Host<'_>, port: u16, path: &str) -> Stri
 }
 
 /// Returns whether a TCP connection from one host to another succeeds within two seconds.
-pub(super) fn can_connect(from: &Host<'_>, to: &Host<'_>, port: u16) -> bool {
+pub(crate) fn can_connect(from: &Host<'_>, to: &Host<'_>, port: u16) -> bool {
     from.succeeds(&format!(
         "timeout 2 bash -c ': </dev/tcp/{}/{port}'",
         to.bed.address(to.name)

@@ -67,7 +67,7 @@ pub(super) fn groups() -> Vec<Group> {
 
 const INSTALL_PACKAGES: &str = "apt-get install -y -qq --no-install-recommends busybox-static crun";
 
-const CONFIGURE_DOCKER: &str = r#"mkdir -p /etc/docker
+pub(crate) const CONFIGURE_DOCKER: &str = r#"mkdir -p /etc/docker
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
     "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
 cat >/usr/local/bin/runtime <<'END'

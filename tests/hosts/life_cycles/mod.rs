@@ -6,7 +6,7 @@
 mod access;
 mod accounts;
 mod basics;
-mod containers;
+pub(crate) mod containers;
 mod databases;
 mod edits;
 mod firewalls;

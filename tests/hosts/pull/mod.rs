@@ -11,7 +11,7 @@ mod operators;
 mod pools;
 #[expect(dead_code, reason = "the tests in `tools` use the rest")]
 #[path = "../../tools/stores/seaweed.rs"]
-mod seaweed;
+pub(crate) mod seaweed;
 mod servers;
 mod setup;
 mod site;

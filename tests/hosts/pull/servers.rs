@@ -1,4 +1,4 @@
-//! Tests web servers with a certificate or PHP, and servers of mirrors.
+//! Tests web servers with a certificate or PHP, servers of mirrors, and the metrics for alerts.
 
 use super::site::{Site, json_events};
 use super::{Test, tests};
@@ -7,6 +7,7 @@ use crate::rolling::php::{assert_serves_during, serves};
 use std::fs;
 
 pub(super) const TESTS: &[Test] = tests![
+    metrics_for_alerts_follow_the_agent,
     mirror_server_changes_before_its_client,
     check_for_drift_renews_a_certificate,
     package_comes_from_the_url_of_a_mirror,
@@ -15,6 +16,17 @@ pub(super) const TESTS: &[Test] = tests![
 
 const CLIENT: &str = "node-01";
 const SERVER: &str = "node-02";
+
+fn metrics_for_alerts_follow_the_agent(site: &mut Site<'_>) {
+    let script = include_str!("../../../mesos-iac/src/servers/scripts/pull-metrics.sh");
+    let has = |metric: &str| format!("({script}) | grep -x 'mesos_iac_agent_{metric}'");
+    for metric in ["differences 0", "is_pulling 1", "has_failed 0"] {
+        site.await_success(CLIENT, &has(metric));
+    }
+    site.bed.run_on(CLIENT, "systemctl stop mesos-iac-pull.timer");
+    site.await_success(CLIENT, &has("is_pulling 0"));
+    site.bed.run_on(CLIENT, "systemctl start mesos-iac-pull.timer");
+}
 
 fn lock_package(site: &Site<'_>, version: &str) {
     fs::remove_dir_all(site.bed.path("packages")).ok();

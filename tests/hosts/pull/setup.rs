@@ -148,14 +148,7 @@ fn start_store(site: &mut Site<'_>, store: Store) -> String {
         Store::Directory => "share/store --host-address=/mnt/store".to_owned(),
         Store::S3 => {
             // The server runs in the network of the cluster program, which cannot download it.
-            let mut script = Command::new(repository().join("tests/tools/stores/install.sh"));
-            assert!(
-                script
-                    .arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/seaweedfs"))
-                    .status()
-                    .unwrap()
-                    .success()
-            );
+            Seaweed::install();
             let server = bed
                 .lab
                 .within(|| Seaweed::start(Some(&site.shared("s3.sock"))))

@@ -35,10 +35,15 @@ pub(crate) struct Seaweed {
 }
 
 impl Seaweed {
-    /// Starts a server with an empty bucket. It also serves S3 at the Unix socket `socket`.
-    pub(crate) fn start(socket: Option<&Path>) -> Self {
+    /// Downloads the server, unless it is installed.
+    pub(crate) fn install() {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tools/stores/install.sh");
         assert!(Command::new(script).arg(TOOLS).status().unwrap().success());
+    }
+
+    /// Starts a server with an empty bucket. It also serves S3 at the Unix socket `socket`.
+    pub(crate) fn start(socket: Option<&Path>) -> Self {
+        Self::install();
         let directory = tempfile::tempdir().unwrap();
         let identity = |login: &str, actions: &[&str]| {
             let (key, secret) = login.split_once(':').unwrap();

@@ -1,0 +1,153 @@
+//! The server roles in any combination. `ROLES` lists the names in `add_role`, `ENTRIES` has a line `MAP NAME=VALUE` for
+//! each option, and `--set` provides the other attributes.
+
+use mesos_iac::prelude::*;
+use mesos_iac::servers::{
+    Account, Alertmanager, App, BackupSettings, Backups, Database, DockerHost, Fail2ban, Firewall, MariaDatabase,
+    MariaDbSettings, NginxSettings, NodeExporter, PhpPool, Port, PostgresSettings, Prometheus, Redis, RedisSettings,
+    SecurityUpdates, Site, SshHardening, SshSettings, StrictHardening, TimeSync,
+};
+
+#[expect(dead_code, unreachable_pub, reason = "the example has its own `main`")]
+#[path = "../../examples/php_company.rs"]
+mod php_company;
+
+/// An HTTP server that answers with the headers of the request, and with the variable `TOKEN`.
+const ECHO: &str = r#"use IO::Socket::INET;
+exit 1 if $ENV{TOKEN} eq "fatal";
+my $server = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 9, ReuseAddr => 1) or die;
+$SIG{PIPE} = "IGNORE";
+while (my $client = $server->accept) {
+    my $head; while (<$client>) { last if /^\s*$/; $head .= $_ }
+    print $client "HTTP/1.0 200 OK\r\n\r\n$head$ENV{TOKEN}";
+}
+"#;
+
+#[derive(Role, Clone)]
+#[role(name = "old-rules")]
+#[resource(service("nftables").disabled().stopped())]
+struct RetiredRules;
+
+#[derive(Role, Clone)]
+#[role(name = "published")]
+#[expose(Port::tcp("published", 8080).public())]
+struct Published;
+
+#[derive(Role, Clone)]
+#[role(name = "legacy")]
+#[resource(service("legacy").running())]
+struct Legacy;
+
+#[derive(Role, Clone)]
+#[role(name = "helpful")]
+#[resource(group_member("sudo", "ben"))]
+#[resource(authorized_key("ben", variable("PUBLIC_KEY")).path("/home/ben/.ssh/authorized_keys2"))]
+struct Helpful;
+
+fn variable(name: &str) -> String {
+    std::env::var(name).unwrap_or_default()
+}
+
+fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
+    let (password, other) = (Secret::from_env("PASSWORD"), Secret::from_env("OTHER_PASSWORD"));
+    let account = |name| Account::new(name).key(variable("PUBLIC_KEY"));
+    let echo = App::new("echo", ["/usr/bin/perl", "-e", ECHO]).port(8081);
+    let site = || Site::new("a.test").root("/srv/a");
+    let login = ["/bin/sh", "-c", "psql -c '' && exec sleep infinity"];
+    Ok(match name {
+        "acme" => cluster.role(site().acme().hsts()),
+        "alertmanager" => cluster.role(Alertmanager),
+        "amended" => cluster.amend(
+            user("ben"),
+            move |it| it.shell("/bin/sh").groups(["sudo"]).password(password.clone()),
+            "test",
+        ),
+        "backups" => cluster.role(Backups).set(BackupSettings::PASSWORD, other),
+        "ben" => cluster.role(account("ben").sudo()),
+        "ben-left" => cluster.role(account("ben").sudo().disabled()),
+        "carl" => cluster.role(account("carl").uid(4711).sudo_with_password(password).sudo_on("*")),
+        "client" => cluster.role(App::new("client", login).database("shop").env("PGSSLMODE", "require")),
+        "database" => cluster.role(Database::new("shop", password)),
+        "database-users" => cluster.role(
+            Database::new("shop", password)
+                .user("admin", other.clone())
+                .reader("reports", other),
+        ),
+        "docker" => cluster.role(DockerHost),
+        "echo" => cluster.role(echo.secret_env("TOKEN", password)),
+        "exporter" => cluster.role(NodeExporter),
+        "fail2ban" => cluster.role(Fail2ban),
+        "firewall" => cluster.role(Firewall),
+        "helpful" => cluster.role(Helpful),
+        "legacy" => cluster.role(Legacy),
+        "maria" => cluster.role(MariaDatabase::new("shop", password).reader("reports", other)),
+        "ops" => cluster
+            .role(account("ops").sudo())
+            .hosts_matching("*", |host| host.user("ops")),
+        "ops-in-missing-group" => add_role(cluster, "ops")?.amend(user("ops"), |it| it.group("missing"), "test"),
+        "php" => {
+            let pool = PhpPool::new("shop").setting("memory_limit", variable("MEMORY_LIMIT"));
+            cluster
+                .role(pool.secret_env("TOKEN", password))
+                .role(site().php("shop"))
+        }
+        "prometheus" => cluster.role(Prometheus),
+        "proxy" => cluster.role(site().proxy_to("echo").directive(variable("DIRECTIVES"))),
+        "published" => cluster.role(Published),
+        "redis" => cluster.role(Redis::new(password)),
+        "retired-rules" => cluster.role(RetiredRules),
+        "site" => cluster.role(site()),
+        "site-options" => cluster
+            .role(
+                Site::new("a.test")
+                    .named("a-8080")
+                    .port(8080)
+                    .proxy_to("echo")
+                    .websockets(),
+            )
+            .role(Site::new("*.b.test").root("/srv/a").gzip()),
+        "ssh" => cluster.role(SshHardening),
+        "strict" => cluster.role(StrictHardening),
+        "time" => cluster.role(TimeSync),
+        "tls" => cluster.role(site().tls(variable("CERTIFICATE"), Secret::from_env("TLS_KEY"))),
+        "updates" => cluster.role(SecurityUpdates),
+        _ => match name.strip_prefix("without-") {
+            Some(name) => cluster.without(safeguard(name), "test"),
+            None => {
+                return Err(Error::message(format!(
+                    "unknown role {name:?}: see tests/clusters/servers.rs"
+                )));
+            }
+        },
+    })
+}
+
+fn add_entry(cluster: ClusterBuilder, line: &str) -> Result<ClusterBuilder> {
+    let invalid = || Error::message(format!("invalid entry {line:?}: expected `MAP NAME=VALUE`"));
+    let (map, entry) = line.split_once(' ').ok_or_else(invalid)?;
+    let (name, value) = entry.split_once('=').ok_or_else(invalid)?;
+    let key = match map {
+        "mariadb" => MariaDbSettings::OPTIONS,
+        "nginx" => NginxSettings::OPTIONS,
+        "postgres" => PostgresSettings::OPTIONS,
+        "redis" => RedisSettings::OPTIONS,
+        "ssh" => SshSettings::OPTIONS,
+        _ => return Err(invalid()),
+    };
+    Ok(cluster.set_entry(key, name, value))
+}
+
+/// Returns the cluster of the hosts of the group, or the example `php_company` for the role `company`.
+pub(crate) fn cluster() -> Result<Cluster> {
+    let (hosts, roles) = (variable("TESTBED_HOSTS"), variable("ROLES"));
+    let release = &variable("DEBIAN");
+    if roles == "company" {
+        return php_company::cluster(release);
+    }
+    let names = hosts.split(' ').filter_map(|host| host.split(':').next());
+    let cluster = names.fold(Cluster::new("servers"), |cluster, name| {
+        cluster.hosts(host(name).os(Os::debian(release)))
+    });
+    let cluster = roles.split_whitespace().try_fold(cluster, add_role)?;
+    variable("ENTRIES").lines().try_fold(cluster, add_entry)?.build()
+}

@@ -1,0 +1,87 @@
+//! `Backups` to a directory and to S3. The example `php_company` covers SFTP and MariaDB.
+
+use super::{Runs as _, Server as _};
+use crate::host::{Host, Test};
+use crate::pull::seaweed::{OPERATOR_LOGIN, Seaweed};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use std::os::fd::AsFd as _;
+
+pub(super) const TESTS: &[Test] = &[
+    ("data_returns_from_a_directory", data_returns_from_a_directory),
+    ("data_returns_from_s3", data_returns_from_s3),
+];
+
+fn data_returns_from_a_directory(host: &Host<'_>) {
+    host.start_with("");
+    let program = host
+        .roles("backups database redis echo")
+        .with_env_var("PASSWORD", "sesame");
+    let program = program
+        .set("backups.repository=/mnt/backups")
+        .entries("redis appendonly=yes");
+    program.fails("mount the disk for the backups first");
+    host.sh("mkdir /mnt/backups");
+    program.converge();
+    let psql = "PGPASSWORD=sesame psql -wAtq -h 127.0.0.1 -U shop -c";
+    let redis = "redis-cli --no-auth-warning -a sesame";
+    host.sh(&format!(
+        "{psql} 'CREATE TABLE orders (item text); INSERT INTO orders VALUES (null)'"
+    ));
+    let write = |item: &str| {
+        host.sh(&format!(
+            "{psql} \"UPDATE orders SET item = '{item}'\" && {redis} set item {item} && runuser -u echo -- sh -c 'echo {item} >/var/lib/echo/item'"
+        ));
+    };
+    let read = || {
+        host.sh(&format!(
+            "{psql} 'TABLE orders'; {redis} get item; cat /var/lib/echo/item; stat -c %U /var/lib/echo/item"
+        ))
+    };
+    write("teapot");
+    host.sh("systemctl is-active host-backup.timer host-backup-trial.timer && host-backup save && ! grep -r teapot /mnt/backups");
+    host.sh("systemctl start host-backup-trial && journalctl -u host-backup-trial | grep 'can be restored'");
+    write("kettle");
+    host.sh("host-backup restore");
+    assert_eq!(read(), "teapot\nteapot\nteapot\necho\n");
+    host.sh("host-backup restore $(host-backup restic snapshots --json --tag before-restore | jq -r '.[0].id') redis");
+    assert_eq!(read(), "teapot\nkettle\nteapot\necho\n");
+
+    // Old snapshots go only after a complete one.
+    let has_old_snapshot = || host.sh("host-backup list").contains("2001-01-01 02:00:00");
+    host.sh("for hour in 1 2 3; do host-backup restic backup -q --tag complete --time \"2001-01-01 0$hour:00:00\" /etc/hostname; done");
+    host.sh("systemctl stop redis-server && ! systemctl start host-backup && systemctl start redis-server");
+    assert!(has_old_snapshot());
+    let rotated = program.with_env_var("OTHER_PASSWORD", "rotated-password");
+    rotated.converge();
+    host.sh("systemctl start host-backup");
+    assert!(!has_old_snapshot());
+
+    host.sh("cd /mnt/backups/server/data && for file in */*; do truncate -s -40 $file; done; ! systemctl start host-backup-trial");
+    rotated
+        .apply()
+        .assert_output_contains("the latest run of host-backup-trial failed");
+}
+
+fn data_returns_from_s3(host: &Host<'_>) {
+    host.start_with("");
+    Seaweed::install();
+    let network = std::fs::File::open(format!("/proc/{}/ns/net", host.bed.init_pid(host.name))).unwrap();
+    let start = std::thread::spawn(move || {
+        move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+        Seaweed::start(None)
+    });
+    let (server, (key, secret)) = (start.join().unwrap(), OPERATOR_LOGIN.split_once(':').unwrap());
+    let program = host
+        .roles("backups echo")
+        .set(&format!("backups.repository=s3:{}/fleet", server.endpoint()));
+    let program = program
+        .set(&format!("backups.access_key={key}"))
+        .set("backups.secret_key=env:S3_KEY");
+    program.clone().with_env_var("S3_KEY", "wrong-key").fails("signature");
+    program.with_env_var("S3_KEY", secret).converge();
+    host.sh("echo teapot >/var/lib/echo/item && systemctl start host-backup && systemctl start host-backup-trial");
+    assert_eq!(
+        host.sh("rm /var/lib/echo/item && host-backup restore >&2 && cat /var/lib/echo/item"),
+        "teapot\n"
+    );
+}

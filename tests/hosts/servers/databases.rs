@@ -1,0 +1,194 @@
+//! PostgreSQL, MariaDB and Redis that were set up by hand.
+
+use super::{OTHER_PASSWORD, Runs as _, Server as _};
+use crate::host::{Host, Test};
+use crate::program::Program;
+
+pub(super) const TESTS: &[Test] = &[
+    ("postgres_keeps_data_and_clients", postgres_keeps_data_and_clients),
+    ("new_postgres_works_and_stays_up", new_postgres_works_and_stays_up),
+    ("mariadb_keeps_data_and_clients", mariadb_keeps_data_and_clients),
+    ("redis_keeps_data_and_clients", redis_keeps_data_and_clients),
+];
+
+fn with_sesame<'b>(host: &Host<'b>, roles: &str) -> Program<'b> {
+    host.roles(roles).with_env_var("PASSWORD", "sesame")
+}
+
+#[track_caller]
+fn as_postgres(host: &Host<'_>, sql: &str) -> String {
+    host.sh(&format!(
+        "cd / && runuser -u postgres -- psql -Atq -v ON_ERROR_STOP=1 <<'END'\n{sql}\nEND"
+    ))
+}
+
+fn psql(user: &str, password: &str, sql: &str) -> String {
+    format!("PGPASSWORD={password} psql -wAtq -h 127.0.0.1 -U {user} shop -c \"{sql}\"")
+}
+
+fn postgres_keeps_data_and_clients(host: &Host<'_>) {
+    host.start_with("postgresql");
+    as_postgres(
+        host,
+        "SET password_encryption = md5; CREATE USER shop SUPERUSER PASSWORD 'sesame'; CREATE USER crm PASSWORD 'crm';
+        CREATE DATABASE shop OWNER shop TEMPLATE template0 LOCALE 'C.UTF-8';
+        ALTER SYSTEM SET work_mem = '9MB';",
+    );
+    host.sh("sed -i 's/scram-sha-256$/md5/' /etc/postgresql/*/main/pg_hba.conf && systemctl reload postgresql");
+    host.sh(&psql(
+        "shop",
+        "sesame",
+        "CREATE TABLE orders AS SELECT 'teapot' AS item",
+    ));
+    let works = || {
+        assert_eq!(host.sh(&psql("shop", "sesame", "SELECT item FROM orders")), "teapot\n");
+        host.sh(&psql("crm", "crm", "SELECT 1"));
+    };
+    let program = with_sesame(host, "database");
+    program
+        .stops("host all all 127.0.0.1/32 md5")
+        .assert_output_contains("is a superuser");
+    works();
+    as_postgres(host, "ALTER USER shop NOSUPERUSER");
+    let program = program.set(r#"postgres.access=["host all all 127.0.0.1/32 md5", "host all all ::1/128 md5"]"#);
+    program.converge();
+    works();
+    assert!(as_postgres(host, "SELECT rolpassword FROM pg_authid WHERE rolname = 'shop'").starts_with("SCRAM"));
+
+    let tuned = program.entries("postgres work_mem=8MB");
+    tuned.fails("work_mem is 9MB instead of 8MB; run `ALTER SYSTEM RESET work_mem`");
+    as_postgres(host, "ALTER SYSTEM RESET work_mem");
+    tuned.converge();
+    assert_eq!(as_postgres(host, "SHOW work_mem"), "8MB\n");
+
+    // The other release of Debian has this version.
+    let version = host.sh("ls /etc/postgresql").trim().parse::<u8>().unwrap();
+    let upgraded = tuned.set(&format!("postgres.version={}", 32 - version));
+    upgraded.stops(&format!("the cluster {version}/main has data"));
+    works();
+    host.prune();
+    works();
+}
+
+fn new_postgres_works_and_stays_up(host: &Host<'_>) {
+    host.start_with("");
+    let options = "postgres password_encryption=md5";
+    let program = with_sesame(host, "client database-users").entries(options);
+    program.converge();
+    host.sh("getent passwd client | grep :/var/lib/client:");
+    host.sh(&psql(
+        "admin",
+        OTHER_PASSWORD,
+        "CREATE TABLE orders AS SELECT 'teapot' AS item",
+    ));
+    assert_eq!(
+        host.sh(&psql("reports", OTHER_PASSWORD, "SELECT item FROM orders")),
+        "teapot\n"
+    );
+    assert!(!host.succeeds(&psql("reports", OTHER_PASSWORD, "DELETE FROM orders")));
+
+    let started = || as_postgres(host, "SELECT pg_postmaster_start_time()");
+    let before = started();
+    let typo = program.set(r#"postgres.access=["host all all samehost scram-sha256"]"#);
+    typo.entries("postgres max_connections=50")
+        .fails("the server rejects pg_hba.conf in line");
+    assert_eq!(started(), before);
+    host.sh("! grep -r scram-sha256 /etc/postgresql");
+    program
+        .entries("postgres shared_preload_libraries=missing")
+        .fails("runs with its previous settings");
+    program.run(&["apply", "--detailed-exitcode"], 0);
+
+    let program = program.set(r#"postgres.access=["local shop shop scram-sha-256"]"#);
+    program.converge();
+    host.sh("PGPASSWORD=sesame psql -w -U shop -c ''");
+    host.sh("install -d -m 700 /srv/backup");
+    program
+        .set("postgres.backup_directory=/srv/backup/pg")
+        .fails("postgres cannot write to /srv/backup/pg/shop");
+    program.apply();
+
+    host.roles("").run(&["apply", "--prune"], 4);
+    assert_eq!(
+        host.sh(&psql(
+            "shop",
+            "sesame",
+            "SELECT count(*) FROM pg_tables WHERE tablename = 'orders'"
+        )),
+        "1\n"
+    );
+    host.sh("systemctl is-active postgres-backup-shop.timer && systemctl start postgres-backup-shop");
+}
+
+fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
+    host.start_with("mariadb-server");
+    host.sh(r#"set -e; cd /etc/mysql/mariadb.conf.d
+        printf '[mysqld]\nport = 3307\nbind-address = 0.0.0.0\nmax_connections = 77\n' >60-own.cnf
+        printf '[mysqld]\nwait_timeout = 11\n' >zz-own.cnf; systemctl restart mariadb
+        mariadb -e "CREATE DATABASE shop CHARSET latin1; CREATE TABLE shop.orders AS SELECT 'teapot' AS item;
+            GRANT ALL ON shop.* TO shop@'%' IDENTIFIED BY 'sesame'; GRANT SELECT ON shop.* TO crm@'%' IDENTIFIED BY 'crm'""#);
+    let query = |login: &str, sql: &str| format!("mariadb -NB -h {} -P 3307 {login} shop -e '{sql}'", host.address());
+    let works = || {
+        for login in ["-ushop -psesame", "-ucrm -pcrm"] {
+            let answer = host.sh(&query(
+                login,
+                "SELECT item, @@max_connections, @@character_set_database FROM orders",
+            ));
+            assert_eq!(answer, "teapot\t77\tlatin1\n");
+        }
+    };
+    with_sesame(host, "maria").stops("listens on port 3307");
+    let program = with_sesame(host, "maria").set("mariadb.port=3307");
+    program.converge();
+    works();
+    let reader = format!("mariadb -h 127.0.0.1 -P 3307 -ureports -p{OTHER_PASSWORD} shop -e");
+    host.sh(&format!(
+        "{reader} 'SELECT * FROM orders' && ! {reader} 'DELETE FROM orders'"
+    ));
+
+    program
+        .entries("mariadb max_conections=5")
+        .fails("runs with its previous settings");
+    works();
+    let tuned =
+        program.entries("mariadb wait_timeout=600\nmariadb innodb_buffer_pool_size=64M\nmariadb skip-name-resolve=");
+    tuned.fails("wait_timeout is 11 instead of 600; remove it from /etc/mysql/mariadb.conf.d/zz-own.cnf");
+    host.sh("rm /etc/mysql/mariadb.conf.d/zz-own.cnf");
+    tuned.converge();
+    host.sh("mariadb -e 'SET GLOBAL wait_timeout = 5'");
+    tuned.stops("SET GLOBAL");
+    host.sh("systemctl restart mariadb");
+    host.prune();
+    works();
+}
+
+fn redis_keeps_data_and_clients(host: &Host<'_>) {
+    host.start_with("redis-server");
+    host.sh("printf 'port 6380\ndbfilename own.rdb\n' >>/etc/redis/redis.conf; systemctl restart redis-server; redis-cli -p 6380 set item teapot");
+    let redis = "redis-cli --no-auth-warning -p 6380 -a sesame";
+    let works = || assert_eq!(host.sh(&format!("{redis} get item")), "teapot\n");
+    with_sesame(host, "redis")
+        .stops("listens on port 6380")
+        .assert_output_contains("without a password");
+    let program = with_sesame(host, "redis without-redis-clients").set("redis.port=6380");
+    program.converge();
+    works();
+    host.sh("redis-cli -p 6380 get item | grep NOAUTH");
+
+    let logged = program.entries("redis appendonly=yes\nredis maxmemory=64mb");
+    logged.fails("would start without its keys");
+    program
+        .entries("redis maxmemmory=1")
+        .fails("runs with its previous settings");
+    works();
+    host.sh(&format!("{redis} config set appendonly yes && sleep 2"));
+    logged.converge();
+    works();
+    host.sh(&format!("{redis} config set maxmemory 1gb"));
+    logged.stops("maxmemory is 1073741824 instead of 64mb");
+    logged.clone().with_env_var("PASSWORD", super::PASSWORD).converge();
+    logged.converge();
+    host.prune();
+    host.sh("systemctl restart redis-server");
+    works();
+}

@@ -1,0 +1,159 @@
+//! `Site`, `App` and `PhpPool`.
+
+use super::outside::start_acme;
+use super::{PASSWORD, Runs as _, Server as _};
+use crate::host::{Host, Test};
+
+pub(super) const TESTS: &[Test] = &[
+    ("existing_sites_stay", existing_sites_stay),
+    ("directives_reach_the_app", directives_reach_the_app),
+    ("bad_release_leaves_the_app_running", bad_release_leaves_the_app_running),
+    ("pool_runs_beside_existing_php", pool_runs_beside_existing_php),
+    (
+        "failed_challenge_leaves_the_site_alone",
+        failed_challenge_leaves_the_site_alone,
+    ),
+];
+
+const CONTENT: &str = "mkdir -p /srv/a/static && echo 'site a' >/srv/a/index.html && echo file >/srv/a/static/x";
+
+#[track_caller]
+fn get(host: &Host<'_>, name: &str, rest: &str) -> String {
+    host.sh(&format!("curl -sS -H 'Host: {name}' 127.0.0.1{rest}"))
+}
+
+fn existing_sites_stay(host: &Host<'_>) {
+    host.start_with("nginx curl openssl");
+    host.sh(CONTENT);
+    host.sh(
+        "echo 'server { listen 80; server_name old.test; return 200 old; }' >/etc/nginx/sites-enabled/old
+        sed -i 's/^http {/& client_max_body_size 1g;/' /etc/nginx/nginx.conf && systemctl reload nginx
+        openssl req -x509 -newkey ed25519 -nodes -subj /CN=a.test -keyout /srv/key -out /srv/crt",
+    );
+    let program = |roles| {
+        let program = host.roles(roles).with_env_var("CERTIFICATE", &host.sh("cat /srv/crt"));
+        program.with_env_var("TLS_KEY", &host.sh("cat /srv/key"))
+    };
+    program("tls")
+        .stops("sites-enabled/old")
+        .assert_output_contains("nginx.conf has settings of its own");
+    program("tls without-nginx-config")
+        .entries("nginx include=/etc/nginx/sites-enabled/*")
+        .converge();
+    let works = || {
+        assert_eq!(get(host, "old.test", "/"), "old");
+        assert_eq!(
+            host.sh("curl -sS --cacert /srv/crt --resolve a.test:443:127.0.0.1 https://a.test"),
+            "site a\n"
+        );
+    };
+    works();
+    host.prune();
+    host.sh("systemctl restart nginx");
+    works();
+}
+
+fn directives_reach_the_app(host: &Host<'_>) {
+    host.start_with("curl");
+    host.sh(CONTENT);
+    host.sh("seq 1000 >/srv/a/long.txt");
+    let options = "nginx access_log=/var/log/nginx/access.log json\nnginx log_format=json '{\"uri\": \"$uri\"}'\n\
+        nginx worker_rlimit_nofile=999\nnginx default_type=text/plain\nnginx map=$host $zone { default main; }";
+    let directives = "proxy_set_header Upgrade $http_upgrade; proxy_set_header Host inner; location /static { }
+        location / { add_header X-Zone $zone; }";
+    let program = host.roles("echo proxy site-options").entries(options);
+    program.with_env_var("DIRECTIVES", directives).converge();
+    let answer = get(host, "a.test", "/ -i -H 'Upgrade: websocket'");
+    for line in [
+        "Upgrade: websocket",
+        "Host: inner",
+        "X-Forwarded-Proto: http",
+        "X-Zone: main",
+    ] {
+        assert!(answer.contains(line), "{line} is missing:\n{answer}");
+    }
+    assert_eq!(get(host, "a.test", "/static/x"), "file\n");
+    host.sh(r#"grep -F '{"uri": "/static/x"}' /var/log/nginx/access.log"#);
+    let upgraded = get(
+        host,
+        "a.test",
+        ":8080/ -H 'Upgrade: websocket' -H 'Connection: upgrade'",
+    );
+    assert!(
+        upgraded.contains("HTTP/1.1") && upgraded.contains("Connection: upgrade"),
+        "{upgraded}"
+    );
+    assert!(get(host, "x.b.test", "/long.txt -i --compressed").contains("Content-Encoding: gzip"));
+}
+
+fn bad_release_leaves_the_app_running(host: &Host<'_>) {
+    host.start_with("curl");
+    let key = "-----BEGIN PRIVATE KEY-----\nMC4CAQAw\\\n\"$x\n-----END PRIVATE KEY-----";
+    let program = |token| host.roles("echo").with_env_var("PASSWORD", token);
+    program(key).converge();
+    program("fatal").fails("runs with its previous settings");
+    assert!(get(host, "a", ":8081").ends_with(key));
+    program(key).run(&["apply", "--detailed-exitcode"], 0);
+
+    // The run that wrote the bad file is killed before its restart, and the host boots with that file.
+    host.sh(r"mkdir /etc/systemd/system/echo.service.d && printf '[Service]\nExecStop=/bin/sleep 20\n' >/etc/systemd/system/echo.service.d/slow.conf
+        systemctl daemon-reload");
+    let run = program("fatal").start(&["apply"]);
+    crate::bed::eventually("the stop", std::time::Duration::from_secs(120), || {
+        host.succeeds("pgrep -fx '/bin/sleep 20'")
+    });
+    host.sh("rm -r /etc/systemd/system/echo.service.d");
+    host.bed.operate(mesos_iac::lab::Lab::power_off, &[host.name]);
+    run.kill();
+    host.bed.operate(mesos_iac::lab::Lab::start, &[host.name]);
+    program("fatal").fails("runs with its previous settings");
+    assert!(get(host, "a", ":8081").ends_with(key));
+}
+
+fn pool_runs_beside_existing_php(host: &Host<'_>) {
+    host.start_with("php-fpm curl");
+    host.sh(r#"mkdir /srv/a; echo secret >/srv/a/.env
+        echo '<?php echo posix_getpwuid(posix_geteuid())["name"], " ", ini_get("memory_limit"), " ", getenv("TOKEN");' >/srv/a/index.php"#);
+    let own = format!("php{}-fpm", host.sh("ls /etc/php").trim());
+    let pid = host.pid_of(&own);
+    let program = |limit| host.roles("php").with_env_var("MEMORY_LIMIT", limit);
+    program("77M").converge();
+    assert_eq!(get(host, "a.test", "/any/path"), format!("shop 77M {PASSWORD}"));
+    program("99M").converge();
+    assert_eq!(get(host, "a.test", "/index.php/x"), format!("shop 99M {PASSWORD}"));
+    for path in ["/.env", "/missing.php"] {
+        assert!(get(host, "a.test", path).contains("404 Not Found"), "{path}");
+    }
+    host.sh("runuser -u shop -- touch /var/lib/php-pools/shop/upload");
+    host.roles("")
+        .run(&["apply", "--prune"], 4)
+        .assert_output_contains("/var/lib/php-pools/shop");
+    host.sh("ls /var/lib/php-pools/shop/upload /srv/a/index.php");
+    assert_eq!(host.pid_of(&own), pid);
+}
+
+fn failed_challenge_leaves_the_site_alone(host: &Host<'_>) {
+    host.start_with("curl openssl");
+    let outside = host.outside();
+    host.sh(CONTENT);
+    let server = start_acme(&outside, host, "other.test", 90 * 86_400);
+    host.roles("site").converge();
+    let program = host.roles("acme").set(&format!("acme.server={server}"));
+    program.fails("certificate of a.test");
+    assert_eq!(get(host, "a.test", "/"), "site a\n");
+
+    // A site with a certificate keeps it until the new one is issued.
+    host.sh("rm /etc/nginx/acme/*; openssl req -x509 -newkey ed25519 -nodes -subj /CN=a.test -keyout /srv/key -out /srv/crt");
+    let tls = host.roles("tls").with_env_var("CERTIFICATE", &host.sh("cat /srv/crt"));
+    tls.with_env_var("TLS_KEY", &host.sh("cat /srv/key")).apply();
+    program.fails("certificate of a.test");
+    host.sh("curl -fsS --cacert /srv/crt --resolve a.test:443:127.0.0.1 https://a.test");
+
+    outside.sh(&format!("echo {} a.test >>/etc/hosts; sleep 6", host.address()));
+    program.converge();
+    let answer = outside.sh("curl -sSiL --cacert /srv/root.pem a.test");
+    assert!(
+        answer.contains("Strict-Transport-Security") && answer.ends_with("site a\n"),
+        "{answer}"
+    );
+}
