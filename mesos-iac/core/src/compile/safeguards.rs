@@ -16,7 +16,9 @@ pub(super) fn resolve_safeguards(graph: &mut Graph<'_>, drafts: Vec<Draft>) -> V
         };
         let result = link(graph, &draft, safeguard.clone()).and_then(|safeguard| {
             match resolved.insert(draft.parts.id.clone(), safeguard.clone()) {
-                Some(other) if other != safeguard => Err("declared twice with different settings".to_owned()),
+                Some(other) if other != safeguard => {
+                    Err("duplicate safeguard with other settings: rename one".to_owned())
+                }
                 _ => Ok(()),
             }
         });

@@ -108,7 +108,7 @@ impl Run<'_, '_> {
         };
         match result {
             Ok(()) => format!("{failure}\nrestored {triggers}, so the service runs with its previous settings"),
-            Err(error) => format!("{failure}\nthe previous state of {triggers} did not help: {error}"),
+            Err(error) => format!("{failure}\ncannot restart the service with the previous {triggers}: {error}"),
         }
     }
 

@@ -2,11 +2,11 @@
 
 use super::event::{Event, Outcome};
 use super::executor::Run;
-use crate::model::{Entry, Objection};
+use crate::model::{Entry, Objection, Upcoming};
 use std::time::{Duration, Instant};
 
 /// Time that a daemon gets to put new settings in force.
-const SETTLING_TIME: Duration = Duration::from_secs(5);
+const IN_FORCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -14,11 +14,14 @@ impl Run<'_, '_> {
     /// Returns the outcome of a resource whose change a safeguard forbids.
     pub(super) fn guard_change(&mut self, entry: &Entry) -> Option<Outcome> {
         let (id, system) = (&entry.id, self.system);
-        let is_managed = self.store.ledger().is_managed(id);
-        if let Some(summary) = Objection::summarize(self.safeguards.ask_before_change(id, is_managed, false, system)) {
+        let change = Upcoming {
+            is_takeover: !self.store.ledger().is_managed(id),
+            is_next: true,
+        };
+        if let Some(summary) = Objection::summarize(self.safeguards.ask_before_change(id, change, false, system)) {
             return Some(summary.map_or_else(|because| Outcome::Skipped { because }, Outcome::Failed));
         }
-        if let Some(Ok(note)) = Objection::summarize(self.safeguards.ask_before_change(id, is_managed, true, system)) {
+        if let Some(Ok(note)) = Objection::summarize(self.safeguards.ask_before_change(id, change, true, system)) {
             self.emit(Event::Noted(format!("{id}: {note}")));
         }
         None
@@ -59,7 +62,7 @@ impl Run<'_, '_> {
             if objections.is_empty() {
                 break;
             }
-            if !has_changed || began.elapsed() > SETTLING_TIME {
+            if !has_changed || began.elapsed() > IN_FORCE_TIMEOUT {
                 return Err(objections.join("\n"));
             }
             std::thread::sleep(RETRY_PAUSE);

@@ -80,7 +80,7 @@ impl<'r> Removals<'r> {
     /// Returns an undeclared service that keeps running, and whose safeguard lets it keep the orphan `id`.
     pub(crate) fn find_keeper(&self, id: &ResourceId) -> Option<&'r ResourceId> {
         let keeps = |(service, related): &(&ResourceId, &Related)| {
-            related.keeps_needs
+            related.keeps_dependencies
                 && self.removable.contains_key(id)
                 && !self.removable.contains_key(service)
                 && self.relations.with_needs([*service], &self.declared).contains(id)

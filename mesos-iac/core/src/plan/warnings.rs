@@ -67,7 +67,11 @@ impl Plan {
                     safeguards.ask_after(id, true, system)
                 }
                 planned if planned.may_differ() => {
-                    let objections = safeguards.ask_before_change(id, ledger.is_managed(id), true, system);
+                    let change = crate::model::Upcoming {
+                        is_takeover: !ledger.is_managed(id),
+                        is_next: true,
+                    };
+                    let objections = safeguards.ask_before_change(id, change, true, system);
                     Vec::from_iter(Objection::summarize(objections).and_then(Result::ok))
                 }
                 _ => Vec::new(),

@@ -53,10 +53,7 @@ pub(super) fn enable(user: &str, diff: &Diff, system: &dyn System) -> Result<()>
 }
 
 pub(super) fn disable(user: &str, system: &dyn System) -> Result<()> {
-    let Some(account) = system
-        .user(user)?
-        .filter(|account| account.uid != 0 && !system.is_simulated())
-    else {
+    let Some(account) = ordinary_account(user, system)? else {
         return Ok(());
     };
     if !has_expired(user, system) {
@@ -83,14 +80,20 @@ pub(super) fn disable(user: &str, system: &dyn System) -> Result<()> {
 
 /// Returns the things that still name a disabled user.
 pub(super) fn warnings(user: &str, system: &dyn ReadSystem) -> Result<Vec<String>> {
-    let Some(account) = system
-        .user(user)?
-        .filter(|account| account.uid != 0 && !system.is_simulated())
-    else {
+    let Some(account) = ordinary_account(user, system)? else {
         return Ok(Vec::new());
     };
-    let services = find_processes(account.uid, system)?.services.into_iter();
-    let mut warnings: Vec<_> = services.map(|unit| format!("{unit} still runs as this user")).collect();
+    let Processes { services, started, .. } = find_processes(account.uid, system)?;
+    let mut warnings: Vec<_> = services
+        .iter()
+        .map(|unit| format!("{unit} still runs as this user"))
+        .collect();
+    if !started.is_empty() {
+        warnings.push(format!(
+            "processes that this user has started as other users are not ended: {}",
+            started.join(", ")
+        ));
+    }
     if system.has_program("sudo")? {
         let listing = run_read_only(system, &["sudo", "-n", "-l", "-U", user])?.stdout;
         if let Some((_, rules)) = String::from_utf8_lossy(&listing).split_once("may run the following commands") {
@@ -104,6 +107,13 @@ pub(super) fn warnings(user: &str, system: &dyn ReadSystem) -> Result<Vec<String
     Ok(warnings)
 }
 
+/// Returns the account of a user, unless it has the ID 0 or the host is simulated.
+fn ordinary_account(user: &str, system: &dyn ReadSystem) -> Result<Option<Account>> {
+    Ok(system
+        .user(user)?
+        .filter(|account| account.uid != 0 && !system.is_simulated()))
+}
+
 /// Returns the file that makes systemd run the services of a user without a login.
 fn linger_file(user: &str) -> String {
     format!("/var/lib/systemd/linger/{user}")
@@ -115,6 +125,8 @@ struct Processes {
     sessions: Vec<String>,
     /// Other units with processes of the user.
     services: BTreeSet<String>,
+    /// IDs and names of the processes that a login has started as other users. A server may be among them.
+    started: Vec<String>,
 }
 
 fn find_processes(uid: u32, system: &dyn ReadSystem) -> Result<Processes> {
@@ -129,7 +141,14 @@ fn find_processes(uid: u32, system: &dyn ReadSystem) -> Result<Processes> {
                 .lines()
                 .find_map(|line| line.strip_prefix(name)?.split_whitespace().next())
         };
-        if field("Uid:") != Some(&uid) || field("State:") == Some("Z") {
+        if field("State:") == Some("Z") {
+            continue;
+        }
+        if field("Uid:") != Some(&uid) {
+            let name = field("Name:").unwrap_or_default();
+            if !name.starts_with("sshd") && read("loginuid").is_some_and(|login| login.trim() == uid) {
+                found.started.push(format!("{process} ({})", visible(name)));
+            }
             continue;
         }
         match read("cgroup").as_deref().map(owner_of) {

@@ -55,6 +55,12 @@ impl GroupMember {
     }
 }
 
+impl Pruning for GroupMember {
+    fn reason_to_leave(&self, system: &dyn ReadSystem) -> Option<String> {
+        super::login::reason_to_keep_member(&self.group, &self.user, system).filter(|_| !self.present)
+    }
+}
+
 impl Converge for GroupMember {
     fn validate(&self) -> Result<()> {
         validate_account_name(&self.group)?;
@@ -110,6 +116,10 @@ impl Converge for GroupMember {
                 ..self.clone()
             }) as _
         })
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

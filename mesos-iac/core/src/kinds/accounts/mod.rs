@@ -9,6 +9,7 @@ mod group_member;
 mod home;
 mod known_host;
 mod limits;
+pub(super) mod login;
 mod password;
 mod ssh_key;
 mod ssh_key_pair;

@@ -61,7 +61,7 @@ pub struct User {
     password: Option<Password>,
     /// Ends all access: expires the account, locks the password, removes the shell and the groups, and ends the user's
     /// sessions and jobs. Overrides the other options, and the user's `group_member` and `authorized_keys`. A later
-    /// declaration with a shell ends the expiry.
+    /// run without this option ends the expiry if it declares a login shell.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     disabled: bool,
     /// True if the removal keeps the group with the user's name, because that group is older than the user.
@@ -400,6 +400,10 @@ impl Verification for User {
 }
 
 impl Pruning for User {
+    fn reason_to_leave(&self, system: &dyn ReadSystem) -> Option<String> {
+        super::login::reason_to_keep_user(&self.name, system).filter(|_| !self.present)
+    }
+
     fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
         if !self.present || system.is_simulated() {
             return None;

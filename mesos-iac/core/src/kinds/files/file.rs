@@ -611,6 +611,10 @@ impl Compilation for File {
 }
 
 impl Pruning for File {
+    fn reason_to_leave(&self, system: &dyn ReadSystem) -> Option<String> {
+        crate::kinds::accounts::login::reason_to_keep_rule(&self.path, system).filter(|_| !self.present)
+    }
+
     fn writes_only_if_missing(&self) -> bool {
         self.only_if_missing
     }

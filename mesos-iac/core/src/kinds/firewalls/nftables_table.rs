@@ -56,7 +56,8 @@ pub struct NftablesTable {
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
 /// before the network starts. Starting, reloading or stopping `nftables.service` can flush all tables, so drop-ins for that
-/// service then load the rules again; a host gets the one for stops once a run finds the service in use. In a sandbox, only the files are written.
+/// service then load the rules again. A host gets the drop-in for stops once a run finds that service in use. In a
+/// sandbox, only the files are written.
 #[derive(Debug, Clone, Builder)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 #[builder(nftables_table, standalone)]

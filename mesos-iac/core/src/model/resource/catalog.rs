@@ -54,7 +54,7 @@ pub struct Entry {
 
 impl Entry {
     /// Returns whether the entry is an anchor. An anchor only marks a point in the order, such as the end of a role,
-    /// and changes nothing on the host.
+    /// and changes nothing on the host. Safeguards count as anchors.
     #[must_use]
     pub fn is_anchor(&self) -> bool {
         let resource: &dyn Any = &*self.resource;

@@ -41,7 +41,7 @@ pub use retry::Retry;
 pub use revert::Revert;
 pub(crate) use run_context::ManagedObjects;
 pub use run_context::RunContext;
-pub(crate) use safeguard::{Objection, Safeguards};
+pub(crate) use safeguard::Occasion;
 pub use safeguard::{Safeguard, SafeguardBuilder, safeguard};
 pub use step::Step;
 

@@ -2,13 +2,12 @@
 //! have no edges and no result of their own, and snapshots and digests omit them.
 
 use crate::model::{
-    Catalog, Check, Converge, Declare, DeferredError, Diff, Ended, Error, HostView, Kind as _, PrivateData, Probe,
-    ReadSystem, Resource as _, Result, System, probe,
+    Check, Converge, Declare, DeferredError, Diff, Ended, Error, HostView, Kind as _, PrivateData, Probe, ReadSystem,
+    Resource as _, Result, System, probe,
 };
 use crate::words::{ResourceId, Words, visible};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
 use std::time::Duration;
 
 const TIME_LIMIT: Duration = Duration::from_secs(60);
@@ -21,11 +20,11 @@ const MAX_MESSAGE_CHARS: usize = 2000;
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.safeguard", key = name)]
 pub struct Safeguard {
-    name: String,
+    pub(crate) name: String,
     probe: Option<Probe>,
     pub(crate) occasion: Occasion,
     pub(crate) only_warns: bool,
-    pub(crate) keeps_needs: bool,
+    pub(crate) keeps_dependencies: bool,
     pub(crate) before: Vec<ResourceId>,
     pub(crate) after: Vec<ResourceId>,
     /// Replaces `after` if the host has it. Compiling resolves this field.
@@ -46,10 +45,12 @@ pub(crate) enum Occasion {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct SafeguardBuilder {
     safeguard: Safeguard,
+    words: Option<Vec<String>>,
+    arguments: Vec<String>,
     deferred_error: DeferredError,
 }
 
-/// Protects resources on a host with a past. The command of a safeguard must change nothing. If the command fails, the
+/// Protects resources on a host that may already have the software. The command of a safeguard must change nothing. If the command fails, the
 /// resource fails, and the output of the command is the message.
 ///
 /// ```
@@ -59,7 +60,7 @@ pub struct SafeguardBuilder {
 /// let shop = cx.add(service("shop").running().restart_on(config));
 ///
 /// let is_unused = r#"! grep -s '^replica' /etc/shop.conf || { echo 'the role would drop the replicas'; exit 1; }"#;
-/// cx.add(safeguard("shop-replicas").script(is_unused, [""; 0]).only_on_takeover().before(config));
+/// cx.add(safeguard("shop-replicas").script(is_unused).only_on_takeover().before(config));
 /// cx.add(safeguard("shop-port").command(["shopctl", "require-port", "8080"]).after(shop));
 /// cx.add(safeguard("shop-restart").restores_files().before(shop));
 /// # }
@@ -67,8 +68,8 @@ pub struct SafeguardBuilder {
 ///
 /// | link | the command runs |
 /// |---|---|
-/// | `.before(resources)` | once, before the first of the resources is changed; none of them changes if it fails |
-/// | `.after(resources)` | in each run and plan, when the resource is applied and has had its restart or reload |
+/// | `.before(resources)` | once, before the first of the resources is changed; none of them changes if it fails; a plan asks unless a dependency would change first |
+/// | `.after(resources)` | in each run, after the resource and its restart or reload; in a plan, if the resource would not change |
 ///
 /// Users waive a safeguard with `.without(safeguard("NAME"), "REASON")`. Unlike an [`assertion`](crate::assertion()), a
 /// safeguard is not in snapshots and does not change the order, so a new release of a role can add one. Sandboxes and
@@ -80,11 +81,13 @@ pub fn safeguard(name: impl Into<String>) -> SafeguardBuilder {
             probe: None,
             occasion: Occasion::Change,
             only_warns: false,
-            keeps_needs: false,
+            keeps_dependencies: false,
             before: Vec::new(),
             after: Vec::new(),
             or_after: None,
         },
+        words: None,
+        arguments: Vec::new(),
         deferred_error: DeferredError::default(),
     }
 }
@@ -92,19 +95,23 @@ pub fn safeguard(name: impl Into<String>) -> SafeguardBuilder {
 impl SafeguardBuilder {
     /// Sets the command, which must exit with status 0 within a minute. Its program must exist on a new host too.
     pub fn command<W: Into<String>>(mut self, words: impl Words<W>) -> Self {
-        let probe = self.deferred_error.catch(probe(words));
-        self.safeguard.probe = probe.map(|probe| probe.read_only().timeout(TIME_LIMIT));
+        self.words = Some(words.into_words().map(Into::into).collect());
         self
     }
 
-    /// Sets a script for `sh` as the command. The script gets the arguments as `$1`, `$2` and so on.
-    pub fn script<A: Into<String>>(self, text: impl Into<String>, arguments: impl IntoIterator<Item = A>) -> Self {
-        let start = ["sh".to_owned(), "-c".to_owned(), text.into(), "safeguard".to_owned()];
-        let words: Vec<String> = start.into_iter().chain(arguments.into_iter().map(Into::into)).collect();
-        self.command(words)
+    /// Sets a script for `sh` as the command.
+    pub fn script(self, text: impl Into<String>) -> Self {
+        self.command(["sh", "-c", &text.into(), "safeguard"])
+    }
+
+    /// Adds arguments to the command. A script gets them as `$1`, `$2` and so on.
+    pub fn arguments<A: Into<String>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
+        self.arguments.extend(arguments.into_iter().map(Into::into));
+        self
     }
 
     /// Runs the command only before the first change of a resource that no run has managed. The resource may be new.
+    /// A plan always asks this question.
     pub const fn only_on_takeover(mut self) -> Self {
         self.safeguard.occasion = Occasion::Takeover;
         self
@@ -133,7 +140,7 @@ impl SafeguardBuilder {
     /// Lets `--prune` keep the dependencies of the services in `.before(…)`, if such a service keeps running because it
     /// existed before the first run.
     pub const fn keeps_dependencies(mut self) -> Self {
-        self.safeguard.keeps_needs = true;
+        self.safeguard.keeps_dependencies = true;
         self
     }
 }
@@ -148,14 +155,21 @@ impl Declare for SafeguardBuilder {
 
     fn build(self, _: &HostView<'_>) -> Result<Safeguard> {
         self.deferred_error.check()?;
-        Ok(self.safeguard)
+        let probe = self
+            .words
+            .map(|words| probe([words, self.arguments].concat()))
+            .transpose()?;
+        Ok(Safeguard {
+            probe: probe.map(|probe| probe.read_only().timeout(TIME_LIMIT)),
+            ..self.safeguard
+        })
     }
 }
 
 impl Safeguard {
     /// Returns what the safeguard lacks to have an effect.
     pub(crate) fn find_missing_part(&self, has_links: bool) -> Option<&'static str> {
-        if self.probe.is_none() && self.occasion != Occasion::Refresh && !self.keeps_needs {
+        if self.probe.is_none() && self.occasion != Occasion::Refresh && !self.keeps_dependencies {
             return Some("`.command(…)`, `.script(…)`, `.restores_files()` or `.keeps_dependencies()`");
         }
         (!has_links).then_some("`.before(…)` or `.after(…)`")
@@ -197,92 +211,5 @@ impl Converge for Safeguard {
 impl ResourceId {
     pub(crate) fn is_safeguard(&self) -> bool {
         self.kind.as_str() == Safeguard::KIND
-    }
-}
-
-/// A failed safeguard of a change.
-#[derive(Debug, Clone)]
-pub(crate) struct Objection {
-    pub(crate) message: String,
-    /// The resource that has already reported the message.
-    pub(crate) reported_by: Option<ResourceId>,
-}
-
-/// The safeguards of a host, with the answers of those that run only once.
-pub(crate) struct Safeguards<'c> {
-    all: Vec<&'c Safeguard>,
-    answers: HashMap<&'c str, Option<Objection>>,
-}
-
-impl<'c> Safeguards<'c> {
-    pub(crate) fn new(catalog: &'c Catalog, system: &dyn ReadSystem) -> Self {
-        let all = catalog.all::<Safeguard>().map(|(_, safeguard)| safeguard);
-        Self {
-            all: all.filter(|_| !system.is_simulated()).collect(),
-            answers: HashMap::new(),
-        }
-    }
-
-    /// Asks the failing or the warning safeguards of a change of `id`, and returns their objections.
-    pub(crate) fn ask_before_change(
-        &mut self,
-        id: &ResourceId,
-        is_managed: bool,
-        only_warns: bool,
-        system: &dyn ReadSystem,
-    ) -> Vec<Objection> {
-        let mut objections = Vec::new();
-        for &safeguard in &self.all {
-            let is_due = match safeguard.occasion {
-                Occasion::Change => true,
-                Occasion::Takeover => !is_managed,
-                Occasion::Refresh => false,
-            };
-            if !is_due || safeguard.only_warns != only_warns || !safeguard.before.contains(id) {
-                continue;
-            }
-            let answer = self.answers.entry(&safeguard.name).or_insert_with(|| {
-                Some(Objection {
-                    message: safeguard.find_objection(system)?,
-                    reported_by: None,
-                })
-            });
-            if let Some(objection) = answer {
-                objections.push(objection.clone());
-                objection.reported_by.get_or_insert_with(|| id.clone());
-            }
-        }
-        objections
-    }
-
-    /// Returns the messages of the failing or of the warning safeguards that come after `id`.
-    pub(crate) fn ask_after(&self, id: &ResourceId, only_warns: bool, system: &dyn ReadSystem) -> Vec<String> {
-        let due = self.all.iter();
-        let due = due.filter(|safeguard| safeguard.only_warns == only_warns && safeguard.after.contains(id));
-        due.filter_map(|safeguard| safeguard.find_objection(system)).collect()
-    }
-
-    /// Returns the safeguards that restore the files of a service.
-    pub(crate) fn restoring(&self, id: &ResourceId) -> Vec<&'c Safeguard> {
-        let restores =
-            |safeguard: &&Safeguard| safeguard.occasion == Occasion::Refresh && safeguard.before.contains(id);
-        self.all.iter().copied().filter(restores).collect()
-    }
-
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-}
-
-impl Objection {
-    /// Returns the new messages as one text, or else the resource that has reported them.
-    pub(crate) fn summarize(all: Vec<Self>) -> Option<std::result::Result<String, ResourceId>> {
-        let earlier = all.iter().find_map(|objection| objection.reported_by.clone());
-        let new = all.into_iter().filter(|objection| objection.reported_by.is_none());
-        let messages: Vec<String> = new.map(|objection| objection.message).collect();
-        match messages.is_empty() {
-            true => earlier.map(Err),
-            false => Some(Ok(messages.join("\n"))),
-        }
     }
 }

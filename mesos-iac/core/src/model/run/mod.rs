@@ -4,6 +4,7 @@ mod damage;
 pub(crate) mod exchange;
 mod ledger;
 pub(crate) mod relations;
+mod safeguards;
 pub(crate) mod turns;
 pub(crate) mod updates;
 
@@ -11,3 +12,4 @@ pub use damage::Damage;
 pub use ledger::{
     ChangeCause, Inverse, Ledger, LedgerRecord, Orphan, OwedRefresh, OwnedResource, Ownership, RefreshCause,
 };
+pub(crate) use safeguards::{Objection, Safeguards, Upcoming};

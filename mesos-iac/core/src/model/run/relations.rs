@@ -24,7 +24,7 @@ pub(crate) struct Related {
     pub(crate) is_left: bool,
     /// True for a service that keeps its needs as long as it runs.
     #[serde(default)]
-    pub(crate) keeps_needs: bool,
+    pub(crate) keeps_dependencies: bool,
 }
 
 /// Returns whether a resource owns an object in a server.
@@ -39,9 +39,9 @@ impl Relations {
         let mut all = BTreeMap::<ResourceId, Related>::new();
         let keeping = catalog
             .all::<Safeguard>()
-            .filter(|(_, safeguard)| safeguard.keeps_needs);
+            .filter(|(_, safeguard)| safeguard.keeps_dependencies);
         for id in keeping.flat_map(|(_, safeguard)| &safeguard.before) {
-            all.entry(id.clone()).or_default().keeps_needs = true;
+            all.entry(id.clone()).or_default().keeps_dependencies = true;
         }
         for entry in catalog.ordered_entries() {
             let (own, behavior) = (all.entry(entry.id.clone()).or_default(), entry.resource.behavior());

@@ -1,0 +1,29 @@
+//! Keeps pruning from taking away the login of the run, or its right to become root.
+
+use super::access::login_uid;
+use crate::kinds::prelude::*;
+
+const ADMIN_GROUPS: [&str; 3] = ["admin", "sudo", "wheel"];
+
+fn is_login(user: &str, system: &dyn ReadSystem) -> bool {
+    let account = system.user(user).ok().flatten().filter(|_| !system.is_simulated());
+    account.is_some_and(|account| account.uid != 0 && account.uid == login_uid(system))
+}
+
+pub(super) fn reason_to_keep_user(user: &str, system: &dyn ReadSystem) -> Option<String> {
+    is_login(user, system).then(|| format!("this run logs in as {user}"))
+}
+
+pub(super) fn reason_to_keep_member(group: &str, user: &str, system: &dyn ReadSystem) -> Option<String> {
+    reason_to_keep_user(user, system).filter(|_| ADMIN_GROUPS.contains(&group))
+}
+
+/// Returns a reason if the file has a rule of sudo that allows the login all commands.
+pub(in crate::kinds) fn reason_to_keep_rule(path: &AbsPath, system: &dyn ReadSystem) -> Option<String> {
+    path.as_str().strip_prefix("/etc/sudoers.d/")?;
+    let text = read_text(system, path.as_str()).ok()??;
+    let rules = text.lines().filter(|line| line.trim_end().ends_with("ALL"));
+    let mut users = rules.flat_map(|rule| rule.split('=').next().unwrap_or_default().split([' ', '\t', ',']));
+    let login = users.find(|user| !user.is_empty() && is_login(user, system))?;
+    Some(format!("it still grants sudo, because this run logs in as {login}"))
+}
