@@ -56,6 +56,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
     let login = ["/bin/sh", "-c", "psql -c '' && exec sleep infinity"];
     Ok(match name {
         "acme" => cluster.role(site().acme().hsts()),
+        "acme-alias" => cluster.role(site().acme().hsts().alias("unknown.test")),
         "alertmanager" => cluster.role(Alertmanager),
         "amended" => cluster.amend(
             user("ben"),
@@ -84,12 +85,14 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "ops" => cluster
             .role(account("ops").sudo())
             .hosts_matching("*", |host| host.user("ops")),
+        "login-ops" => cluster.hosts_matching("*", |host| host.user("ops")),
         "ops-in-missing-group" => add_role(cluster, "ops")?.amend(user("ops"), |it| it.group("missing"), "test"),
         "php" => {
             let pool = PhpPool::new("shop").setting("memory_limit", variable("MEMORY_LIMIT"));
+            let pool = pool.setting("opcache.memory_consumption", "200");
             cluster
                 .role(pool.secret_env("TOKEN", password))
-                .role(site().php("shop"))
+                .role(site().php("shop").directive(variable("DIRECTIVES")))
         }
         "prometheus" => cluster.role(Prometheus),
         "proxy" => cluster.role(site().proxy_to("echo").directive(variable("DIRECTIVES"))),

@@ -94,15 +94,17 @@ impl Account {
         self
     }
 
-    /// Lets the user run a command as root, without a password; see [`sudo_rule`].
+    /// Lets the user run a command as root; see [`sudo_rule`]. Only [`Account::sudo_with_password`] makes `sudo` ask for a
+    /// password.
     pub fn sudo_command(mut self, command: impl Into<String>) -> Self {
         self.sudo_commands.push(command.into());
         self
     }
 
-    /// Ends all access, whatever other roles and amendments declare: the account expires, loses its keys, shell, groups
-    /// and `sudo`, and its sessions and jobs end. The user stays, so that no later user gets the same ID, and with it the
-    /// files.
+    /// Ends all access, whatever other roles and amendments declare: the account expires, loses its keys, password, shell,
+    /// groups and this role's `sudo`, and its sessions and jobs end. A note names other rules of sudo. The user stays, so
+    /// that no later user gets the same ID, and with it the files. An account with the ID 0 does not expire, and keeps its
+    /// processes.
     pub const fn disabled(mut self) -> Self {
         self.is_disabled = true;
         self

@@ -1,9 +1,10 @@
 //! Certificates from an ACME server, through certbot.
 
-use super::backups::last_run_safeguard;
-use super::checks::{check_line, require_debian};
+use super::checks::check_line;
 use super::firewall::Firewall;
+use super::host::require_debian;
 use super::nginx::CONFIG;
+use super::units::last_run_safeguard;
 use crate::prelude::*;
 use std::time::Duration;
 
@@ -57,18 +58,11 @@ pub(super) fn declare_certificate(cx: &mut Cx<'_>, site: &str, names: &[&str]) -
         cx.add(package("openssl")),
     );
     let helper = cx.add(file(HELPER).content(include_str!("scripts/acme-helper.sh")).mode(0o755));
-    let certificates = cx.add(directory("/etc/nginx/acme").mode(0o755).after(nginx));
-    cx.add(directory("/var/lib/acme").mode(0o755));
-    let challenges = cx.add(directory(CHALLENGES).mode(0o755));
     let first = command([HELPER, "prepare", site, names.first().copied().unwrap_or(site)]);
     let first = first
         .name(format!("first certificate of {site}"))
         .creates(pem_path(site));
-    cx.add(
-        first
-            .after((tools, helper, certificates, challenges))
-            .before(resource::<File>(CONFIG)),
-    );
+    cx.add(first.after((tools, helper, nginx)).before(resource::<File>(CONFIG)));
 
     // The wait performs the pending reload.
     let ready = wait_for().name("nginx answers challenges").port(80);

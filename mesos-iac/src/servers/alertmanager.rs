@@ -1,9 +1,12 @@
 //! Alertmanager, which sends alerts to people.
 
 use super::alerts::{Alert, UNHEARD_ALERT};
-use super::checks::{check_duration, check_port, require_debian};
+use super::checks::{check_duration, check_port};
 use super::endpoints::{Exporter, Port};
-use super::monitoring::{Daemon, Prometheus};
+use super::firewall::{Firewall, MISSING_FIREWALL};
+use super::host::require_debian;
+use super::prometheus::Prometheus;
+use super::prometheus_daemon::Daemon;
 use crate::prelude::*;
 use serde_json::json;
 
@@ -144,6 +147,10 @@ impl Declares for Alertmanager {
             cx.report(finding.hint("add the role `Prometheus` to a host"));
         }
         let is_local = sources.iter().all(|host| *host == cx.host());
+        if !is_local && !cx.has_role::<Firewall>() {
+            let finding = MISSING_FIREWALL.finding("Alertmanager answers all addresses, without a login");
+            cx.report(finding.hint("add the role `Firewall`"));
+        }
         let program = cx.add(package(NAME).install_recommends(false).provides_user("prometheus"));
         cx.add(directory("/etc/prometheus"));
         let config = file(CONFIG).content(render(cx)?).group("prometheus").mode(0o640);
@@ -156,6 +163,8 @@ impl Declares for Alertmanager {
                 if is_local { "127.0.0.1" } else { "" }
             ),
             "--cluster.listen-address=".to_owned(),
+            // `--web.external-url` would otherwise move the path to which Prometheus sends alerts.
+            "--web.route-prefix=/".to_owned(),
         ];
         let daemon = Daemon {
             name: NAME,
@@ -174,7 +183,9 @@ impl Declares for Alertmanager {
         );
         daemon.declare_safeguards(cx, (unit, config), running);
         let advice = "declare its receivers in `AlertSettings`, or keep it with `.replace(file(…), …)`";
-        let own = safeguard("alertmanager-config").script(include_str!("safeguards/unedited.sh"), [CONFIG, advice]);
+        let own = safeguard("alertmanager-config")
+            .script(include_str!("safeguards/unedited.sh"))
+            .arguments([CONFIG, advice]);
         cx.add(own.only_on_takeover().before((config, unit)));
         Ok(())
     }

@@ -1,16 +1,14 @@
-//! Rules for alerts, and the metrics that roles provide for them.
+//! Rules for alerts.
 
 use super::alertmanager::{AlertSettings, Alertmanager};
-use super::checks::{check_duration, check_word, is_duration, shell_words};
-
+use super::checks::{check_duration, check_word, is_duration};
+use super::endpoints::Exporter;
+use super::metrics::Metrics;
 use crate::lint::{Level, Lint, LintCx};
 use crate::lint_rule;
 use crate::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::time::Duration;
-
-const METRICS_SCRIPT: &str = "/usr/local/sbin/host-metrics";
 
 /// Endpoint for a rule that [`Prometheus`](super::Prometheus) evaluates if the cluster has an [`Alertmanager`].
 ///
@@ -95,21 +93,6 @@ fn unit_state(service: &str, state: &str) -> (String, String) {
     )
 }
 
-/// Endpoint for a command that prints metrics in the text format of Prometheus. If the cluster has an [`Alertmanager`],
-/// root runs the command every minute, and the [`NodeExporter`](super::NodeExporter) of the host publishes its output.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[must_use = "an endpoint has no effect until it is passed to `cx.expose`"]
-pub struct Metrics(Vec<String>);
-
-impl Endpoint for Metrics {}
-
-impl Metrics {
-    /// Creates the endpoint for a program with its arguments.
-    pub fn printed_by<W: Into<String>>(command: impl crate::Words<W>) -> Self {
-        Self(command.into_words().map(Into::into).collect())
-    }
-}
-
 /// Returns whether the current host sees an [`Alertmanager`].
 pub(super) fn has_alertmanager(cx: &Cx<'_>) -> bool {
     !cx.hosts_with::<Alertmanager>().is_empty()
@@ -119,6 +102,8 @@ pub(super) fn has_alertmanager(cx: &Cx<'_>) -> bool {
 pub(super) fn expose_host_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
     let long = check_duration(cx, AlertSettings::LONG_DELAY)?;
     cx.expose(Alert::new("HostDown", r#"up{job="node",$hosts} == 0"#).summary("the host does not answer"));
+    let is_looping = "increase(node_systemd_service_restart_total{$hosts}[15m]) > 3";
+    cx.expose(Alert::new("ServiceRestarts", is_looping).summary("{{ $labels.name }} crashes and restarts repeatedly"));
     let real = r#"{fstype!~"tmpfs|ramfs|squashfs|iso9660",$hosts}"#;
     let is_writable = format!("and node_filesystem_readonly{real} == 0");
     let share = f64::from(cx.get(AlertSettings::MIN_FREE_PERCENT)?) / 100.0;
@@ -179,7 +164,7 @@ pub(super) fn expose_cluster_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
         (
             "HostDrifted",
             r#"mesos_iac_host_state{state="drifted"}"#,
-            "`status` finds changes by hand",
+            "`status` finds drift",
         ),
         (
             "HostStoppedPulling",
@@ -212,6 +197,11 @@ pub(super) fn render_rules(cx: &Cx<'_>) -> Result<String> {
                 "invalid time {delay:?} of alert {name}: expected a duration such as 15s, 2h or 30d"
             )));
         }
+        if alert.expression.replace("$hosts", "").contains("$host") {
+            return Err(Error::message(format!(
+                "invalid expression of alert {name}: expected `$hosts` in place of `$host`"
+            )));
+        }
         hosts.dedup();
         let expression = json!(
             alert
@@ -234,34 +224,6 @@ pub(super) fn render_rules(cx: &Cx<'_>) -> Result<String> {
     Ok(text)
 }
 
-/// Declares the timer that writes the [`Metrics`] of the host to a file in `directory`.
-pub(super) fn declare_metrics(cx: &mut Cx<'_>, directory: Handle<Directory>) {
-    let commands = cx.endpoints_here::<Metrics>();
-    let lines: String = commands
-        .iter()
-        .map(|Metrics(words)| shell_words(words) + "\n")
-        .collect();
-    let script = format!(
-        "#!/bin/sh\n# Managed by mesos-iac.\nset -C; cd /var/lib/node-exporter && rm -f host.new || exit\n\
-         {{\n{lines}}} >host.new\nmv host.new host.prom\n"
-    );
-    let script = cx.add(file(METRICS_SCRIPT).content(script).mode(0o755));
-    let unit = unit_file("host-metrics")
-        .unit("Description", "Metrics for alerts")
-        .service("Type", "oneshot")
-        .exec_start([METRICS_SCRIPT])
-        .service("TimeoutStartSec", "50")
-        .service("LogLevelMax", "notice")
-        .service("SyslogLevel", "notice");
-    let unit = cx.add(unit);
-    let schedule = timer("host-metrics")
-        .on_active(Duration::from_secs(1))
-        .on_unit_active(Duration::from_secs(60));
-    let schedule = cx.add(schedule.accuracy(Duration::from_secs(1)));
-    let running = service("host-metrics.timer").enabled().running();
-    cx.add(running.restart_on((schedule, script)).after((unit, directory)));
-}
-
 /// Lint for alerts that no one evaluates, or whose metrics are missing.
 pub static UNHEARD_ALERT: Lint = Lint {
     name: "unheard-alert",
@@ -276,17 +238,22 @@ fn check_exporters(cx: &LintCx<'_>) {
     let watchers = cx
         .hosts()
         .iter()
-        .filter(|host| super::firewall::has_role(host, "alertmanager"));
+        .filter(|host| super::host::has_role(host, "alertmanager"));
     let environments: Vec<_> = watchers.map(|host| host.view().environment()).collect();
     for host in cx
         .hosts()
         .iter()
         .filter(|host| environments.contains(&host.view().environment()))
     {
+        let is_local = |exporter: &Exporter| exporter.address.is_some_and(|address| address.is_loopback());
+        if host.endpoints().any(is_local) && !super::host::has_role(host, "prometheus") {
+            let finding = UNHEARD_ALERT.finding("Prometheus cannot scrape an exporter on the loopback interface");
+            cx.report(finding.on(host.name()).hint("change the address of the exporter"));
+        }
         let has_alerts = host
             .endpoints::<Alert>()
             .any(|alert| alert.expression.contains("$hosts"));
-        if has_alerts && !super::firewall::has_role(host, "node-exporter") {
+        if has_alerts && !super::host::has_role(host, "node-exporter") {
             let finding = UNHEARD_ALERT.finding("the alerts of this host have no metrics");
             cx.report(finding.on(host.name()).hint("add the role `NodeExporter`"));
         }

@@ -2,9 +2,10 @@
 
 use super::alerts::Alert;
 use super::backups::Saved;
-use super::checks::{check_port, check_word};
+use super::checks::check_port;
 use super::endpoints::{Exporter, Port};
 use super::environment::{Environment, environment_methods};
+use super::units::{check_service_name, drop_in_safeguard, service_unit};
 use crate::prelude::*;
 
 /// Ensures that a program runs as a systemd service with a user of its own. A host can have many apps.
@@ -23,8 +24,8 @@ use crate::prelude::*;
 /// ```
 ///
 /// The service, the user and the group have the name of the app; existing ones are taken over. So is
-/// `/var/lib/NAME`, the working directory and the home of a new user. The app cannot write to `/usr` or `/etc`, nor read `/home`. Its variables are in
-/// `/etc/apps/NAME.env`. The app restarts when its package, unit or variables change.
+/// `/var/lib/NAME`, the working directory and the home of a new user. The app cannot write to `/usr` or `/etc`, nor read
+/// `/home`. Its variables are in `/etc/apps/NAME.env`. The app restarts when its package, unit or variables change.
 #[derive(Debug, Role, Clone)]
 #[role(name = "app", instance = name)]
 #[must_use = "a role has no effect until it is passed to `.role(…)`"]
@@ -166,14 +167,18 @@ impl Declares for App {
             echo "the service cannot read its home $home, so libpq uses no TLS; stop it, and run \`usermod --home /var/lib/$1 $1\`"
             exit 1"#;
         if self.environment.postgres.is_some() {
-            let home = safeguard(format!("app-home/{name}")).script(is_visible, [name]);
+            let home = safeguard(format!("app-home/{name}"))
+                .script(is_visible)
+                .arguments([name]);
             cx.add(home.only_warns().before(variables));
         }
         let is_new = r#"old=$(systemctl show -p User --value "$1"); systemctl -q is-active "$1" || exit 0
             head -n 2 "/etc/systemd/system/$1.service" 2>/dev/null | grep -qx "Description=$1" && [ -e "/etc/apps/$1.env" ] && exit
             echo "the service $1 already runs as ${old:-root}, and the role would replace its unit and its variables; compare them with \`systemctl cat $1\`"
             exit 1"#;
-        let existing = safeguard(format!("app-service/{name}")).script(is_new, [name]);
+        let existing = safeguard(format!("app-service/{name}"))
+            .script(is_new)
+            .arguments([name]);
         cx.add(existing.only_on_takeover().only_warns().before(unit));
         Ok(())
     }
@@ -185,47 +190,4 @@ impl Declares for App {
         let check = HostCheck::http(self.require_port("health_check")?, path);
         Ok(Some(RollingUpdate::one_at_a_time().health_check(check)))
     }
-}
-
-/// Checks the name of a service that gets a user of the same name.
-pub(super) fn check_service_name<'n>(host: &HostView<'_>, noun: &str, name: &'n str) -> Result<&'n str> {
-    let reserved = [
-        "root",
-        "ssh",
-        "sshd",
-        "cron",
-        "crond",
-        "dbus",
-        host.login().unwrap_or("root"),
-    ];
-    // systemd reads the text after a dot as the type of the unit.
-    match reserved.contains(&check_word(noun, name, "-_")?) {
-        true => Err(Error::message(format!(
-            "invalid {noun} {name:?}: expected a name that no other user or service of the host has"
-        ))),
-        false => Ok(name),
-    }
-}
-
-/// Returns a safeguard that warns if a drop-in overrides the unit of a role.
-pub(super) fn drop_in_safeguard(service: &str) -> crate::SafeguardBuilder {
-    let script = include_str!("safeguards/drop-in.sh");
-    safeguard(format!("drop-in/{service}"))
-        .script(script, [service])
-        .only_warns()
-}
-
-/// Returns the unit of a daemon that runs without privileges.
-pub(super) fn service_unit(name: &str, user: &str, command: &[String]) -> crate::UnitFileBuilder {
-    unit_file(format!("{name}.service"))
-        .unit("Description", name)
-        .unit("Wants", "network-online.target")
-        .unit("After", "network-online.target")
-        .exec_start(command)
-        .service("User", user)
-        .service("Restart", "always")
-        .service("RestartSec", "2")
-        .service("NoNewPrivileges", "yes")
-        .service("ProtectSystem", "full")
-        .wanted_by("multi-user.target")
 }

@@ -1,8 +1,11 @@
 //! Encrypted backups with restic.
 
-use super::alerts::{Alert, Metrics};
-use super::checks::{check_line, check_word, require_debian, shell_words};
+use super::alerts::Alert;
+use super::checks::{check_line, check_word, shell_words};
 use super::environment::{Variable, environment_file};
+use super::host::require_debian;
+use super::metrics::Metrics;
+use super::units::last_run_safeguard;
 use crate::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +16,7 @@ const PROGRAM: &str = "/usr/local/sbin/host-backup";
 #[derive(Debug, Attributes)]
 #[attributes(prefix = "servers.backups")]
 pub struct BackupSettings {
-    /// Place of the backups: an existing directory, `sftp:USER@HOST:/PATH` or `s3:https://HOST/BUCKET`. Each host has a
+    /// Place of the backups: an existing directory, `sftp:USER@HOST:PATH` or `s3:https://HOST/BUCKET`. Each host has a
     /// repository with its name below that place.
     repository: String,
     /// Password that encrypts the backups. Keep a copy elsewhere: a restore needs it.
@@ -110,23 +113,14 @@ impl Saved {
         }
     }
 
-    /// Stops a service while the directory is restored.
+    /// Stops a service while the directory is restored. The restore then also removes the files that the snapshot lacks.
     pub fn stopping(mut self, service: impl Into<String>) -> Self {
         self.services.push(service.into());
         self
     }
 }
 
-/// Returns a safeguard that warns if the latest run of a scheduled job has failed.
-pub(super) fn last_run_safeguard(unit: &str) -> crate::SafeguardBuilder {
-    let script =
-        r#"! systemctl -q is-failed "$1" || { echo "the latest run of $1 failed: see \`journalctl -u $1\`"; exit 1; }"#;
-    safeguard(format!("last-run/{unit}"))
-        .script(script, [unit])
-        .only_warns()
-}
-
-/// The way to a repository.
+/// Connection settings of a repository.
 struct Connection {
     variables: BTreeMap<String, Variable>,
     /// Options of restic.
@@ -162,7 +156,7 @@ impl BackupSettings {
             connection.known_hosts = Some(format!("backups {}\n", check_line("host key", host_key.trim())?));
         } else if !place.starts_with('/') {
             return Err(Error::message(format!(
-                "invalid `servers.backups.repository` {place:?}: expected `/PATH`, `sftp:USER@HOST:/PATH` or `s3:URL`"
+                "invalid `servers.backups.repository` {place:?}: expected `/PATH`, `sftp:USER@HOST:PATH` or `s3:URL`"
             )));
         }
         Ok(connection)
@@ -230,7 +224,7 @@ fn ssh_command(address: &str) -> Result<String> {
     let is_valid = login.contains('@') && !login.starts_with('-') && check_word("", &login, "-_.@:").is_ok();
     if !is_valid || port.parse::<u16>().is_err() {
         return Err(Error::message(format!(
-            "invalid `servers.backups.repository` \"sftp:{address}\": expected `sftp:USER@HOST:/PATH` or \
+            "invalid `servers.backups.repository` \"sftp:{address}\": expected `sftp:USER@HOST:PATH` or \
              `sftp://USER@HOST:PORT//PATH`"
         )));
     }
@@ -282,16 +276,6 @@ impl Declares for Backups {
         let prepare = command([PROGRAM, "prepare"]).name("prepare the backup repository");
         let prepare = prepare.timeout(Duration::from_secs(180)).refresh_only().rerun_on(login);
         let prepare = cx.add(prepare.after((tools, client, state, items, program)));
-        if settings.repository.starts_with('/') {
-            let exists =
-                r#"[ -d "$1" ] || { echo "$1 does not exist: mount the disk for the backups first"; exit 1; }"#;
-            let mounted = assertion("the place of the backups is missing").name("the place of the backups exists");
-            cx.add(
-                mounted
-                    .command(["sh", "-c", exists, "sh", &settings.repository])
-                    .before(prepare),
-            );
-        }
 
         for (name, action, times) in [
             ("host-backup", "save", &settings.times),
@@ -316,7 +300,7 @@ impl Declares for Backups {
             exit 1";
         cx.add(
             safeguard("backups-restore")
-                .script(is_restored, [""; 0])
+                .script(is_restored)
                 .only_warns()
                 .after(prepare),
         );

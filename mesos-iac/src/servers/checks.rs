@@ -6,18 +6,6 @@ use crate::prelude::*;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Returns whether the host belongs to the Debian family. Rejects all families except Debian and Red Hat.
-#[track_caller]
-pub(super) fn is_debian(host: &HostView<'_>) -> Result<bool> {
-    match host.require_family()? {
-        Family::Debian => Ok(true),
-        Family::RedHat => Ok(false),
-        family => Err(Error::message(format!(
-            "unsupported family {family}: expected debian or redhat; assign the role only to hosts of these families"
-        ))),
-    }
-}
-
 /// Checks that `text` is not empty, and consists of ASCII letters, digits and the characters in `symbols`.
 pub(super) fn check_word<'t>(noun: &str, text: &'t str, symbols: &str) -> Result<&'t str> {
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || symbols.contains(c)) {
@@ -64,33 +52,6 @@ pub(super) fn parse_network(text: &str) -> Result<(IpAddr, u8)> {
             "invalid network {text:?}: expected an IP address or a range such as 10.0.0.0/24"
         ))
     })
-}
-
-/// Rejects a host outside the Debian family.
-#[track_caller]
-pub(super) fn require_debian(host: &HostView<'_>) -> Result<()> {
-    match host.require_family()? {
-        Family::Debian => Ok(()),
-        family => Err(Error::message(format!(
-            "unsupported family {family}: expected debian; assign the role only to hosts of this family"
-        ))),
-    }
-}
-
-/// Returns the ID of the operating system and its major version, such as `("debian", "12")`.
-pub(super) fn release_of<'w>(host: &HostView<'w>) -> Option<(&'w str, &'w str)> {
-    let os = host.os()?;
-    let version = os.version.as_deref()?;
-    // Ubuntu's interim releases have other packages than the release of the same year.
-    let is_interim = os.id == "ubuntu" && version != "22.04" && version != "24.04";
-    Some((
-        &os.id,
-        if is_interim {
-            version
-        } else {
-            version.split('.').next()?
-        },
-    ))
 }
 
 /// Reads an attribute that holds a duration such as `1h30m`, in the syntax of Prometheus.

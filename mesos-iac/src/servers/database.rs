@@ -16,6 +16,10 @@ const LOST_RIGHTS: &str = "SELECT format('the user %s is a superuser, and would 
     SELECT format('the database %s belongs to %s, who would lose it; change its owner first', datname, datdba::regrole) \
     FROM pg_database WHERE datname = :'name' AND pg_get_userbyid(datdba) NOT IN (datname, 'postgres')";
 
+const OWNED_OBJECTS: &str = "SELECT DISTINCT format('the reader %s owns objects, and can change them; run `REASSIGN OWNED`', rolname) \
+    FROM pg_shdepend JOIN pg_roles ON refobjid = pg_roles.oid \
+    WHERE rolname = :'name' AND deptype = 'o' AND classid <> 'pg_default_acl'::regclass";
+
 const EXISTING_PASSWORD: &str = "SELECT 'the user exists, and clients that use another password are locked out' \
     FROM pg_authid WHERE rolname = :'name' AND rolpassword IS NOT NULL";
 
@@ -77,8 +81,18 @@ impl Database {
             account = account.not_member_of([database]);
         } else if name != database {
             account = account.member_of([database]);
+            let of_owner = || postgres_privileges(database, database).port(port);
+            cx.add(of_owner().on_future_tables("public", name).grant(["ALL"]));
+            cx.add(of_owner().on_future_sequences("public", name).grant(["ALL"]));
         }
         let account = cx.add(account.after(resource::<Service>(&layout.unit)));
+        if user.is_read_only {
+            cx.add(
+                layout
+                    .query(format!("postgres-reader/{database}/{name}"), OWNED_OBJECTS, name)
+                    .after(account),
+            );
+        }
         let rights = layout.query(format!("postgres-rights/{database}/{name}"), LOST_RIGHTS, name);
         let rights = rights.only_on_takeover().before((account, layout.files()?));
         let own = (name == database).then(|| postgres_database(name).port(port).identity());
@@ -130,9 +144,11 @@ impl Database {
         let is_writable = r#"runuser -u postgres -- test -w "$1" && exit
             echo "the user postgres cannot write to $1; let it enter each directory above, or change \`servers.postgres.backup_directory\`"
             exit 1"#;
-        let writable = safeguard(format!("postgres-dumps/{name}")).script(is_writable, [backups.as_str()]);
+        let writable = safeguard(format!("postgres-dumps/{name}"))
+            .script(is_writable)
+            .arguments([backups.as_str()]);
         cx.add(writable.after(running));
-        cx.add(super::backups::last_run_safeguard(&format!("postgres-backup-{name}")).after(running));
+        cx.add(super::units::last_run_safeguard(&format!("postgres-backup-{name}")).after(running));
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Docker on a host with the role `Firewall`.
 
 use super::alerts::Alert;
-use super::checks::{release_of, require_debian};
+use super::host::{release_of, require_debian};
 use crate::prelude::*;
 
 /// Settings of [`DockerHost`].
@@ -25,8 +25,9 @@ fn packages_of_distribution(host: &HostView<'_>) -> Result<Vec<String>> {
 /// Ensures that Docker runs, and that [`Firewall`](super::Firewall) also covers the ports that containers publish; see
 /// [`DockerHostSettings`]. Needs the Debian family.
 ///
-/// A published port is closed until a role exposes it as a [`Port`](super::Port). Containers can connect to other hosts,
-/// but to their own host only through open ports. The role changes no setting of Docker, and never restarts it.
+/// With that role, a published port is closed until a role exposes it as a [`Port`](super::Port). Containers can connect to
+/// other hosts, but to their own host only through open ports. The role changes no setting of Docker,
+/// and never restarts it.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "docker-host")]
 pub struct DockerHost;
@@ -50,7 +51,8 @@ impl Declares for DockerHost {
             exit 1"#;
         cx.add(
             safeguard("docker-engine")
-                .script(is_same_engine, names)
+                .script(is_same_engine)
+                .arguments(names)
                 .only_on_takeover()
                 .before(packages),
         );

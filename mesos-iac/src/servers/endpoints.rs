@@ -1,7 +1,7 @@
 //! Endpoints through which the server roles find each other.
 
 use super::checks::{check_port, check_word, parse_network};
-use super::firewall::has_role;
+use super::host::has_role;
 use crate::lint::{Level, Lint, LintCx, LintHost};
 use crate::prelude::*;
 use crate::{lint_rule, nearest};

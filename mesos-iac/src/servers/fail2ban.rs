@@ -1,7 +1,8 @@
 //! fail2ban for SSH.
 
 use super::alerts::Alert;
-use super::checks::{check_word, parse_network, require_debian};
+use super::checks::{check_word, parse_network};
+use super::host::require_debian;
 use super::ssh::{self, SshSettings};
 use crate::prelude::*;
 
@@ -77,8 +78,8 @@ impl Declares for Fail2ban {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         require_debian(cx)?;
-        let server = cx.add(package("fail2ban").install_recommends(false));
         let tools = cx.add(packages(["nftables", "python3-systemd"]));
+        let server = cx.add(package("fail2ban").install_recommends(false).after(tools));
         // A jail fails if its log is missing.
         cx.after(role::<super::Nginx>().if_any());
         // `known/ignoreip` needs an earlier value.
@@ -87,16 +88,22 @@ impl Declares for Fail2ban {
             base.content("# Managed by mesos-iac.\n[DEFAULT]\nignoreip =\n")
                 .after(server),
         );
-        let config = cx.add(file(CONFIG).content(render(cx)?).after((base, tools)));
+        let config = cx.add(file(CONFIG).content(render(cx)?).after(base));
         let unit = cx.add(service("fail2ban").enabled().running().restart_on(config));
-        let test = "fail2ban-client --test 2>&1 | grep -E 'ERROR|^OK' | head -n 3 | tee /dev/stderr | grep -q ^OK";
+        let is_unedited = "! grep -s '^ignoreip *= *[^ ]' /etc/fail2ban/jail.conf && exit
+            echo 'the role would drop these addresses of /etc/fail2ban/jail.conf; move the line to jail.local'
+            exit 1";
         cx.add(
-            safeguard("fail2ban-restart")
-                .script(test, [""; 0])
-                .restores_files()
-                .before(unit),
+            safeguard("fail2ban-ignored")
+                .script(is_unedited)
+                .only_on_takeover()
+                .before(base),
         );
-        let jails = safeguard("fail2ban-jails").script(include_str!("safeguards/fail2ban-jails.sh"), [CONFIG]);
+        let test = "fail2ban-client --test 2>&1 | grep -E 'ERROR|^OK' | head -n 3 | tee /dev/stderr | grep -q ^OK";
+        cx.add(safeguard("fail2ban-restart").script(test).restores_files().before(unit));
+        let jails = safeguard("fail2ban-jails")
+            .script(include_str!("safeguards/fail2ban-jails.sh"))
+            .arguments([CONFIG]);
         cx.add(jails.after(unit));
         Ok(())
     }

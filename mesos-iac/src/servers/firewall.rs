@@ -1,8 +1,9 @@
 //! A firewall whose rules follow from the endpoints of the cluster.
 
-use super::checks::{check_line, is_debian, parse_network};
+use super::checks::{check_line, parse_network};
 use super::docker::DockerHost;
 use super::endpoints::{Clients, Exporter, Port};
+use super::host::is_debian;
 use super::ssh::{self, SshHardening};
 use crate::Dependencies as _;
 use crate::lint::{Level, Lint, LintCx};
@@ -21,9 +22,6 @@ pub struct FirewallSettings {
     /// Answers no pings. Other ICMP messages stay open, because connections need them.
     #[attr(default = false)]
     blocks_pings: bool,
-    /// Also blocks the ports that containers publish, or that the host forwards with NAT. `DockerHost` implies this.
-    #[attr(default = false)]
-    covers_containers: bool,
 }
 
 /// Blocks all incoming connections, except those to the [`Port`]s and [`Exporter`]s that the roles of the host expose.
@@ -61,9 +59,8 @@ impl Declares for Firewall {
         let FirewallSettings {
             mut rules,
             blocks_pings,
-            covers_containers,
         } = cx.attributes()?;
-        let covers_containers = covers_containers || cx.has_role::<DockerHost>();
+        let covers_containers = cx.has_role::<DockerHost>();
         rules.iter().try_for_each(|rule| check_line("rule", rule).map(drop))?;
         let mut open = BTreeSet::new();
         for port in &ports {
@@ -88,15 +85,21 @@ impl Declares for Firewall {
         }
 
         let others = include_str!("safeguards/other-firewalls.sh");
-        let blocked = safeguard("firewall-ports").script(others, open);
-        for question in [
-            blocked,
-            safeguard("other-firewalls").script(others, [""; 0]).only_warns(),
-        ] {
+        let blocked = safeguard("firewall-ports").script(others).arguments(open);
+        for question in [blocked, safeguard("other-firewalls").script(others).only_warns()] {
             cx.add(question.or_after(&service("nftables")).after(last.clone()));
         }
+        if covers_containers {
+            let are_of_docker = "names=$(ls /sys/class/net | grep '^br-' | grep -vxE 'br-[0-9a-f]{12}' | xargs)
+                [ -z \"$names\" ] && exit
+                echo \"the rules would treat $names as a network of containers; rename that interface\"
+                exit 1";
+            cx.add(safeguard("firewall-bridges").script(are_of_docker).before(table));
+        }
         let numbers = ports.iter().map(|port| port.number.to_string());
-        let listeners = safeguard("firewall-listeners").script(include_str!("safeguards/listeners.sh"), numbers);
+        let listeners = safeguard("firewall-listeners")
+            .script(include_str!("safeguards/listeners.sh"))
+            .arguments(numbers);
         let listeners = if covers_containers {
             listeners
         } else {
@@ -182,15 +185,9 @@ pub(super) fn report_unused_networks(cx: &mut Cx<'_>, key: Key<Vec<String>>) -> 
     Ok(())
 }
 
-/// Returns whether a host has the server role with this name.
-pub(super) fn has_role(host: &crate::lint::LintHost<'_>, name: &str) -> bool {
-    let mut roles = host.provenance().roles.iter();
-    roles.any(|role| role.role.strip_prefix("mesos_iac.") == Some(name))
-}
-
 fn check_ports(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        if !has_role(host, "firewall") {
+        if !super::host::has_role(host, "firewall") {
             continue;
         }
         let is_exposed = |number| {

@@ -1,6 +1,6 @@
 //! The strict level of hardening.
 
-use super::checks::require_debian;
+use super::host::require_debian;
 use super::{Fail2ban, SecurityUpdates, SshHardening};
 use crate::prelude::*;
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ pub struct StrictSettings {
 /// [`Fail2ban`], but not [`Firewall`](super::Firewall). Needs the Debian family.
 ///
 /// SSH then offers only modern algorithms, allows three attempts, and forwards no connections. Other users cannot enter the
-/// home of an [`Account`](super::Account). Services restart after a security update of their libraries, and the daemons of
+/// home of an [`Account`](super::Account) below `/home`. Services restart after a security update of their libraries, and the daemons of
 /// Prometheus run in a sandbox. Apply the role with `--confirm`.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "strict-hardening")]
@@ -130,7 +130,7 @@ fn declare_logins(cx: &mut Cx<'_>, banner: &str) {
         cx.add(file(path).content(format!("{}\n", banner.trim_end())));
     }
     for (name, value) in [
-        ("HOME_MODE", "0750"),
+        ("HOME_MODE", "0700"),
         ("SHA_CRYPT_MAX_ROUNDS", "100000"),
         ("SHA_CRYPT_MIN_ROUNDS", "100000"),
         ("UMASK", "027"),
@@ -176,6 +176,7 @@ impl Declares for StrictHardening {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         require_debian(cx)?;
         let settings: StrictSettings = cx.attributes()?;
+        super::checks::report_lost_defaults(cx, StrictSettings::KERNEL)?;
         declare_kernel(cx, &settings)?;
         declare_logins(cx, &settings.banner);
         declare_audits(cx);

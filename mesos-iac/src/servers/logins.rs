@@ -50,7 +50,7 @@ impl ServedDatabase {
         for user in &self.users {
             if !names.insert(check_word("name of a user", &user.name, "-_.")?) {
                 return Err(Error::message(format!(
-                    "duplicate user {} of database {}",
+                    "duplicate user {} of database {}: remove one `.user(…)` or `.reader(…)`",
                     user.name, self.name
                 )));
             }

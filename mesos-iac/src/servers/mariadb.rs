@@ -2,8 +2,9 @@
 
 use super::alerts::Alert;
 use super::backups::{Backups, Saved};
-use super::checks::{check_line, check_port, check_word, require_debian};
+use super::checks::{check_line, check_port, check_word};
 use super::endpoints::{Client, Clients, Port};
+use super::host::require_debian;
 use super::logins::{DatabaseLogin, DatabaseUser, ServedDatabase, user_methods};
 use crate::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,11 @@ impl Declares for MariaDb {
         require_debian(cx)?;
         let port = check_port(cx.get(MariaDbSettings::PORT)?)?;
         let text = render_config(cx, port)?;
+        let has_address = cx
+            .get(MariaDbSettings::OPTIONS)?
+            .keys()
+            .any(|name| name.replace('-', "_") == "bind_address");
+        let opens_addresses = !has_address && text.contains("\nbind_address");
         let server = cx.add(
             package("mariadb-server")
                 .install_recommends(false)
@@ -54,14 +60,18 @@ impl Declares for MariaDb {
         let unit = service("mariadb").enabled().running().listens_on(port);
         let unit = cx.add(unit.restart_on(config).immediately());
 
-        let is_port_decided = cx.is_set(MariaDbSettings::PORT).to_string();
-        let existing =
-            safeguard("mariadb-server").script(include_str!("safeguards/mariadb-server.sh"), [is_port_decided]);
+        let decisions = [cx.is_set(MariaDbSettings::PORT), opens_addresses].map(|is_true| is_true.to_string());
+        let existing = safeguard("mariadb-server")
+            .script(include_str!("safeguards/mariadb-server.sh"))
+            .arguments(decisions);
         cx.add(existing.only_on_takeover().before((server, config, unit)));
-        let settings = safeguard("mariadb-settings").script(include_str!("safeguards/mariadb-settings.sh"), [CONFIG]);
+        let settings = safeguard("mariadb-settings")
+            .script(include_str!("safeguards/mariadb-settings.sh"))
+            .arguments([CONFIG]);
         cx.add(settings.after(unit));
         cx.add(
             safeguard("mariadb-restart")
+                .script(include_str!("safeguards/mariadb-directory.sh"))
                 .restores_files()
                 .keeps_dependencies()
                 .before(unit),
@@ -180,8 +190,9 @@ impl Declares for MariaDatabase {
         hosts.extend(networks.into_iter().map(account_host).collect::<Result<Vec<_>>>()?);
 
         let database = cx.add(mysql_database(name).after(resource::<Service>("mariadb")));
-        let moved =
-            safeguard(format!("mariadb-data/{name}")).script(include_str!("safeguards/mariadb-data.sh"), [name]);
+        let moved = safeguard(format!("mariadb-data/{name}"))
+            .script(include_str!("safeguards/mariadb-data.sh"))
+            .arguments([name]);
         cx.add(moved.before(database));
         for user in &self.users {
             let mut accounts = Vec::new();
@@ -203,7 +214,9 @@ impl Declares for MariaDatabase {
             let is_new = r#"[ -z "$(mariadb -NBe "SELECT 1 FROM mysql.user WHERE User = '$1'" 2>/dev/null)" ] && exit
                 echo 'the user exists, and clients that use another password are locked out'
                 exit 1"#;
-            let existing = safeguard(format!("mariadb-password/{name}/{}", user.name)).script(is_new, [&user.name]);
+            let existing = safeguard(format!("mariadb-password/{name}/{}", user.name))
+                .script(is_new)
+                .arguments([&user.name]);
             // Later clients get accounts too, so only a local account shows the first run.
             let local = hosts.iter().zip(accounts).find(|(host, _)| *host == "localhost");
             cx.add(

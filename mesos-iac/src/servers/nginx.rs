@@ -1,7 +1,8 @@
 //! nginx, which serves the sites of a host.
 
 use super::alerts::Alert;
-use super::checks::{check_line, check_word, is_debian, report_lost_defaults};
+use super::checks::{check_line, check_word, report_lost_defaults};
+use super::host::is_debian;
 use super::nginx_syntax::{Statement, statements};
 use super::server_block::ServerBlock;
 use super::site::{ServedSite, Site};
@@ -66,11 +67,8 @@ struct NginxConf {
 fn option_lines(options: &BTreeMap<String, String>) -> Result<Vec<String>> {
     let mut lines = Vec::<String>::new();
     for (name, arguments) in options {
-        let end = if arguments.trim_end().ends_with('}') && name != "log_format" {
-            ""
-        } else {
-            ";"
-        };
+        let is_block = arguments.trim_end().ends_with('}') && statements(&format!("{name} {arguments} next")).len() > 1;
+        let end = if is_block && name != "log_format" { "" } else { ";" };
         let line = format!(
             "{} {}{end}",
             check_word("directive", name, "_")?,
@@ -160,6 +158,7 @@ impl Declares for Nginx {
             });
         }
         let keeps_sites = config.http.iter().any(|line| line.contains("sites-enabled"));
+        let has_includes = cx.get(NginxSettings::OPTIONS)?.contains_key("include");
         let nginx = cx.add(package("nginx"));
         let helper = cx.add(
             file(HELPER)
@@ -185,10 +184,20 @@ impl Declares for Nginx {
         let unit = cx.add(unit.enabled().running().reload_on(config));
 
         let advice = "move them to /etc/nginx/conf.d or to `servers.nginx.options`";
-        let own = safeguard("nginx-config").script(include_str!("safeguards/unedited.sh"), [CONFIG, advice]);
+        let own = safeguard("nginx-config")
+            .script(include_str!("safeguards/unedited.sh"))
+            .arguments([CONFIG, advice]);
         cx.add(own.only_on_takeover().before(config));
+        if has_includes {
+            let are_served = r#"warnings=$(/usr/sbin/nginx -t 2>&1); for name; do
+                echo "$warnings" | grep -qiF "conflicting server name \"$name\"" || continue
+                echo "an included file also has a server for $name, and hides the site; remove that server, and reload nginx"
+                exit 1; done"#;
+            let names = sites.iter().flat_map(Site::names);
+            cx.add(safeguard("nginx-names").script(are_served).arguments(names).after(unit));
+        }
         if !keeps_sites {
-            let enabled = safeguard("nginx-sites").script(include_str!("safeguards/nginx-sites.sh"), [""; 0]);
+            let enabled = safeguard("nginx-sites").script(include_str!("safeguards/nginx-sites.sh"));
             cx.add(enabled.only_on_takeover().before(config));
         }
         cx.add(

@@ -35,6 +35,18 @@ impl<'t> Statement<'t> {
         let (head, body) = self.0.strip_suffix('}')?.split_once('{')?;
         Self(head).words().eq(["location", "/"]).then(|| statements(body))
     }
+
+    /// Returns the statements in the block, if this is a location that one with a regular expression overrides.
+    pub(super) fn body_of_prefix_location(self) -> Option<Vec<Self>> {
+        let (head, body) = self.0.strip_suffix('}')?.split_once('{')?;
+        let words: Vec<&str> = Self(head).words().collect();
+        matches!(words[..], ["location", path] if path.starts_with('/')).then(|| statements(body))
+    }
+
+    pub(super) fn limits_access(self) -> bool {
+        let names = ["auth_basic", "auth_request", "deny", "internal"];
+        names.iter().any(|name| self.starts_with(&[name]))
+    }
 }
 
 /// Splits text into its outermost statements. Drops the comments between them.

@@ -1,10 +1,11 @@
 //! Pools of PHP-FPM.
 
 use super::alerts::Alert;
-use super::app::{check_service_name, drop_in_safeguard};
 use super::backups::Saved;
-use super::checks::{check_line, check_word, release_of, require_debian};
+use super::checks::{check_line, check_word};
 use super::environment::{Environment, environment_methods};
+use super::host::{release_of, require_debian};
+use super::units::{check_service_name, drop_in_safeguard};
 use crate::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,19 +120,30 @@ impl PhpPool {
              listen.owner = www-data\nlisten.mode = 0600\nclear_env = no\ncatch_workers_output = yes\n"
         );
         let options = self.options.iter().map(|(name, value)| (name, name.clone(), value));
-        let settings = self.settings.iter();
+        let settings = self.settings.iter().filter(|(name, _)| !is_read_at_start(name));
         let settings = settings.map(|(name, value)| (name, format!("php_admin_value[{name}]"), value));
         for (name, key, value) in options.chain(settings) {
             check_word("name of a setting of PHP", name, "_.")?;
-            // PHP evaluates constants such as `E_ALL` and `off` only outside of quotes.
-            let is_constant = value.starts_with("E_") && check_word("", value, "_ &|~^").is_ok()
-                || ["on", "off", "yes", "no", "true", "false"].contains(&value.to_lowercase().as_str());
-            let escaped = check_line("value", value)?.replace('\\', "\\\\").replace('"', "\\\"");
-            let quote = if is_constant { "" } else { "\"" };
-            text.extend([&key, " = ", quote, &escaped.replace('$', "\\$"), quote, "\n"]);
+            text.extend([&key, " = ", &quote(value)?, "\n"]);
         }
         Ok(text)
     }
+}
+
+/// Returns whether the master process reads a setting before it starts a pool.
+fn is_read_at_start(name: &str) -> bool {
+    name.starts_with("opcache.") || name.starts_with("apc.")
+}
+
+/// Quotes a value for `php.ini`. PHP evaluates constants such as `E_ALL` and `off` only outside of quotes.
+fn quote(value: &str) -> Result<String> {
+    let is_constant = value.starts_with("E_") && check_word("", value, "_ &|~^").is_ok()
+        || ["on", "off", "yes", "no", "true", "false"].contains(&value.to_lowercase().as_str());
+    let escaped = check_line("value", value)?
+        .replace('\\', "\\\\")
+        .replace('"', "\\\"")
+        .replace('$', "\\$");
+    Ok(if is_constant { escaped } else { format!("\"{escaped}\"") })
 }
 
 impl Declares for PhpPool {
@@ -184,11 +196,18 @@ impl Declares for PhpPool {
         let config = cx.add(config.after((packages.clone(), account)));
         let variables = file(&variables_path).content(self.environment.to_file(cx, None)?);
         let variables = cx.add(variables.mode(0o600));
+        let mut words = [&program, "--nodaemonize", "--fpm-config", &config_path]
+            .map(str::to_owned)
+            .to_vec();
+        for (name, value) in self.settings.iter().filter(|(name, _)| is_read_at_start(name)) {
+            let name = check_word("name of a setting of PHP", name, "_.")?;
+            words.extend(["-d".to_owned(), format!("{name}={}", quote(value)?)]);
+        }
         let unit = unit_file(served.unit())
             .unit("Description", format!("PHP pool {name}"))
             .unit("After", "network.target")
             .service("Type", "notify")
-            .exec_start([&program, "--nodaemonize", "--fpm-config", &config_path])
+            .exec_start(words)
             .service("ExecReload", "/bin/sh -c 'kill -USR2 $MAINPID'")
             .service("EnvironmentFile", variables_path)
             .service("RuntimeDirectory", served.unit())
@@ -213,7 +232,8 @@ impl Declares for PhpPool {
             let arguments = [&program].into_iter().chain(self.settings.keys());
             cx.add(
                 safeguard(format!("php-settings/{name}"))
-                    .script(are_known, arguments)
+                    .script(are_known)
+                    .arguments(arguments)
                     .after(running),
             );
         }

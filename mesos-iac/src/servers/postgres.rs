@@ -1,8 +1,9 @@
 //! The PostgreSQL server.
 
 use super::alerts::Alert;
-use super::checks::{check_line, check_port, check_word, is_debian, release_of, report_lost_defaults};
+use super::checks::{check_line, check_port, check_word, report_lost_defaults};
 use super::endpoints::{Clients, Port};
+use super::host::{is_debian, release_of};
 use super::logins::ServedDatabase;
 use crate::Dependency;
 use crate::prelude::*;
@@ -10,9 +11,14 @@ use std::collections::BTreeMap;
 
 const SERVICE: &str = "postgres";
 
-/// Finds the lines of `pg_hba.conf` that would keep the server from starting. A restart may turn on SSL.
-const INVALID_RULES: &str = "SELECT format('the server rejects pg_hba.conf in line %s: %s; correct `servers.postgres.access`', \
-    line_number, error) FROM pg_hba_file_rules WHERE error NOT LIKE '%SSL is disabled%'";
+/// Finds the lines of `pg_hba.conf` that would keep the server from starting, and a change of its data directory. A restart
+/// may turn on SSL.
+const HARMFUL_SETTINGS: &str = "SELECT format('the server rejects pg_hba.conf in line %s: %s; correct `servers.postgres.access`', \
+    line_number, error) FROM pg_hba_file_rules WHERE error NOT LIKE '%SSL is disabled%' UNION ALL \
+    SELECT format('the data is in %s, but the server would use %s; stop the server, move the data, and apply again', \
+        current_setting('data_directory'), setting) \
+    FROM (SELECT setting FROM pg_file_settings WHERE name = 'data_directory' ORDER BY seqno DESC LIMIT 1) last \
+    WHERE rtrim(setting, '/') <> current_setting('data_directory')";
 
 /// Finds the settings in the role's block that the running server does not use.
 const OVERRIDDEN_SETTINGS: &str = "SELECT format('%s is %s instead of %s; %s', own.name, current_setting(own.name, true), own.setting, \
@@ -117,7 +123,9 @@ impl Layout {
     /// Returns a safeguard that fails with the rows of a query, which gets `argument` as the variable `name`.
     pub(super) fn query(&self, name: impl Into<String>, query: &str, argument: &str) -> crate::SafeguardBuilder {
         let script = include_str!("safeguards/postgres-query.sh");
-        safeguard(name).script(script, [self.config_directory.as_str(), query, argument])
+        safeguard(name)
+            .script(script)
+            .arguments([self.config_directory.as_str(), query, argument])
     }
 }
 
@@ -183,13 +191,28 @@ impl Declares for Postgres {
 
         if is_debian(cx)? {
             let version = cx.get(PostgresSettings::VERSION)?.to_string();
-            let data = safeguard("postgres-data").script(include_str!("safeguards/postgres-data.sh"), [version]);
+            let data = safeguard("postgres-data")
+                .script(include_str!("safeguards/postgres-data.sh"))
+                .arguments([version]);
             cx.add(data.only_on_takeover().before((server, config, access, unit)));
         }
-        cx.add(clients_safeguard(cx, &layout, rules)?.before((config, access)));
+        cx.add(clients_safeguard(cx, &layout, rules).before((config, access)));
+        if cx
+            .get(PostgresSettings::OPTIONS)?
+            .get("listen_addresses")
+            .is_some_and(|value| value == "*")
+        {
+            let address = safeguard("postgres-address").script(include_str!("safeguards/postgres-address.sh"));
+            cx.add(
+                address
+                    .arguments([&layout.config_directory])
+                    .only_on_takeover()
+                    .before((config, access)),
+            );
+        }
         cx.add(
             layout
-                .query("postgres-restart", INVALID_RULES, "")
+                .query("postgres-restart", HARMFUL_SETTINGS, "")
                 .restores_files()
                 .keeps_dependencies()
                 .before(unit),
@@ -200,33 +223,22 @@ impl Declares for Postgres {
 }
 
 /// Returns a safeguard for the clients of an existing server. `rules` is the new `pg_hba.conf`.
-fn clients_safeguard(cx: &Cx<'_>, layout: &Layout, rules: String) -> Result<crate::SafeguardBuilder> {
+fn clients_safeguard(cx: &Cx<'_>, layout: &Layout, rules: String) -> crate::SafeguardBuilder {
     let users = ServedDatabase::here(cx, SERVICE)
         .into_iter()
         .flat_map(|database| database.users);
     let users: Vec<String> = users.map(|user| user.name).collect();
-    let has_addresses = cx
-        .get(PostgresSettings::OPTIONS)?
-        .get("listen_addresses")
-        .is_none_or(|value| value != "*");
-    let decided = [
-        ("port", cx.is_set(PostgresSettings::PORT)),
-        ("listen_addresses", has_addresses),
-    ];
-    let decided: Vec<&str> = decided
-        .into_iter()
-        .filter_map(|(name, is_set)| is_set.then_some(name))
-        .collect();
     let arguments = [
         layout.config_directory.clone(),
         rules,
         users.join(" "),
-        decided.join(" "),
+        cx.is_set(PostgresSettings::PORT).to_string(),
     ];
     let script = include_str!("safeguards/postgres-access.sh");
-    Ok(safeguard("postgres-clients")
-        .script(script, arguments)
-        .only_on_takeover())
+    safeguard("postgres-clients")
+        .script(script)
+        .arguments(arguments)
+        .only_on_takeover()
 }
 
 /// Checks the form of a line of `pg_hba.conf`. Only the server can check the rest.

@@ -2,8 +2,9 @@
 
 use super::alerts::Alert;
 use super::backups::{Backups, Saved};
-use super::checks::{check_line, check_port, check_word, require_debian};
+use super::checks::{check_line, check_port, check_word};
 use super::endpoints::{Client, Clients, Port, address_of, no_host_has_it, reachable_endpoints};
+use super::host::require_debian;
 use crate::prelude::*;
 use std::collections::BTreeMap;
 
@@ -112,14 +113,17 @@ impl Redis {
         port.open_to(host.get(RedisSettings::NETWORKS)?).checked()
     }
 
+    /// Returns whether the role lets the server listen on all addresses.
+    fn opens_addresses(cx: &Cx<'_>) -> Result<bool> {
+        let RedisSettings { networks, options, .. } = cx.attributes()?;
+        let has_clients = !networks.is_empty() || !Clients::of(cx).addresses(&Self::port(cx)?)?.is_empty();
+        Ok(has_clients && !options.keys().any(|name| name.eq_ignore_ascii_case("bind")))
+    }
+
     fn render(&self, cx: &Cx<'_>) -> Result<Content> {
-        let RedisSettings {
-            port,
-            networks,
-            options,
-        } = cx.attributes()?;
+        let RedisSettings { port, options, .. } = cx.attributes()?;
         let mut lines = BTreeMap::from([("port".to_owned(), check_port(port)?.to_string())]);
-        if !networks.is_empty() || !Clients::of(cx).addresses(&Self::port(cx)?)?.is_empty() {
+        if Self::opens_addresses(cx)? {
             lines.insert("bind".to_owned(), "* -::*".to_owned());
         }
         for (name, arguments) in options {
@@ -174,15 +178,31 @@ impl Declares for Redis {
             cx.add(script.mode(0o755));
         }
 
-        let is_port_decided = cx.is_set(RedisSettings::PORT).to_string();
-        let existing = safeguard("redis-clients").script(include_str!("safeguards/redis-server.sh"), [is_port_decided]);
+        super::firewall::report_unused_networks(cx, RedisSettings::NETWORKS)?;
+        let has_no_password = "! grep -qs '^requirepass' /etc/redis/redis.conf && exit
+            echo 'the server has a password, and clients that use another one than the declared one are locked out'
+            exit 1";
+        cx.add(
+            safeguard("redis-password")
+                .script(has_no_password)
+                .only_on_takeover()
+                .only_warns()
+                .before(config),
+        );
+        let decisions = [cx.is_set(RedisSettings::PORT), Self::opens_addresses(cx)?].map(|is_true| is_true.to_string());
+        let existing = safeguard("redis-clients")
+            .script(include_str!("safeguards/redis-server.sh"))
+            .arguments(decisions);
         cx.add(existing.only_on_takeover().before(config));
-        let restart = safeguard("redis-restart").script(include_str!("safeguards/redis-persistence.sh"), [CONFIG]);
+        let restart = safeguard("redis-restart")
+            .script(include_str!("safeguards/redis-persistence.sh"))
+            .arguments([CONFIG]);
         cx.add(restart.restores_files().keeps_dependencies().before(unit));
         let settings = include_str!("safeguards/redis-settings.sh");
         cx.add(
             safeguard("redis-settings")
-                .script(settings, [CONFIG, &port.to_string()])
+                .script(settings)
+                .arguments([CONFIG, &port.to_string()])
                 .after(unit),
         );
         Ok(())

@@ -1,6 +1,7 @@
 //! Daily installation of security updates.
 
-use super::checks::{check_line, check_word, is_debian};
+use super::checks::{check_line, check_word};
+use super::host::is_debian;
 use crate::prelude::*;
 
 const APT_CONFIG: &str = "/etc/apt/apt.conf.d/60security-updates";
@@ -83,7 +84,10 @@ impl Declares for SecurityUpdates {
             let to_pattern =
                 |name: &String| format!("^{}$", name.replace('.', "[.]").replace('+', "[+]").replace('*', ".*"));
             let patterns = excluded.iter().map(to_pattern).collect();
-            let others = safeguard("update-origins").script(include_str!("safeguards/update-origins.sh"), &origins);
+            let others = safeguard("update-origins")
+                .script(include_str!("safeguards/update-origins.sh"))
+                .arguments([APT_CONFIG, &cx.is_set(UpdateSettings::REBOOTS).to_string()])
+                .arguments(&origins);
             let config = cx.add(file(APT_CONFIG).content(AptConf {
                 reboots,
                 reboot_time,
@@ -91,8 +95,9 @@ impl Declares for SecurityUpdates {
                 origins,
             }));
             cx.add(others.only_on_takeover().before(config));
-            let in_force =
-                safeguard("update-settings").script(include_str!("safeguards/update-settings.sh"), [APT_CONFIG]);
+            let in_force = safeguard("update-settings")
+                .script(include_str!("safeguards/update-settings.sh"))
+                .arguments([APT_CONFIG]);
             cx.add(in_force.after(config));
             ((tool, config), &["apt-daily.timer", "apt-daily-upgrade.timer"][..])
         } else {

@@ -89,10 +89,7 @@ impl ServerBlock {
         block.add_ports(site)?;
         if let Some(path) = &site.root {
             let root = format!("root \"{}\";", quote_path(path)?);
-            match site.source {
-                Some(Source::Directory) => block.first.push(root),
-                _ => add_defaults(&mut block.first, &[&root], &server),
-            }
+            add_defaults(&mut block.first, &[&root], &server);
         }
         if site.features.contains(&Feature::Gzip) {
             add_defaults(&mut block.first, &GZIP, &server);
@@ -130,7 +127,17 @@ impl ServerBlock {
             Some(Source::Php(pool)) => {
                 add_defaults(&mut block.first, &["index index.php index.html;"], &server);
                 add_defaults(&mut location, &["try_files $uri $uri/ /index.php$is_args$args;"], &[]);
-                block.last.extend(php_locations(&ServedPool(pool.clone())));
+                let scripts = php_locations(&ServedPool(pool.clone()));
+                if location.iter().any(|line| Statement(line).limits_access()) {
+                    location.extend(scripts.clone());
+                }
+                let others = server
+                    .iter()
+                    .filter(|statement| statement.body_of_root_location().is_none());
+                block.last = others
+                    .map(|statement| with_scripts(*statement, &scripts))
+                    .chain(scripts.clone())
+                    .collect();
             }
             Some(Source::Directory) | None => {}
         }
@@ -166,13 +173,22 @@ impl ServerBlock {
                 "if (-e /etc/nginx/acme/{}.redirects-$scheme) {{ return 301 https://$host$request_uri; }}",
                 site.name
             ),
-            format!("location ^~ /.well-known/acme-challenge/ {{ root {CHALLENGES}; allow all; auth_basic off; }}"),
+            format!("location ^~ /.well-known/acme-challenge/ {{ root {CHALLENGES}; allow all; auth_basic off; auth_request off; }}"),
         ]);
         Ok(())
     }
 
     pub(super) const fn has_backends(&self) -> bool {
         !self.backends.is_empty()
+    }
+}
+
+/// Nests the locations for scripts in a location that limits access. Outside of it, they would bypass its rules.
+fn with_scripts(statement: Statement<'_>, scripts: &[String]) -> String {
+    let body = statement.body_of_prefix_location().unwrap_or_default();
+    match statement.0.strip_suffix('}') {
+        Some(start) if body.into_iter().any(Statement::limits_access) => format!("{start}\n{}\n}}", scripts.join("\n")),
+        _ => statement.0.to_owned(),
     }
 }
 

@@ -1,10 +1,11 @@
 //! Sites of nginx.
 
 use super::acme;
-use super::alerts::{Alert, Metrics, has_alertmanager};
+use super::alerts::{Alert, has_alertmanager};
 use super::backups::Saved;
 use super::checks::{check_port, check_word};
 use super::endpoints::{Client, Port, addresses_of};
+use super::metrics::Metrics;
 use super::nginx::{CONFIG, HELPER, Nginx, NginxSettings};
 use super::nginx_syntax::{quote, quote_path};
 use super::php::ServedPool;

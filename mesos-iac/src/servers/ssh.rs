@@ -1,9 +1,10 @@
 //! Strict settings for the OpenSSH server.
 
 use super::account::{Account, NeedsNoPassword};
-use super::checks::{check_line, check_port, check_word, is_debian, report_lost_defaults};
+use super::checks::{check_line, check_port, check_word, report_lost_defaults};
 use super::endpoints::Port;
 use super::hardening::{SSH_OPTIONS, StrictHardening};
+use super::host::is_debian;
 use crate::lint::{Level, Lint};
 use crate::lint_rule;
 use crate::prelude::*;
@@ -106,7 +107,8 @@ impl Declares for SshHardening {
             cx.report(finding.hint("change the setting, or the login of the host"));
         }
         let server = cx.add(package("openssh-server"));
-        let config = file(CONFIG).content(settings.render()?);
+        let text = settings.render()?;
+        let config = file(CONFIG).content(text.clone());
         let config = cx.add(
             config
                 .mode(0o600)
@@ -122,6 +124,11 @@ impl Declares for SshHardening {
         let unit = cx.add(unit.restart_on((config, include)).immediately());
         cx.add(settings.assertion_of_effect().after((unit, config, include)));
 
+        // Without `.user(…)`, the login may come from the SSH configuration.
+        if let Some(login) = cx.login() {
+            let works = safeguard("ssh-login").script(include_str!("safeguards/ssh-login.sh"));
+            cx.add(works.arguments([CONFIG, &text, login]).before(config));
+        }
         let restart = safeguard("ssh-restart").restores_files();
         // Without the role's file, the server would leave the ports that people and firewalls know.
         let restart = if settings.ports.is_empty() {
@@ -130,16 +137,20 @@ impl Declares for SshHardening {
             restart.keeps_dependencies()
         };
         cx.add(restart.before(unit));
-        let server = safeguard("ssh-server").script(include_str!("safeguards/ssh-server.sh"), [name, CONFIG, login]);
+        let server = safeguard("ssh-server")
+            .script(include_str!("safeguards/ssh-server.sh"))
+            .arguments([name, CONFIG, login]);
         cx.add(server.after(unit));
         if settings
             .option("PasswordAuthentication")
             .is_some_and(|value| value == "no")
         {
-            let matches = safeguard("ssh-matches").script(include_str!("safeguards/ssh-matches.sh"), [""; 0]);
+            let matches = safeguard("ssh-matches").script(include_str!("safeguards/ssh-matches.sh"));
             cx.add(matches.only_warns().after(unit));
             let declared = accounts.into_iter().map(|account| account.0);
-            let passwords = safeguard("ssh-passwords").script(include_str!("safeguards/ssh-passwords.sh"), declared);
+            let passwords = safeguard("ssh-passwords")
+                .script(include_str!("safeguards/ssh-passwords.sh"))
+                .arguments(declared);
             cx.add(passwords.only_on_takeover().before(config));
         }
         if is_strict {
@@ -147,7 +158,7 @@ impl Declares for SshHardening {
                 xargs -n 1 ssh-keygen -lf 2>/dev/null | grep -qE '(ED25519|RSA).$' && exit
                 echo 'the server has only an ECDSA key, which the strict level rejects; run `ssh-keygen -A`, and trust the new key'
                 exit 1";
-            cx.add(safeguard("ssh-host-keys").script(has_key, [""; 0]).before(config));
+            cx.add(safeguard("ssh-host-keys").script(has_key).before(config));
         }
         Ok(())
     }

@@ -1,8 +1,9 @@
 //! Time synchronization with chrony.
 
 use super::alerts::Alert;
-use super::checks::{check_word, is_debian};
+use super::checks::check_word;
 use super::endpoints::{Client, Clients, Port};
+use super::host::is_debian;
 use crate::prelude::*;
 use std::net::IpAddr;
 
@@ -94,7 +95,9 @@ impl Declares for TimeSync {
         let unit = cx.add(unit.enabled().running().restart_on(config));
 
         let script = include_str!("safeguards/time-sources.sh");
-        let existing = safeguard("time-sources").script(script, [are_sources_decided.to_string()]);
+        let existing = safeguard("time-sources")
+            .script(script)
+            .arguments([are_sources_decided.to_string()]);
         cx.add(existing.only_on_takeover().before((other, chrony, config)));
         cx.add(safeguard("time-restart").restores_files().before(unit));
         Ok(())

@@ -44,11 +44,16 @@ fn leaver_loses_all_access(host: &Host<'_>) {
     host.sh("echo 'ben ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/90-cloud-init-users
         echo '* * * * * touch /tmp/job' | crontab -u ben -
         systemctl start cron && systemd-run -q -u own-service --uid ben sleep 9999");
-    run_as(host, "ben", "nohup sleep 8888 >/dev/null 2>&1 &");
+    run_as(
+        host,
+        "ben",
+        "nohup sleep 8888 >/dev/null 2>&1 & sudo -b sleep 7777 >/dev/null 2>&1",
+    );
 
     let left = host.roles("ben-left amended helpful");
     left.apply()
         .assert_output_contains("rules of sudo still name it")
+        .assert_output_contains("started as other users")
         .assert_output_contains("own-service.service still runs");
     host.sh("rm -f /tmp/job; ! pgrep -u ben -f 8888 && pgrep -u ben -f 9999 && [ \"$(id -nG ben)\" = ben ]");
     host.sh("! setpriv --reuid ben --regid ben --clear-groups sudo -n true");
@@ -91,8 +96,20 @@ fn root_stays_until_the_login_works(host: &Host<'_>) {
     let as_root = |roles| host.roles(roles).with_options(["--user", "root"]);
     as_root("ssh ops-in-missing-group").fails("missing");
     assert!(can_log_in(host, &["-l", "root"]));
+    for (line, cause) in [
+        ("AllowUsers root", "`AllowUsers`"),
+        ("AuthorizedKeysFile /root/.ssh/%u .ssh/root", "no key"),
+    ] {
+        host.sh(&format!(
+            "ln -f /root/.ssh/authorized_keys /root/.ssh/root; echo '{line}' >/etc/ssh/sshd_config.d/own.conf"
+        ));
+        as_root("ssh ops").fails(cause);
+    }
+    host.sh("rm /etc/ssh/sshd_config.d/own.conf");
     as_root("ssh ops").apply();
     assert!(!can_log_in(host, &["-l", "root"]) && can_log_in(host, &["-l", "ops"]));
+    host.roles("ssh login-ops").run(&["apply", "--prune"], 0);
+    assert_eq!(run_as(host, "ops", "sudo -n id -u"), "0\n");
 }
 
 fn passwords_end_in_the_running_server(host: &Host<'_>) {
@@ -177,19 +194,16 @@ fn fail2ban_bans_and_keeps_own_settings(host: &Host<'_>) {
     host.sh("systemctl is-active fail2ban && grep 192.0.2.7 /etc/fail2ban/jail.local");
 }
 
-/// Prints the reports, and the index of lynis before and after.
+/// Prints the index of lynis and its remaining suggestions.
 fn strict_level_passes_audits(host: &Host<'_>) {
     host.start_with("lynis ssh-audit iproute2");
     host.sh("mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net; ssh-keygen -A");
     host.sh("echo 'HostKey /etc/ssh/ssh_host_ecdsa_key' >>/etc/ssh/sshd_config && systemctl restart ssh");
-    let audit = || {
-        host.sh("lynis audit system --quick --quiet --no-colors >/dev/null 2>&1; true");
-        let index = host.sh("sed -n 's/^hardening_index=//p' /var/log/lynis-report.dat");
-        let failures = host.sh("ssh-audit --no-colors 127.0.0.1 | grep -F '[fail]'; true");
-        (index.trim().parse::<u8>().unwrap(), failures)
-    };
     host.roles("strict ben firewall time updates exporter").converge();
-    let (index, failures) = audit();
+    host.sh("lynis audit system --quick --quiet --no-colors >/dev/null 2>&1; true");
+    let index = host.sh("sed -n 's/^hardening_index=//p' /var/log/lynis-report.dat");
+    let failures = host.sh("ssh-audit --no-colors 127.0.0.1 | grep -F '[fail]'; true");
+    let index: u8 = index.trim().parse().unwrap();
     let remaining = host.sh(r"sed -n 's/^\(suggestion\|warning\)\[\]=//p' /var/log/lynis-report.dat");
     println!("  lynis: index {index}\n{remaining}");
     assert_eq!(failures, "");

@@ -45,6 +45,9 @@ fn postgres_keeps_data_and_clients(host: &Host<'_>) {
         host.sh(&psql("crm", "crm", "SELECT 1"));
     };
     let program = with_sesame(host, "database");
+    host.sh("pg_ctlcluster $(ls /etc/postgresql) main stop");
+    program.stops("start it, so that");
+    host.sh("systemctl start postgresql@$(ls /etc/postgresql)-main");
     program
         .stops("host all all 127.0.0.1/32 md5")
         .assert_output_contains("is a superuser");
@@ -86,6 +89,11 @@ fn new_postgres_works_and_stays_up(host: &Host<'_>) {
         "teapot\n"
     );
     assert!(!host.succeeds(&psql("reports", OTHER_PASSWORD, "DELETE FROM orders")));
+
+    assert_eq!(host.sh(&psql("shop", "sesame", "SELECT item FROM orders")), "teapot\n");
+    program
+        .entries("postgres data_directory=/srv")
+        .fails("stop the server, move the data");
 
     let started = || as_postgres(host, "SELECT pg_postmaster_start_time()");
     let before = started();
@@ -138,6 +146,9 @@ fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
         }
     };
     with_sesame(host, "maria").stops("listens on port 3307");
+    host.sh("systemctl stop mariadb");
+    with_sesame(host, "maria").stops("listens on port 3307");
+    host.sh("systemctl start mariadb");
     let program = with_sesame(host, "maria").set("mariadb.port=3307");
     program.converge();
     works();
@@ -151,15 +162,20 @@ fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
         .fails("runs with its previous settings");
     works();
     let tuned =
-        program.entries("mariadb wait_timeout=600\nmariadb innodb_buffer_pool_size=64M\nmariadb skip-name-resolve=");
+        program.entries("mariadb wait_timeout=600\nmariadb innodb_buffer_pool_size=64M\nmariadb character_set_server=utf8\nmariadb collation_server=utf8_general_ci\nmariadb log_bin=bin\nmariadb open_files_limit=100\nmariadb skip-name-resolve=");
     tuned.fails("wait_timeout is 11 instead of 600; remove it from /etc/mysql/mariadb.conf.d/zz-own.cnf");
     host.sh("rm /etc/mysql/mariadb.conf.d/zz-own.cnf");
     tuned.converge();
+    program
+        .entries("mariadb datadir=/srv")
+        .fails("stop the server, move the data");
     host.sh("mariadb -e 'SET GLOBAL wait_timeout = 5'");
     tuned.stops("SET GLOBAL");
     host.sh("systemctl restart mariadb");
     host.prune();
     works();
+    host.sh("mariadb -e 'DROP DATABASE shop' && mkdir -p /var/lib/mysql-10.5/shop");
+    program.fails("would start empty");
 }
 
 fn redis_keeps_data_and_clients(host: &Host<'_>) {
@@ -177,6 +193,9 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
 
     let logged = program.entries("redis appendonly=yes\nredis maxmemory=64mb");
     logged.fails("would start without its keys");
+    for option in ["redis dbfilename=other.rdb", "redis dir=/var/lib"] {
+        program.entries(option).fails("would start without its keys");
+    }
     program
         .entries("redis maxmemmory=1")
         .fails("runs with its previous settings");

@@ -80,6 +80,7 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
             .fold(host.roles(roles), |program, pair| program.set(pair));
         program
             .set(r#"alerts.webhooks=["env:HOOK"]"#)
+            .set(r#"alerts.flags=["--web.external-url=https://monitor.test/alerts"]"#)
             .set("backups.repository=/mnt/backups")
             .with_env_var("HOOK", &hook)
             .with_env_var("CERTIFICATE", &host.sh("cat /srv/crt"))
@@ -107,6 +108,8 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
     }
     // The exporter skips overlays by default, and a test host has no other file system.
     let with_overlays = program(roles).set(r#"node_exporter.flags=["--collector.filesystem.fs-types-exclude=^proc$"]"#);
+    host.sh("systemd-run -q -u crashing -p Restart=always -p RestartSec=1 sh -c 'sleep 2; exit 1'");
+    await_alert(&outside, "crashing.service crashes");
     with_overlays
         .set("alerts.min_free_percent=100")
         .apply()

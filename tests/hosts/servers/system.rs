@@ -25,7 +25,7 @@ fn firewall_replaces_old_rules_without_a_gap(host: &Host<'_>) {
     outside.install("iputils-ping");
     host.sh("echo 'flush ruleset
             table inet filter { chain input { type filter hook input priority 0; policy drop
-                ct state established,related accept; iif lo accept; ip protocol icmp accept; tcp dport { 22, 9000-9009 } accept; }; }' >/etc/nftables.conf
+                ct state { established, related } accept; iif lo accept; ip protocol icmp accept; tcp dport { 22, 9000-9009 } accept; }; }' >/etc/nftables.conf
         systemctl enable --now nftables && busybox httpd -p 8080 && busybox httpd -p 9001");
     host.roles("firewall")
         .apply()
@@ -48,7 +48,10 @@ fn published_ports_pass_the_firewall(host: &Host<'_>) {
     let outside = host.outside();
     host.sh(&CONFIGURE_DOCKER.replace(r#""ip-forward": false, "iptables": false, "#, ""));
     host.sh("mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net");
-    host.roles("docker").converge();
+    host.install("docker.io $(apt-cache pkgnames docker-cli)");
+    host.roles("docker")
+        .set(r#"docker.packages=["jq"]"#)
+        .stops("has Docker from docker.io");
     host.sh("tar -C /bin -c busybox | docker import - web
         for port in 8080 8090; do docker run -d --name web-$port -p $port:80 web /busybox httpd -f; done");
     assert!(can_connect(&outside, host, 8090));
@@ -61,6 +64,8 @@ fn published_ports_pass_the_firewall(host: &Host<'_>) {
     );
     host.sh(&to_outside);
     assert_eq!(host.pid_of("docker"), pid);
+    host.prune();
+    assert!(can_connect(&outside, host, 8080) && can_connect(&outside, host, 22));
 }
 
 fn updates_are_in_force(host: &Host<'_>) {
@@ -90,12 +95,17 @@ fn updates_are_in_force(host: &Host<'_>) {
     assert_eq!(versions, "own\nedited\t2\nvendor-held\t1\n");
     host.sh("apt-config dump | grep 'Automatic-Reboot-Time \"04:30\"' && cd /etc/apt/apt.conf.d && mv 02periodic 99periodic");
     program.stops("remove it from /etc/apt/apt.conf.d/99periodic");
+    host.prune();
+    host.sh("apt-config dump | grep origin=Vendor && command -v unattended-upgrade");
 }
 
 fn time_sources_are_kept(host: &Host<'_>) {
     host.start_with("chrony");
     host.sh("echo 'server 192.0.2.5' >/etc/chrony/sources.d/own.sources");
-    host.roles("time").stops("server 192.0.2.5");
+    host.sh("echo 'pool ntp.corp.test' >/etc/chrony/sources.d/pool.sources");
+    host.roles("time")
+        .stops("server 192.0.2.5")
+        .assert_output_contains("ntp.corp.test");
     host.roles("time").set(r#"time.sources=["192.0.2.5"]"#).converge();
     host.sh("chronyc -n sources | grep 192.0.2.5");
     host.prune();

@@ -48,6 +48,10 @@ fn existing_sites_stay(host: &Host<'_>) {
         );
     };
     works();
+    host.sh("sed s/old.test/a.test/ /etc/nginx/sites-enabled/old >/etc/nginx/sites-enabled/a");
+    program("tls")
+        .entries("nginx include=/etc/nginx/sites-enabled/*")
+        .stops("hides the site");
     host.prune();
     host.sh("systemctl restart nginx");
     works();
@@ -58,7 +62,7 @@ fn directives_reach_the_app(host: &Host<'_>) {
     host.sh(CONTENT);
     host.sh("seq 1000 >/srv/a/long.txt");
     let options = "nginx access_log=/var/log/nginx/access.log json\nnginx log_format=json '{\"uri\": \"$uri\"}'\n\
-        nginx worker_rlimit_nofile=999\nnginx default_type=text/plain\nnginx map=$host $zone { default main; }";
+        nginx worker_rlimit_nofile=999\nnginx default_type=text/plain\nnginx add_header=X-Host ${host}\nnginx map=$host $zone { default main; }";
     let directives = "proxy_set_header Upgrade $http_upgrade; proxy_set_header Host inner; location /static { }
         location / { add_header X-Zone $zone; }";
     let program = host.roles("echo proxy site-options").entries(options);
@@ -124,6 +128,16 @@ fn pool_runs_beside_existing_php(host: &Host<'_>) {
     for path in ["/.env", "/missing.php"] {
         assert!(get(host, "a.test", path).contains("404 Not Found"), "{path}");
     }
+    host.sh(r#"mkdir /srv/a/admin; echo '<?php $m = opcache_get_status()["memory_usage"];
+        echo ($m["used_memory"] + $m["free_memory"] + $m["wasted_memory"]) >> 20;' | tee /srv/a/admin/x.php >/srv/a/cache.php"#);
+    assert_eq!(get(host, "a.test", "/cache.php"), "200");
+    for (location, path) in [("/admin/", "/admin/x.php"), ("/", "/index.php")] {
+        let limited = |rule| program("99M").with_env_var("DIRECTIVES", &format!("location {location} {{ {rule} }}"));
+        limited("deny all;").apply();
+        assert!(get(host, "a.test", path).contains("403 Forbidden"), "{path}");
+        limited("allow 127.0.0.1; deny all;").apply();
+        assert!(!get(host, "a.test", path).contains('<'), "{path}");
+    }
     host.sh("runuser -u shop -- touch /var/lib/php-pools/shop/upload");
     host.roles("")
         .run(&["apply", "--prune"], 4)
@@ -156,4 +170,12 @@ fn failed_challenge_leaves_the_site_alone(host: &Host<'_>) {
         answer.contains("Strict-Transport-Security") && answer.ends_with("site a\n"),
         "{answer}"
     );
+
+    let aliased = host.roles("acme-alias").set(&format!("acme.server={server}"));
+    aliased.fails("Detail:");
+    host.sh(
+        "rm /etc/nginx/acme/*.redirects-http; ! systemctl start acme-a.test && ls /etc/nginx/acme/*.redirects-http",
+    );
+    host.roles("site").run(&["apply", "--prune"], 0);
+    assert_eq!(get(host, "a.test", "/"), "site a\n");
 }

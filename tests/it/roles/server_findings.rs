@@ -197,10 +197,7 @@ fn invalid_settings_of_debian_roles_are_rejected() {
         (backups("backups"), "expected `/PATH`"),
         (backups("s3:https://a.test/b"), "`access_key` and `secret_key`"),
         (backups("sftp:a@b:c"), "`ssh_key` and `ssh_host_key`"),
-        (
-            with_keys("sftp:-oProxyCommand=x@b:c"),
-            "expected `sftp:USER@HOST:/PATH`",
-        ),
+        (with_keys("sftp:-oProxyCommand=x@b:c"), "expected `sftp:USER@HOST:PATH`"),
         (one().role(Alertmanager), "missing receiver"),
         (
             one().role(Alertmanager).set(AlertSettings::MAIL_TO, ["a@a.test"]),
@@ -254,4 +251,22 @@ fn invalid_settings_of_debian_roles_are_rejected() {
         let error = compile_errors(&cluster);
         assert!(error.contains(message), "{message}: {error}");
     }
+}
+
+#[test]
+fn sudo_can_be_limited_to_some_hosts() {
+    let hosts = debian("web-1", "12").and(debian("db", "12"));
+    let cluster = Cluster::new("lab")
+        .hosts(hosts)
+        .role(Account::new("anna").sudo_on("web-*"));
+    let compiled = cluster.build().unwrap().compile().unwrap();
+    let has_rule = |name| {
+        let rule = compiled
+            .host(name)
+            .unwrap()
+            .catalog
+            .get::<File>("/etc/sudoers.d/account-anna");
+        rule.unwrap().content().is_some()
+    };
+    assert!(has_rule("web-1") && !has_rule("db"));
 }

@@ -2,7 +2,7 @@
 # usage: [PORT...]
 nft list ruleset 2>/dev/null | awk -v ports="$*" '
     function may_accept(rule, port,    words, count, i, range) {
-        if (rule !~ /dport/) return rule !~ /ct state (established|related)|iif(name)? "lo"|icmp|(protocol|l4proto|nexthdr) [{ ]*(1|58)[ ,]/
+        if (rule !~ /dport/) return rule !~ /ct state [{ ]*(established|related)|iif(name)? "lo"|icmp|(protocol|l4proto|nexthdr) [{ ]*(1|58)[ ,]/
         if (rule ~ /[@!<>]|vmap/) return 1
         count = split(rule, words, /[ ,\t]+/)
         for (i = 1; i <= count; i++)

@@ -1,25 +1,30 @@
 # Fails if the role would move an existing server, or lock out its clients.
-# usage: CONFIG-DIRECTORY NEW-PG-HBA DECLARED-USERS DECIDED-SETTINGS
+# usage: CONFIG-DIRECTORY NEW-PG-HBA DECLARED-USERS IS-PORT-DECIDED
 config=$1/postgresql.conf access=$1/pg_hba.conf
 [ -f "$access" ] && ! head -n 1 "$access" | grep -q 'Managed by mesos-iac' || exit 0
 setting() { cat "$config" "${config%/*}"/conf.d/*.conf 2>/dev/null | sed -n "s/^ *$1 *= *'\\{0,1\\}\\([^'#]*[^'# \t]\\).*/\\1/p" | tail -n 1; }
-port=$(setting port) addresses=$(setting listen_addresses)
-users=$(runuser -u postgres -- psql -XAtw -p "${port:-5432}" -c 'SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL' 2>/dev/null)
-others=$(echo "$users" | grep -vxF "$(printf '%s\n' $3 '')" | xargs)
+port=$(setting port)
+ask() { runuser -u postgres -- psql -XAtw -p "${port:-5432}" -c "$1" 2>/dev/null; }
+undeclared() { grep -vxF "$(printf '%s\n' $declared '')" | xargs; }
+declared=$3
+if ! users=$(ask 'SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL'); then
+    data=$(setting data_directory)
+    if ls "${data:-$1}/base" 2>/dev/null | awk '$1 + 0 >= 16384' | grep -q .; then
+        echo 'the server has databases, but does not answer the user postgres; start it, so that the role can look for its clients'
+        exit 1
+    fi
+fi
+others=$(echo "$users" | undeclared)
+databases=$(ask "SELECT datname FROM pg_database WHERE pg_get_userbyid(datdba) = ANY (string_to_array('$declared', ' '))" | undeclared)
 status=0
-case " $4 " in *" port "*) ;; *) if [ "${port:-5432}" != 5432 ] && [ -n "$users" ]; then
+if [ "$4" != true ] && [ "${port:-5432}" != 5432 ] && [ -n "$users" ]; then
     echo "the server listens on port $port, but the role would move it to 5432; set \`servers.postgres.port\`"
     status=1
-fi ;; esac
-case " $4 " in *" listen_addresses "*) ;; *) if [ "${addresses:-*}" != '*' ]; then
-    echo "the server listens only on $addresses; set the entry \`listen_addresses\` of \`servers.postgres.options\`"
-    status=1
-fi ;; esac
-lost=$(NEW=$2 awk -v others="$others" -v declared=" $3 " '
+fi
+lost=$(NEW=$2 awk -v others="$others" -v databases="$databases" -v declared=" $3 " '
     function key(line,    word) {
         gsub(/"/, "", line)
         split(line, word, " ")
-        sub(/^host.*/, "host", word[1])
         return word[1] " " word[2] " " word[3] (word[1] == "local" ? "" : " " word[4])
     }
     BEGIN {
@@ -34,14 +39,16 @@ lost=$(NEW=$2 awk -v others="$others" -v declared=" $3 " '
     key($0) in kept && key($0) != "local all all" { next }
     /^local all all / && index(ENVIRON["NEW"], $0) { next }
     {
-        is_own = index(declared, " " $3 " ") || $3 == "all" && others == ""
+        is_own = (index(declared, " " $3 " ") || $3 == "all" && others == "") && (databases == "" || index(declared, " " $2 " "))
         is_loopback = $4 ~ /^(127\.0\.0\.1\/32|::1\/128|localhost|samehost)$/
         if (/^host / && is_loopback && $2 == "replication" && $3 == "all") next
-        if (/^host/ && is_own && $5 ~ /^(md5|scram-sha-256|password|ident)$/ && (is_loopback || $4 in address)) next
+        if (/^host / && is_own && $5 ~ /^(md5|scram-sha-256|password|ident)$/ && (is_loopback || $4 in address)) next
         print
     }' "$access")
 if [ -n "$lost" ]; then
     printf '%s\n' "the role would drop these lines of $access; add them to \`servers.postgres.access\`:" "$lost"
+    case $lost in *hostssl*) echo 'the rules of the role do not demand TLS; to demand it, also add a line `hostnossl … reject`' ;; esac
+    [ -z "$databases" ] || echo "databases of the declared users that the definition lacks: $databases"
     [ -z "$others" ] || echo "users with a password that the definition lacks: $others"
     status=1
 fi

@@ -2,7 +2,7 @@
 # usage: VERSION
 has_data() { find "$1/base" -maxdepth 2 2>/dev/null | awk -F / '$NF ~ /^[0-9]+$/ && $NF + 0 >= 16384 { found = 1 } END { exit !found }'; }
 directory() {
-    data=$(sed -n "s/^data_directory *= *'\\([^']*\\)'.*/\\1/p" "/etc/postgresql/$1/postgresql.conf" 2>/dev/null | tail -n 1)
+    data=$(sed -n "s/^data_directory *= *'\\([^']*\\)'.*/\\1/p" "/etc/postgresql/$1/postgresql.conf" "/etc/postgresql/$1"/conf.d/*.conf 2>/dev/null | tail -n 1)
     echo "${data:-/var/lib/postgresql/$1}"
 }
 has_data "$(directory "$1/main")" && exit 0

@@ -3,17 +3,40 @@
 systemctl -q is-active redis-server || exit 0
 pid=$(systemctl show -p MainPID --value redis-server)
 port=$(tr '\0' ' ' <"/proc/$pid/cmdline" | sed -n 's/.*:\([0-9][0-9]*\).*/\1/p')
-setting() { sed -n "s/^$1  *\"\\{0,1\\}\\([^\"]*\\).*/\\1/p" "$2" | tail -n 1; }
-# After a change of the password, only the server knows the old one. The files then have to do.
-directory=$(readlink "/proc/$pid/cwd")
-if [ "$(setting appendonly "$1")" = yes ] && ! ls -l "/proc/$pid/fd" | grep -q '\.aof$'; then
-    REDISCLI_AUTH=$(sed -n 's/^requirepass "\(.*\)"$/\1/p' "$1" | sed 's/\\\(.\)/\1/g') redis-cli -p "$port" info keyspace 2>&1 |
-        tr -d '\r' | grep -qvE '^(# Keyspace|AUTH failed: ERR AUTH.*|)$' || exit 0
-    echo 'with `appendonly yes`, the server would start without its keys; first run `redis-cli config set appendonly yes`'
+config=/etc/redis/redis.conf directory=$(readlink "/proc/$pid/cwd")
+lines=$(sed "\\|^include $1|r $1" $config)
+new() { { echo "$1 $2"; echo "$lines"; } | sed -n "s/^$1  *\"\\{0,1\\}\\([^\"]*\\).*/\\1/p" | tail -n 1; }
+ask() { timeout 5 redis-cli -p "$port" "$@" 2>/dev/null | tr -d '\r'; }
+old() { ask config get "$1" | tail -n +2; }
+refuse() {
+    echo "the server would start without its keys, because $1"
     exit 1
+}
+move='stop the server, move the data, and apply again'
+for REDISCLI_AUTH in "$(sed -n 's/^requirepass "\(.*\)"$/\1/p' "$1" | sed 's/\\\(.\)/\1/g')" "$(sed -n 's/^requirepass *//p' $config | tail -n 1 | tr -d '"')"; do
+    export REDISCLI_AUTH
+    [ -z "$(old dir)" ] || break
+done
+# After a change of the password, only the server knows the old one. Its files then have to do.
+if [ -z "$(old dir)" ]; then
+    old() {
+        case $1 in
+            appendonly) if ls -l "/proc/$pid/fd" | grep -q '\.aof$'; then echo yes; else echo no; fi ;;
+            save) [ -z "$(find "$directory" -maxdepth 1 -type f -size +100c)" ] || echo unknown ;;
+            *) [ ! -e "$directory/$(new "$1" "$2")" ] || new "$1" "$2" ;;
+        esac
+    }
+else
+    ask info keyspace | grep -q ^db || exit 0
 fi
-new=$(setting dir "$1")
-if [ -n "$new" ] && [ "$(readlink -f "$new")" != "$directory" ] && [ -z "$(ls "$new" 2>/dev/null)" ]; then
-    echo "the server would start without its keys, which are in $directory; stop it, and copy them to $new"
-    exit 1
+# A cache loses its keys at each restart.
+[ -n "$(old save)" ] || [ "$(old appendonly)" = yes ] || [ "$(new appendonly no)" = yes ] || exit 0
+[ "$(readlink -f "$(new dir /)")" = "$directory" ] || refuse "they are in $directory; $move"
+if [ "$(new appendonly no)" = yes ]; then
+    [ "$(old appendonly)" = yes ] || refuse 'it has no log yet; first run `redis-cli config set appendonly yes`'
+    name=$(old appenddirname appendonlydir)
+    [ "${name:-appendonlydir}" = "$(new appenddirname appendonlydir)" ] || refuse "\`appenddirname\` changes; $move"
+else
+    [ -n "$(old save)" ] || refuse 'it writes no snapshot; first run `redis-cli config set save "3600 1"`'
+    [ "$(old dbfilename dump.rdb)" = "$(new dbfilename dump.rdb)" ] || refuse "\`dbfilename\` changes; $move"
 fi

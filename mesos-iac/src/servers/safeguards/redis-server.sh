@@ -1,7 +1,6 @@
-# Fails if the role would lock out the clients of an existing server, or lose its keys.
-# usage: IS-PORT-DECIDED OPTION...
+# Fails if the role would lock out the clients of an existing server, or open it to others.
+# usage: IS-PORT-DECIDED OPENS-ALL-ADDRESSES
 config=/etc/redis/redis.conf is_port_decided=$1
-shift
 [ -f $config ] || exit 0
 setting() { sed -n "s/^$1  *\"\\{0,1\\}\\([^\"]*\\).*/\\1/p" $config | tail -n 1; }
 port=$(setting port) password=$(setting requirepass)
@@ -14,6 +13,10 @@ fi
 status=0
 if [ "$is_port_decided" != true ] && [ "${port:-6379}" != 6379 ]; then
     echo "the server listens on port $port, but the role would move it to 6379; set \`servers.redis.port\`"
+    status=1
+fi
+if [ "$2" = true ] && setting bind | tr ' ' '\n' | grep -qvxE -- '-?(127\.0\.0\.1|::1|localhost|0\.0\.0\.0|::|(::)?\*|)'; then
+    echo "the server listens only on $(setting bind), but the role would open all addresses; set the entry \`bind\` of \`servers.redis.options\`"
     status=1
 fi
 if [ -z "$password" ] && ! grep -q '^include /etc/redis/mesos-iac.conf' $config; then

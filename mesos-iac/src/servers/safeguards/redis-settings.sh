@@ -5,6 +5,7 @@ export REDISCLI_AUTH
 answer=$(timeout 5 redis-cli -p "$2" ping 2>&1)
 case $answer in PONG | LOADING*) ;; *)
     echo "the server does not accept the declared password on port $2: $answer"
+    echo 'remove `requirepass` and `user default` from the end of /etc/redis/redis.conf, and restart redis-server'
     exit 1
 esac
 settings=$(timeout 5 redis-cli -p "$2" config get '*')

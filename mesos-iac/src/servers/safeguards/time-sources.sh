@@ -1,10 +1,11 @@
 # Fails if the host has sources or clients of time that the role would drop.
 # usage: ARE-SOURCES-DECIDED
-if [ "$1" = true ]; then pattern='^(allow|refclock|peer) '; else pattern='^(allow|refclock|peer|server) |^NTP=.'; fi
+if [ "$1" = true ]; then pattern='^(allow|refclock|peer) '; else pattern='^(allow|refclock|peer|pool|server) |^NTP=.'; fi
 lines=$(grep -rsE "$pattern" /etc/chrony.conf /etc/chrony /etc/ntp.conf /etc/ntpsec/ntp.conf \
-    /etc/systemd/timesyncd.conf /etc/systemd/timesyncd.conf.d | grep -vE '\.(ucf|dpkg)-|pool\.ntp\.org')
+    /etc/systemd/timesyncd.conf /etc/systemd/timesyncd.conf.d |
+    sed -E 's/[0-9a-z.]*(pool\.ntp\.org|ntp\.ubuntu\.com)/@/g' | grep -vE '\.(ucf|dpkg)-|:(pool|server) +@|:NTP=[@ ]*$')
 head -qn 1 /etc/chrony.conf /etc/chrony/chrony.conf 2>/dev/null | grep -q 'Managed by mesos-iac' && exit 0
 [ -n "$lines" ] || exit 0
 printf '%s\n' 'the role would drop these settings:' "$lines"
-echo 'set `servers.time.sources`; for a host that serves time, use `TimeServer`'
+echo 'list the sources in `servers.time.sources`; with `TimeServer`, a host serves only the hosts of the cluster'
 exit 1

@@ -1,8 +1,7 @@
 # Fails if a person has written a file that a role would replace.
-# usage: FILE ADVICE [PRISTINE-COPY]
+# usage: FILE ADVICE
 [ -e "$1" ] || exit 0
 head -n 1 "$1" | grep -q 'Managed by mesos-iac' && exit 0
-[ -n "${3-}" ] && cmp -s "$1" "$3" && exit 0
 if command -v dpkg-query >/dev/null; then
     dpkg-query -W -f '${Conffiles}\n' | grep -qF " $1 $(md5sum <"$1" | cut -d ' ' -f 1)" && exit 0
 elif rpm -qf "$1" >/dev/null 2>&1; then

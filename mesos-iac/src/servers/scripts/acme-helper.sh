@@ -15,6 +15,7 @@ install_pem() {
     mv "$pem.new" "$pem"
 }
 
+[ "$1" = is-issued ] || install -d -m 755 /etc/nginx/acme "$state" "$state/challenges"
 case $1 in
     prepare)
         # shellcheck disable=SC2046
@@ -45,7 +46,8 @@ case $1 in
         exec 9>>"$state/lock"
         flock 9
         if [ -n "$email" ]; then set -- --email "$email"; else set -- --register-unsafely-without-email; fi
-        if [ "$(cat "$state/$site.request" 2>/dev/null)" = "$server $names" ]; then
+        issued=$(cat "$state/$site.request" 2>/dev/null) || true
+        if [ "$issued" = "$server $names" ]; then
             set -- "$@" --keep-until-expiring
         else
             set -- "$@" --force-renewal --break-my-certs
@@ -53,7 +55,13 @@ case $1 in
         # A directory of its own keeps these certificates away from the host's own certbot and its timer.
         certbot certonly --quiet --non-interactive --agree-tos --server "$server" --cert-name "$site" --domains "$names" \
             --renew-with-new-domains --webroot --webroot-path "$state/challenges" --config-dir "$state/certbot" \
-            --work-dir "$state/work" --logs-dir /var/log/acme --max-log-backups 50 "$@" >&2
+            --work-dir "$state/work" --logs-dir /var/log/acme --max-log-backups 50 "$@" >&2 || {
+            grep -s '^ *Detail:' /var/log/acme/letsencrypt.log | sort -u >&2
+            # A new name that fails must not end the renewals of the current certificate.
+            exec 9>&-
+            [ -z "$issued" ] || [ "$issued" = "$server $names" ] || "$0" obtain "$site" "${issued% *}" "$email" "${issued##* }"
+            exit 1
+        }
         echo "$server $names" >"$state/$site.request"
         if [ "$(cat "$live/fullchain.pem" "$live/privkey.pem" | grep .)" != "$(grep -s . "$pem")" ]; then
             touch "$state/$site.unread"

@@ -8,11 +8,13 @@ case $2 in
         sql() { mariadb --init-command='SET sql_log_bin = 0' "$@"; }
         sql -e 'CREATE OR REPLACE DATABASE mesos_iac_trial'
         trap 'sql -e "DROP DATABASE mesos_iac_trial"' EXIT
-        # Events could change other databases as soon as they exist.
-        sed '/^-- Dumping events for database/,/^-- Dumping routines for database/d' | sql mesos_iac_trial
+        # Events, triggers and `ALTER DATABASE` can name the real database.
+        sed -e '/^-- Dumping events for database/,/^-- Dumping routines for database/d' -e '/^ALTER DATABASE /d' \
+            -e '/^\/\*!50003 CREATE\*\//,/^DELIMITER ;$/{/^DELIMITER ;$/!d;}' | sql mesos_iac_trial
         ;;
     restore)
         create=$(mariadb -NBre "SHOW CREATE DATABASE \`$1\`" | cut -f 2)
+        [ -n "$create" ] || { echo "run \`apply\` first, which creates the database $1" >&2; exit 1; }
         mariadb -e "DROP DATABASE \`$1\`; $create"
         mariadb -- "$1"
         ;;

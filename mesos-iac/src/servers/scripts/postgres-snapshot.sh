@@ -2,27 +2,50 @@
 # Managed by mesos-iac. Saves and restores a database for host-backup.
 # usage: postgres-snapshot DATABASE PORT dump|restore|trial
 set -eu
-export PGPORT="$2"
+export PGPORT="$2" PGOPTIONS='-c lc_messages=C -c client_min_messages=warning'
+name=$1
 as_postgres() { runuser -u postgres -- "$@"; }
-sql() { as_postgres psql -XAtq -v ON_ERROR_STOP=1 -v old="$1" -v new=mesos_iac_restore; }
+sql() { as_postgres psql -XAtq -v ON_ERROR_STOP=1 -v old="$name" -v new=mesos_iac_restore "$@"; }
+load() { as_postgres pg_restore --no-subscriptions --dbname=mesos_iac_restore "$@"; }
 
-# Loads the dump into a new database with the owner and the locale of the real one.
-load() {
-    echo "SET client_min_messages = warning; DROP DATABASE IF EXISTS :\"new\";
+# Creates an empty database with the owner and the locale of the real one.
+create_scratch() {
+    [ -n "$(echo "SELECT 1 FROM pg_database WHERE datname = :'old'" | sql)" ] ||
+        { echo "run \`apply\` first, which creates the database $name" >&2; exit 1; }
+    echo "DROP DATABASE IF EXISTS :\"new\";
         SELECT format('CREATE DATABASE %I TEMPLATE template0 OWNER %I ENCODING %L LC_COLLATE %L LC_CTYPE %L', :'new',
             pg_get_userbyid(datdba), pg_encoding_to_char(encoding), datcollate, datctype)
-        FROM pg_database WHERE datname = :'old' \\gexec" | sql "$1"
-    trap 'as_postgres dropdb --if-exists mesos_iac_restore 2>/dev/null' EXIT
-    as_postgres pg_restore --exit-on-error --no-subscriptions --dbname=mesos_iac_restore
+        FROM pg_database WHERE datname = :'old' \\gexec" | sql
 }
 
+# Reads errors, and creates the roles that they miss. These roles cannot log in.
+create_missing_roles() {
+    sed -n 's/.*ERROR:  role "\(.*\)" does not exist$/\1/p' | sort -u | while IFS= read -r role; do
+        echo 'CREATE ROLE :"role"' | sql -v role="$role"
+        echo "created the role $role, which cannot log in" >&2
+    done
+}
+
+# Prints the settings and the rights of the database itself.
+properties() {
+    pg_restore --create --list "$copy" | grep -E ' (DATABASE PROPERTIES|(ACL|COMMENT) - DATABASE) ' |
+        pg_restore --create --use-list=/dev/stdin --file=- "$copy" | grep -v '^CREATE DATABASE '
+}
+
+# restic compresses the dump, and finds its unchanged parts.
+[ "$3" != dump ] || exec runuser -u postgres -- pg_dump --format=custom --compress=0 --dbname="$name"
+copy=$(mktemp -p /var/lib/host-backup)
+trap 'rm -f "$copy"; as_postgres dropdb --if-exists mesos_iac_restore' EXIT
+create_scratch
 case $3 in
-    # restic compresses the dump, and finds its unchanged parts.
-    dump) as_postgres pg_dump --format=custom --compress=0 --dbname="$1" ;;
-    trial) load "$1" ;;
+    trial) load --exit-on-error ;;
     restore)
-        load "$1"
-        trap - EXIT
-        printf '%s\n' 'DROP DATABASE :"old" WITH (FORCE);' 'ALTER DATABASE :"new" RENAME TO :"old";' | sql "$1"
+        cat >"$copy"
+        load --schema-only <"$copy" 2>&1 | create_missing_roles
+        create_scratch
+        load --exit-on-error <"$copy"
+        printf '%s\n' 'DROP DATABASE :"old" WITH (FORCE);' 'ALTER DATABASE :"new" RENAME TO :"old";' | sql
+        properties | sql -v ON_ERROR_STOP=0 2>&1 | create_missing_roles
+        properties | sql >/dev/null
         ;;
 esac
