@@ -21,6 +21,10 @@ pub(crate) fn compile(name: &str, cluster: Result<Cluster>) -> Compiled {
 fn describe_digests(catalog: &Catalog, extra: Option<&Entry>, text: &mut String) {
     writeln!(text, "== digests of {}\n{}", catalog.host, catalog.digest().unwrap()).unwrap();
     for entry in catalog.entries.iter().chain(extra) {
+        // No ledger or saved plan has a safeguard.
+        if entry.id.kind.as_str() == "core.safeguard" {
+            continue;
+        }
         writeln!(text, "{:.12} {}", entry.digest().unwrap(), entry.id).unwrap();
     }
     text.push('\n');
