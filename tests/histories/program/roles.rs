@@ -12,9 +12,10 @@ use mesos_iac::roles::mesos::{Credential, Credentials, Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version};
 use mesos_iac::servers::{
-    Account, App, Database, Firewall, FirewallSettings, NodeExporter, NodeExporterSettings, PostgresSettings,
-    Prometheus, PrometheusSettings, SecurityUpdates, Site, SshHardening, SshSettings, TimeServer, TimeSettings,
-    TimeSync, UpdateSettings,
+    Account, AlertSettings, Alertmanager, App, BackupSettings, Backups, Database, DockerHost, DockerHostSettings,
+    Fail2ban, Fail2banSettings, Firewall, FirewallSettings, MariaDatabase, NodeExporter, NodeExporterSettings, PhpPool,
+    PostgresSettings, Prometheus, PrometheusSettings, Redis, RedisSettings, SecurityUpdates, Site, SshHardening,
+    SshSettings, StrictHardening, StrictSettings, TimeServer, TimeSettings, TimeSync, UpdateSettings,
 };
 use mesos_iac::workloads::{chronos::job, marathon::app};
 
@@ -47,6 +48,15 @@ pub(crate) const TABLE: &[Generator] = table! { |cluster, it|
     General "remote-value": assign(cluster, HOSTS[1], Speaker(it.clone())), Listener(it.clone());
     SandboxOnly "facts": cluster.facts_file("facts.json"), FactReader(it.clone());
     SandboxOnly "prometheus": cluster.set(PrometheusSettings::RETENTION, it.pick(["1d", "2d", "3d"])), Prometheus;
+    SandboxOnly "alertmanager": cluster.set(AlertSettings::WEBHOOKS, vec![it.secret()]).set(AlertSettings::PORT, it.port()), Alertmanager;
+    SandboxOnly "backups": cluster.set(BackupSettings::REPOSITORY, it.path("backups")).set(BackupSettings::PASSWORD, it.secret())
+        .set(BackupSettings::DIRECTORIES, vec![AbsPath::new(it.path(&it.word()))?]), Backups;
+    SandboxOnly "docker-host": cluster.set(DockerHostSettings::PACKAGES, [it.pick(["docker.io", "docker-ce", "moby-engine"])]), DockerHost;
+    SandboxOnly "fail2ban": cluster.set(Fail2banSettings::ATTEMPTS, Some(it.pick([3, 4, 5]))), Fail2ban;
+    SandboxOnly "maria-database": cluster, it.option(MariaDatabase::new(it.name(), it.secret()), |role| role.open_to(["10.0.0.0/8"]));
+    SandboxOnly "php-pool": cluster, PhpPool::new(it.key()).setting("user_agent", it.word()).secret_env("TOKEN", it.secret());
+    SandboxOnly "redis": cluster.set(RedisSettings::PORT, it.port()), Redis::new(it.secret());
+    SandboxOnly "strict-hardening": cluster.set(StrictSettings::BANNER, it.word()), StrictHardening;
     SandboxOnly "security-updates": cluster.set(UpdateSettings::EXCLUDED, [it.word()]), SecurityUpdates;
     SandboxOnly "time": assign(cluster.set(TimeSettings::SOURCES, [format!("{}.test", it.word())]), HOSTS[1], TimeSync), TimeServer;
     SandboxOnly "mirror": assign(cluster, HOSTS[1], MirrorClient::new([&mirror(it)?])), MirrorServer::new([&mirror(it)?]).port(it.port());
