@@ -339,7 +339,7 @@ impl Declares for Site {
         match tls {
             Tls::Files { .. } => {}
             Tls::Acme => {
-                acme::declare_certificate(cx, &self.name, &self.names().map(String::as_str).collect::<Vec<_>>())?
+                acme::declare_certificate(cx, &self.name, &self.names().map(String::as_str).collect::<Vec<_>>())?;
             }
             Tls::Content { certificate, key } => {
                 let content = Content::text(format!("{}\n", certificate.trim_end()));

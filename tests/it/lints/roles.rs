@@ -106,7 +106,9 @@ pub(super) fn server_cases() -> Vec<Case> {
 
 fn alerts() -> ClusterBuilder {
     let cluster = one_host_per_family(Family::Debian).role(Prometheus).role(Alertmanager);
-    cluster.set(AlertSettings::WEBHOOKS, vec![Secret::from_env("HOOK")])
+    cluster
+        .role(Postgres)
+        .set(AlertSettings::WEBHOOKS, vec![Secret::from_env("HOOK")])
 }
 
 fn two_releases() -> ClusterBuilder {
