@@ -63,6 +63,13 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
             move |it| it.shell("/bin/sh").groups(["sudo"]).password(password.clone()),
             "test",
         ),
+        "analyst" => {
+            let app = App::new(
+                "analyst",
+                ["/bin/sh", "-c", "psql -c 'TABLE orders' && exec sleep infinity"],
+            );
+            cluster.role(app.database_as("shop", "reports"))
+        }
         "backups" => cluster.role(Backups).set(BackupSettings::PASSWORD, other),
         "ben" => cluster.role(account("ben").sudo()),
         "ben-left" => cluster.role(account("ben").sudo().disabled()),
@@ -82,10 +89,17 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "helpful" => cluster.role(Helpful),
         "legacy" => cluster.role(Legacy),
         "maria" => cluster.role(MariaDatabase::new("shop", password).reader("reports", other)),
+        "maria-analyst" => {
+            let query = r"MYSQL_PWD=$DB_PASSWORD mariadb -h $DB_HOST -P $DB_PORT -u $DB_USER $DB_NAME -NBe 'SELECT USER()' >user
+                exec sleep infinity";
+            cluster.role(App::new("analyst", ["/bin/sh", "-c", query]).maria_database_as("shop", "reports"))
+        }
+        "maria-remote" => cluster.role(MariaDatabase::new("shop", password).open_to(["192.0.2.0/24"])),
         "ops" => cluster
             .role(account("ops").sudo())
             .hosts_matching("*", |host| host.user("ops")),
         "login-ops" => cluster.hosts_matching("*", |host| host.user("ops")),
+        "ops-left" => add_role(cluster, "login-ops")?.role(account("twin").disabled()),
         "ops-in-missing-group" => add_role(cluster, "ops")?.amend(user("ops"), |it| it.group("missing"), "test"),
         "php" => {
             let pool = PhpPool::new("shop").setting("memory_limit", variable("MEMORY_LIMIT"));
@@ -94,6 +108,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
                 .role(pool.secret_env("TOKEN", password))
                 .role(site().php("shop").directive(variable("DIRECTIVES")))
         }
+        "php-typo" => cluster.role(PhpPool::new("shop").setting("memory_limt", "1G")),
         "prometheus" => cluster.role(Prometheus),
         "proxy" => cluster.role(site().proxy_to("echo").directive(variable("DIRECTIVES"))),
         "published" => cluster.role(Published),

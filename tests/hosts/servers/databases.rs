@@ -7,6 +7,7 @@ use crate::program::Program;
 pub(super) const TESTS: &[Test] = &[
     ("postgres_keeps_data_and_clients", postgres_keeps_data_and_clients),
     ("new_postgres_works_and_stays_up", new_postgres_works_and_stays_up),
+    ("postgres_moves_to_another_port", postgres_moves_to_another_port),
     ("mariadb_keeps_data_and_clients", mariadb_keeps_data_and_clients),
     ("redis_keeps_data_and_clients", redis_keeps_data_and_clients),
 ];
@@ -53,6 +54,9 @@ fn postgres_keeps_data_and_clients(host: &Host<'_>) {
         .assert_output_contains("is a superuser");
     works();
     as_postgres(host, "ALTER USER shop NOSUPERUSER");
+    host.sh(r#"cd /etc/postgresql/*/main && echo "listen_addresses = '127.0.0.1'" >conf.d/own.conf"#);
+    program.stops("listens only on 127.0.0.1");
+    host.sh("rm /etc/postgresql/*/main/conf.d/own.conf");
     let program = program.set(r#"postgres.access=["host all all 127.0.0.1/32 md5", "host all all ::1/128 md5"]"#);
     program.converge();
     works();
@@ -89,6 +93,9 @@ fn new_postgres_works_and_stays_up(host: &Host<'_>) {
         "teapot\n"
     );
     assert!(!host.succeeds(&psql("reports", OTHER_PASSWORD, "DELETE FROM orders")));
+    as_postgres(host, "CREATE SCHEMA notes AUTHORIZATION reports");
+    program.stops("the reader reports owns objects");
+    as_postgres(host, "DROP SCHEMA notes");
 
     assert_eq!(host.sh(&psql("shop", "sesame", "SELECT item FROM orders")), "teapot\n");
     program
@@ -128,8 +135,37 @@ fn new_postgres_works_and_stays_up(host: &Host<'_>) {
     host.sh("systemctl is-active postgres-backup-shop.timer && systemctl start postgres-backup-shop");
 }
 
+fn postgres_moves_to_another_port(host: &Host<'_>) {
+    host.start_with("");
+    with_sesame(host, "database-users").apply();
+    host.sh(&psql(
+        "shop",
+        "sesame",
+        "CREATE TABLE orders AS SELECT 'teapot' AS item",
+    ));
+    host.sh("useradd -m analyst");
+    let moved = with_sesame(host, "database-users analyst").set("postgres.port=5544");
+    moved
+        .apply()
+        .assert_output_contains("cannot read its home /home/analyst");
+    moved.run(&["plan"], 0);
+    moved
+        .run(&["apply", "--prune"], 0)
+        .assert_output_contains("manages it now");
+    moved.run(&["apply", "--prune", "--detailed-exitcode"], 0);
+    host.prune();
+    let query = psql("reports", OTHER_PASSWORD, "TABLE orders");
+    assert_eq!(host.sh(&format!("PGPORT=5544 {query}")), "teapot\n");
+}
+
 fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
-    host.start_with("mariadb-server");
+    host.start_with("");
+    host.sh("mkdir /var/lib/mysql && touch /var/lib/mysql/mysql.ibd");
+    with_sesame(host, "maria").stops("the host has MySQL");
+    host.sh("! command -v mariadbd && rm -r /var/lib/mysql");
+    host.install("mariadb-server");
+    host.sh(r"printf '[mysqld]\nbind-address = 127.0.0.2\n' >/etc/mysql/mariadb.conf.d/60-own.cnf");
+    with_sesame(host, "maria-remote").stops("listens only on 127.0.0.2");
     host.sh(r#"set -e; cd /etc/mysql/mariadb.conf.d
         printf '[mysqld]\nport = 3307\nbind-address = 0.0.0.0\nmax_connections = 77\n' >60-own.cnf
         printf '[mysqld]\nwait_timeout = 11\n' >zz-own.cnf; systemctl restart mariadb
@@ -149,9 +185,10 @@ fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
     host.sh("systemctl stop mariadb");
     with_sesame(host, "maria").stops("listens on port 3307");
     host.sh("systemctl start mariadb");
-    let program = with_sesame(host, "maria").set("mariadb.port=3307");
+    let program = with_sesame(host, "maria maria-analyst").set("mariadb.port=3307");
     program.converge();
     works();
+    host.sh("grep ^reports@ /var/lib/analyst/user && rm /var/lib/analyst/user");
     let reader = format!("mariadb -h 127.0.0.1 -P 3307 -ureports -p{OTHER_PASSWORD} shop -e");
     host.sh(&format!(
         "{reader} 'SELECT * FROM orders' && ! {reader} 'DELETE FROM orders'"
@@ -186,6 +223,15 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
     with_sesame(host, "redis")
         .stops("listens on port 6380")
         .assert_output_contains("without a password");
+    host.sh("cp /etc/redis/redis.conf /srv && printf 'bind 192.0.2.1\nrequirepass own\n' >>/etc/redis/redis.conf");
+    let protected = with_sesame(host, "redis").set("redis.port=6380");
+    protected
+        .run(&["plan"], 0)
+        .assert_output_contains("the server has a password");
+    protected
+        .set(r#"redis.networks=["192.0.2.0/24"]"#)
+        .stops("listens only on 192.0.2.1");
+    host.sh("cp /srv/redis.conf /etc/redis");
     let program = with_sesame(host, "redis without-redis-clients").set("redis.port=6380");
     program.converge();
     works();

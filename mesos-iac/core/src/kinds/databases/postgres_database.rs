@@ -144,6 +144,12 @@ fn normalize_spelling(name: &str) -> String {
     name.to_lowercase().replace('-', "")
 }
 
+impl Pruning for PostgresDatabase {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        Postgres::has_moved(self, inverse, system)
+    }
+}
+
 impl Converge for PostgresDatabase {
     merge_method!({
         key: equal, server: equal, name: equal, present: equal, keeps_data: equal, owner: either, encoding: either,
@@ -242,6 +248,10 @@ impl Converge for PostgresDatabase {
             ..Self::default()
         };
         self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -65,6 +65,12 @@ impl PostgresExtension {
     }
 }
 
+impl Pruning for PostgresExtension {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        Postgres::has_moved(self, inverse, system)
+    }
+}
+
 impl Converge for PostgresExtension {
     merge_method!({
         key: equal, server: equal, name: equal, database: equal, present: equal, keeps_data: equal, schema: either,
@@ -145,6 +151,10 @@ impl Converge for PostgresExtension {
             ..Self::default()
         };
         self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

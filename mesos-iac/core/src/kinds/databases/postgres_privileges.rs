@@ -241,6 +241,10 @@ impl PostgresPrivileges {
 }
 
 impl Pruning for PostgresPrivileges {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        Postgres::has_moved(self, inverse, system)
+    }
+
     fn inverse_on(&self, _: &dyn ReadSystem, _: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
         let privileges = Privileges {
             is_pruning: true,

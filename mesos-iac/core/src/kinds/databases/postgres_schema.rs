@@ -42,6 +42,12 @@ impl PostgresSchema {
     }
 }
 
+impl Pruning for PostgresSchema {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        Postgres::has_moved(self, inverse, system)
+    }
+}
+
 impl Converge for PostgresSchema {
     merge_method!({
         key: equal, server: equal, name: equal, database: equal, present: equal, owner: either,
@@ -104,6 +110,10 @@ impl Converge for PostgresSchema {
             ..self.clone()
         };
         self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -166,6 +166,12 @@ impl PostgresUser {
     }
 }
 
+impl Pruning for PostgresUser {
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        Postgres::has_moved(self, inverse, system)
+    }
+}
+
 impl Converge for PostgresUser {
     merge_method!({
         key: equal, server: equal, name: equal, present: equal, password: either, connection_limit: either,
@@ -315,6 +321,10 @@ impl Converge for PostgresUser {
             ..Self::default()
         };
         self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

@@ -220,6 +220,17 @@ impl Postgres {
             .map_or_else(|| name.to_owned(), |port| format!("{name} at port {port}"))
     }
 
+    /// Returns whether `inverse` names the object of `own` at a port that the server has left.
+    pub(super) fn has_moved(own: &dyn Resource, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        let (Ok(own), Ok(old)) = (own.id(), inverse.id()) else {
+            return false;
+        };
+        let [(name, _), (old_name, old_port)] =
+            [&own, &old].map(|id| id.key.rsplit_once(" at port ").unwrap_or((&id.key, "5432")));
+        let lacks_socket = |directory| matches!(exists(system, format!("{directory}/.s.PGSQL.{old_port}")), Ok(false));
+        own.kind == old.kind && name == old_name && ["/run/postgresql", "/tmp"].into_iter().all(lacks_socket)
+    }
+
     pub(super) fn object_effect(self, noun: &str, name: &str) -> Effect {
         Effect::Object(format!("PostgreSQL {noun}"), self.resource_key(name))
     }
