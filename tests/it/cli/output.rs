@@ -89,6 +89,14 @@ fn output_of_render_matches_snapshots() {
 }
 
 #[test]
+fn render_shows_rules_of_nftables() {
+    let lab = Lab::new("web_shop");
+    lab.run(&["render", "-o", "{lab}/files"]).expect(0);
+    let rules = lab.read("files/lb/etc/mesos-iac-nftables/inet-firewall.nft");
+    assert!(rules.contains("tcp dport 22 accept"), "{rules}");
+}
+
+#[test]
 fn output_of_graph_matches_snapshots() {
     assert_output_matches_snapshot("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
     assert_output_matches_snapshot(

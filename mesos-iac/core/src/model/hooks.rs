@@ -73,6 +73,12 @@ pub trait Compilation {
     fn adjuster(&self) -> Option<Adjuster> {
         None
     }
+
+    /// Returns the file that `render` shows for the resource.
+    #[doc(hidden)]
+    fn rendered_file(&self) -> Option<&dyn Resource> {
+        None
+    }
 }
 
 /// Properties of a change that let a plan predict the results of later resources.

@@ -45,7 +45,11 @@ impl<'s> RenderedFile<'s> {
             .resources()
             .flat_map(|entry| catalog.variants(entry).into_iter().enumerate());
         variants.filter_map(|(branch, (condition, resource))| {
-            let file: &File = (resource as &dyn Any).downcast_ref()?;
+            let part = resource
+                .behavior()
+                .compilation()
+                .and_then(|rules| rules.rendered_file());
+            let file: &File = (part.unwrap_or(resource) as &dyn Any).downcast_ref()?;
             Some(Self {
                 host: &catalog.host,
                 file,

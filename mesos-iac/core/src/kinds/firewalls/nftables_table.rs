@@ -363,6 +363,10 @@ impl Converge for NftablesTable {
         (!self.files.is_empty()).then(|| Box::new(absent) as _)
     }
 
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
     fn pruning(&self) -> Option<&dyn Pruning> {
         Some(self)
     }
@@ -378,6 +382,12 @@ impl Converge for NftablesTable {
         let paths = self.all_paths().unwrap_or_default();
         effects.writes.extend(paths.into_iter().map(Effect::Path));
         effects
+    }
+}
+
+impl Compilation for NftablesTable {
+    fn rendered_file(&self) -> Option<&dyn Resource> {
+        self.files.first().map(|rules| rules as _)
     }
 }
 
