@@ -43,7 +43,11 @@ impl Declares for DockerHost {
         let names = cx.get(DockerHostSettings::PACKAGES)?;
         let install = |name: &String| cx.add(package(name).install_recommends(false));
         let packages: Vec<_> = names.iter().map(install).collect();
-        cx.add(service("docker").enabled().running().after(packages.clone()));
+        let engine = cx.add(service("docker").enabled().running().after(packages.clone()));
+        if cx.has_role::<super::Firewall>() {
+            let networks = safeguard("docker-networks").script(include_str!("safeguards/docker-networks.sh"));
+            cx.add(networks.only_warns().after(engine));
+        }
         let is_same_engine = r#"owner=$(dpkg-query -S '*bin/dockerd' 2>/dev/null | head -n 1 | cut -d : -f 1)
             case " $* " in *" $owner "*) exit ;; esac
             command -v dockerd >/dev/null || exit 0

@@ -90,7 +90,8 @@ impl Declares for Firewall {
             cx.add(question.or_after(&service("nftables")).after(last.clone()));
         }
         if covers_containers {
-            let are_of_docker = "names=$(ls /sys/class/net | grep '^br-' | grep -vxE 'br-[0-9a-f]{12}' | xargs)
+            let are_of_docker =
+                "names=$(grep -oE '^ *br-[^:]*' /proc/net/dev | tr -d ' ' | grep -vxE 'br-[0-9a-f]{12}' | xargs)
                 [ -z \"$names\" ] && exit
                 echo \"the rules would treat $names as a network of containers; rename that interface\"
                 exit 1";

@@ -145,17 +145,21 @@ fn declare_logins(cx: &mut Cx<'_>, banner: &str) {
     cx.add(packages(["libpam-pwquality", "cracklib-runtime", "libpam-tmpdir"]));
 }
 
-fn declare_audits(cx: &mut Cx<'_>) {
+fn declare_audits(cx: &mut Cx<'_>, settings: &StrictSettings) {
     let tools = ["needrestart", "debsums", "apt-show-versions"];
     let [needrestart, debsums, _] = tools.map(|name| cx.add(package(name).install_recommends(false)));
     let schedule = line("/etc/default/debsums").matching("^CRON_CHECK=");
     cx.add(schedule.content("CRON_CHECK=weekly").after(debsums));
     // Only the daily update restarts services. A run decides that for itself.
     let mode = "# Managed by mesos-iac.\n$nrconf{restart} = $ENV{NEEDRESTART_DAILY} ? 'a' : 'l';\n";
+    let restarts = file("/etc/needrestart/conf.d/strict.conf").content(mode);
+    let restarts = cx.add(restarts.after(needrestart));
+    let in_force = safeguard("strict-settings").script(include_str!("safeguards/strict-settings.sh"));
     cx.add(
-        file("/etc/needrestart/conf.d/strict.conf")
-            .content(mode)
-            .after(needrestart),
+        in_force
+            .arguments(&settings.blocked_modules)
+            .only_warns()
+            .after(restarts),
     );
     cx.add(directory("/etc/systemd/system/apt-daily-upgrade.service.d"));
     let daily = unit_file("apt-daily-upgrade.service").drop_in("restarts");
@@ -179,7 +183,7 @@ impl Declares for StrictHardening {
         super::checks::report_lost_defaults(cx, StrictSettings::KERNEL)?;
         declare_kernel(cx, &settings)?;
         declare_logins(cx, &settings.banner);
-        declare_audits(cx);
+        declare_audits(cx, &settings);
         Ok(())
     }
 }

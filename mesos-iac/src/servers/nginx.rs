@@ -179,7 +179,8 @@ impl Declares for Nginx {
         let config = cx.add(config.after((nginx, pools)));
         let ports: BTreeSet<u16> = sites.iter().flat_map(Site::ports).collect();
         let unit = ports
-            .into_iter()
+            .iter()
+            .copied()
             .fold(service("nginx"), crate::ServiceBuilder::listens_on);
         let unit = cx.add(unit.enabled().running().reload_on(config));
 
@@ -188,6 +189,14 @@ impl Declares for Nginx {
             .script(include_str!("safeguards/unedited.sh"))
             .arguments([CONFIG, advice]);
         cx.add(own.only_on_takeover().before(config));
+        let server = safeguard("nginx-server").script(include_str!("safeguards/nginx-server.sh"));
+        cx.add(server.arguments([CONFIG]).after(unit));
+        let ports: Vec<String> = ports.iter().map(ToString::to_string).collect();
+        let reach = safeguard("nginx-reach")
+            .script(include_str!("safeguards/nginx-reach.sh"))
+            .arguments([CONFIG, &ports.join(" ")])
+            .arguments(sites.iter().filter_map(|site| site.root.as_ref()));
+        cx.add(reach.only_warns().after(unit));
         if has_includes {
             let are_served = r#"warnings=$(/usr/sbin/nginx -t 2>&1); for name; do
                 echo "$warnings" | grep -qiF "conflicting server name \"$name\"" || continue

@@ -9,9 +9,10 @@ use super::prometheus_daemon::{Daemon, Program, exporter, listen_flag};
 use crate::prelude::*;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 const CONFIG: &str = "/etc/prometheus/prometheus.yml";
+const RULES: &str = "/etc/prometheus/rules/mesos-iac.yml";
 
 const PROMETHEUS: Program = Program {
     debian_package: "prometheus",
@@ -139,7 +140,7 @@ impl Declares for Prometheus {
         let config = cx.add(config.after(installation.clone()));
         let mut files = vec![config];
         if has_alertmanager(cx) {
-            let rules = file("/etc/prometheus/rules/mesos-iac.yml").content(alerts::render_rules(cx)?);
+            let rules = file(RULES).content(alerts::render_rules(cx)?);
             files.push(
                 cx.add(
                     rules
@@ -180,6 +181,14 @@ impl Declares for Prometheus {
             .script(include_str!("safeguards/unedited.sh"))
             .arguments([CONFIG, advice]);
         cx.add(own.only_on_takeover().before((config, unit)));
+        let address = address.filter(|address| !address.is_unspecified());
+        let address = address.unwrap_or(Ipv4Addr::LOCALHOST.into()).to_string();
+        let in_force = safeguard("prometheus-reload").script(include_str!("safeguards/prometheus-reload.sh"));
+        cx.add(
+            in_force
+                .arguments([&address, &port.to_string(), CONFIG, RULES])
+                .after(running),
+        );
         Ok(())
     }
 }

@@ -82,6 +82,11 @@ impl Declares for TimeSync {
             false => Vec::new(),
         };
 
+        let names = sources.iter().filter_map(|line| line.split(' ').nth(1));
+        let in_force = safeguard("time-server")
+            .script(include_str!("safeguards/time-server.sh"))
+            .arguments(names);
+
         let other = is_debian(cx)?.then(|| cx.add(package("systemd-timesyncd").absent()));
         let chrony = cx.add(package("chrony").after(other));
         let config = file("/etc/chrony/chrony.conf").named_on(Family::RedHat, "/etc/chrony.conf");
@@ -100,6 +105,7 @@ impl Declares for TimeSync {
             .arguments([are_sources_decided.to_string()]);
         cx.add(existing.only_on_takeover().before((other, chrony, config)));
         cx.add(safeguard("time-restart").restores_files().before(unit));
+        cx.add(in_force.after(unit));
         Ok(())
     }
 }
