@@ -110,6 +110,9 @@ fn root_stays_until_the_login_works(host: &Host<'_>) {
     assert!(!can_log_in(host, &["-l", "root"]) && can_log_in(host, &["-l", "ops"]));
     host.roles("ssh login-ops").run(&["apply", "--prune"], 0);
     assert_eq!(run_as(host, "ops", "sudo -n id -u"), "0\n");
+    host.sh("useradd -m -o -u $(id -u ops) twin");
+    host.roles("ssh ops-left").fails("cannot disable user twin");
+    assert!(can_log_in(host, &["-l", "ops"]));
 }
 
 fn passwords_end_in_the_running_server(host: &Host<'_>) {
@@ -118,8 +121,13 @@ fn passwords_end_in_the_running_server(host: &Host<'_>) {
         let answer = run_over_ssh(host, &["-oPreferredAuthentications=none"], "true");
         String::from_utf8_lossy(&answer.stderr).contains("password")
     };
+    // A saved plan asks the safeguards again.
+    let plan = host.bed.write_temp_file("ssh.plan", "");
+    host.roles("ssh").run(&["plan", "-o", &plan], 0);
     host.sh("useradd -m -s /bin/sh ben && echo ben:sesame | chpasswd
         sed -i '1i PasswordAuthentication yes' /etc/ssh/sshd_config && systemctl restart ssh");
+    let saved = host.roles("ssh").run(&["apply", &plan], 4);
+    saved.assert_output_contains("would be locked out: ben");
     host.roles("ssh").stops("would be locked out: ben");
     host.sh("[ ! -e /etc/ssh/sshd_config.d/00-hardening.conf ]");
 
@@ -175,6 +183,9 @@ fn fail2ban_bans_and_keeps_own_settings(host: &Host<'_>) {
     let outside = host.outside();
     host.sh(r"printf '[DEFAULT]\nignoreip = 192.0.2.7\nbantime = 4321\nbackend = systemd\n' >/etc/fail2ban/jail.local; systemctl restart fail2ban");
     let program = host.roles("fail2ban firewall").set("fail2ban.attempts=2");
+    host.sh("sed -i.orig 's/^#ignoreip =.*/ignoreip = 192.0.2.8/' /etc/fail2ban/jail.conf");
+    program.fails("ignoreip = 192.0.2.8");
+    host.sh("cd /etc/fail2ban && mv jail.conf.orig jail.conf");
     program.converge();
     host.sh("fail2ban-client get sshd ignoreip | grep 192.0.2.7 && fail2ban-client get sshd bantime | grep -x 4321");
     let guess = format!(
@@ -198,8 +209,13 @@ fn fail2ban_bans_and_keeps_own_settings(host: &Host<'_>) {
 fn strict_level_passes_audits(host: &Host<'_>) {
     host.start_with("lynis ssh-audit iproute2");
     host.sh("mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net; ssh-keygen -A");
-    host.sh("echo 'HostKey /etc/ssh/ssh_host_ecdsa_key' >>/etc/ssh/sshd_config && systemctl restart ssh");
-    host.roles("strict ben firewall time updates exporter").converge();
+    host.sh(
+        "cd /etc/ssh; echo 'HostKey /etc/ssh/ssh_host_ecdsa_key' >>sshd_config; mv sshd_config.d/testbed.conf /srv",
+    );
+    let program = host.roles("strict ben firewall time updates exporter");
+    program.run(&["plan"], 4).assert_output_contains("only an ECDSA key");
+    host.sh("mv /srv/testbed.conf /etc/ssh/sshd_config.d && systemctl restart ssh");
+    program.converge();
     host.sh("lynis audit system --quick --quiet --no-colors >/dev/null 2>&1; true");
     let index = host.sh("sed -n 's/^hardening_index=//p' /var/log/lynis-report.dat");
     let failures = host.sh("ssh-audit --no-colors 127.0.0.1 | grep -F '[fail]'; true");
@@ -211,6 +227,16 @@ fn strict_level_passes_audits(host: &Host<'_>) {
     assert!(can_log_in(host, &["-l", "ben"]));
     host.sh("stat -c %a /home/ben | grep -x '7[05]0' && grep -x 0 /proc/sys/net/ipv4/conf/all/accept_redirects");
     host.sh("systemd-analyze security --threshold 30 prometheus-node-exporter");
+    assert!(!program.apply().stdout.contains("strict-settings"));
+    host.sh(
+        r#"printf '[Coredump]\nStorage=external\n' >/etc/systemd/coredump.conf.d/zz.conf
+        echo '$nrconf{restart} = "l";' >/etc/needrestart/conf.d/zz.conf"#,
+    );
+    program
+        .apply()
+        .assert_output_contains("Storage=external of /etc/systemd/coredump.conf.d/zz.conf keeps core dumps")
+        .assert_output_contains("zz.conf overrides the restarts");
+    host.sh("rm /etc/systemd/coredump.conf.d/zz.conf /etc/needrestart/conf.d/zz.conf");
     host.prune();
     assert!(can_log_in(host, &[]));
 }

@@ -100,6 +100,17 @@ fn restore_on_a_new_host_is_whole(host: &Host<'_>) {
     program.apply();
     host.sh("! host-backup save && host-backup restore && host-backup save");
     assert_eq!(state(), expected);
+
+    host.start_with("");
+    assert!(
+        host.bed
+            .try_exec(host.name, "tar -xC /mnt", &repository)
+            .status
+            .success()
+    );
+    program.apply().assert_output_contains("the backups of an earlier host");
+    host.sh("mkdir /srv/a && host-backup continue && host-backup save && [ ! -e /srv/a/index.html ]");
+    assert_eq!(host.sh("host-backup restic snapshots --json | jq length"), "2\n");
     host.sh("rm -r /mnt/server; host-backup save 2>&1 | grep 'host-backup prepare' && host-backup prepare && host-backup save");
 }
 

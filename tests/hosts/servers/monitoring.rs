@@ -15,6 +15,24 @@ pub(super) const TESTS: &[Test] = &[
     ("problems_of_a_host_raise_alerts", problems_of_a_host_raise_alerts),
 ];
 
+/// A test for `promtool`: a disk with a fifth free fills within a day, and another one stays as it is.
+const FILLING_DISK: &str = r#"
+rule_files: [/etc/prometheus/rules/mesos-iac.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'node_filesystem_size_bytes{host="server",mountpoint="/a"}', values: 10000+0x60}
+      - {series: 'node_filesystem_size_bytes{host="server",mountpoint="/b"}', values: 10000+0x60}
+      - {series: 'node_filesystem_avail_bytes{host="server",mountpoint="/a"}', values: 2000-2x60}
+      - {series: 'node_filesystem_avail_bytes{host="server",mountpoint="/b"}', values: 2000+0x60}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: DiskFills
+        exp_alerts:
+          - exp_labels: {host: server, mountpoint: /a}
+            exp_annotations: {summary: "server: /a will be full within a day"}
+"#;
+
 fn prometheus_keeps_samples_and_address(host: &Host<'_>) {
     host.start_with("prometheus prometheus-node-exporter curl");
     host.sh(r#"set -e; systemctl stop prometheus; cd /tmp
@@ -50,6 +68,12 @@ fn prometheus_keeps_samples_and_address(host: &Host<'_>) {
         .set("prometheus.config=  - job_name: own")
         .converge();
     works();
+    host.sh("install -m 600 /dev/null /etc/prometheus/rules/own.yml");
+    let changed = flags("--web.enable-admin-api").set("prometheus.config=  - job_name: other");
+    changed.fails("Prometheus has rejected its files");
+    host.sh("rm /etc/prometheus/rules/own.yml");
+    changed.set("node_exporter.address=127.0.0.1").converge();
+    assert!(can_connect(&host.outside(), host, 22) && !can_connect(&host.outside(), host, 9100));
     flags("--no-such-flag").fails("runs with its previous settings");
     works();
 
@@ -79,10 +103,11 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
             .iter()
             .fold(host.roles(roles), |program, pair| program.set(pair));
         program
-            .set(r#"alerts.webhooks=["env:HOOK"]"#)
+            .set(r#"alerts.webhooks=["env:HOOK", "env:DEAD_HOOK"]"#)
             .set(r#"alerts.flags=["--web.external-url=https://monitor.test/alerts"]"#)
             .set("backups.repository=/mnt/backups")
             .with_env_var("HOOK", &hook)
+            .with_env_var("DEAD_HOOK", &format!("{hook}-missing"))
             .with_env_var("CERTIFICATE", &host.sh("cat /srv/crt"))
             .with_env_var("TLS_KEY", &host.sh("cat /srv/key"))
     };
@@ -92,9 +117,11 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
 
     // This agent is a fake with the answer of a real one. The area `pull` compares them.
     host.sh(r#"set -e; touch /etc/systemd/system/mesos-iac-pull.timer
-        printf '%s\n' '#!/bin/sh' "echo '{\"differences\":2,\"problem\":null,\"state\":\"applied\"}'" >/usr/local/sbin/mesos-iac-agent
+        printf '%s\n' '#!/bin/sh' "echo '{\"differences\":2,\"problem\":null,\"state\":\"failed\"}'" >/usr/local/sbin/mesos-iac-agent
         chmod 755 /usr/local/sbin/mesos-iac-agent
-        rmdir /srv/a; ! systemctl start host-backup
+        rmdir /srv/a; ! systemctl start host-backup; mv /mnt/backups/server /srv; ! systemctl start host-backup-trial
+        cd /var/lib/node-exporter; echo 'no metrics' >broken.prom
+        printf '%s 1\n' 'mesos_iac_host_state{host="far",state="drifted"}' 'mesos_iac_pull_host_state{host="far",state="silent"}' >status.prom
         date +%s -d '2 days ago' >/var/lib/host-backup/prepared; systemctl start host-metrics; systemctl stop nginx"#);
     for summary in [
         "server: nginx.service is not running",
@@ -103,6 +130,12 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
         "server: the certificate of a.test has 4d",
         "server: the host differs from its release",
         "server: the host no longer pulls",
+        "server: the host cannot apply its release",
+        "server: host-backup-trial.service has failed",
+        "server: the metrics of backups and certificates are old or invalid",
+        "server: alerts cannot be sent by webhook",
+        "far: `status` finds drift",
+        "far: the store has no recent report",
     ] {
         await_alert(&outside, summary);
     }
@@ -112,9 +145,19 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
     await_alert(&outside, "crashing.service crashes");
     with_overlays
         .set("alerts.min_free_percent=100")
+        .set("prometheus.config=  - {job_name: own, static_configs: [{targets: ['127.0.0.1:9'], labels: {host: server}}]}")
         .apply()
         .assert_output_contains("the latest run of host-backup failed");
-    await_alert(&outside, "free space");
+    for summary in ["free space", "free inodes", "server: the job own does not answer"] {
+        await_alert(&outside, summary);
+    }
+    host.bed
+        .write_file(host.name, "/srv/test.yml", "644", FILLING_DISK.as_bytes());
+    host.sh("promtool test rules /srv/test.yml");
     host.sh("systemctl stop prometheus-node-exporter");
     await_alert(&outside, "server: the host does not answer");
+
+    host.sh("systemctl start prometheus-node-exporter; amtool silence add -c holidays alertname=Test");
+    host.roles("").run(&["apply", "--prune"], 4);
+    host.sh("systemctl restart prometheus-alertmanager && sleep 2 && amtool silence query | grep holidays");
 }

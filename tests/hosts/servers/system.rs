@@ -1,4 +1,4 @@
-//! `Firewall`, `DockerHost`, `SecurityUpdates`, `TimeSync`, and init scripts.
+//! `Firewall`, `DockerHost`, `SecurityUpdates`, `TimeSync`, and services that do not run.
 
 use super::{Runs as _, Server as _};
 use crate::families::upstream::can_connect;
@@ -13,6 +13,7 @@ pub(super) const TESTS: &[Test] = &[
     ("published_ports_pass_the_firewall", published_ports_pass_the_firewall),
     ("updates_are_in_force", updates_are_in_force),
     ("time_sources_are_kept", time_sources_are_kept),
+    ("failed_start_names_its_cause", failed_start_names_its_cause),
     (
         "dead_daemon_of_an_init_script_is_named",
         dead_daemon_of_an_init_script_is_named,
@@ -64,6 +65,20 @@ fn published_ports_pass_the_firewall(host: &Host<'_>) {
     );
     host.sh(&to_outside);
     assert_eq!(host.pid_of("docker"), pid);
+    assert!(
+        !host
+            .roles("docker firewall published")
+            .apply()
+            .stdout
+            .contains("docker-networks")
+    );
+    host.sh(
+        "docker network create plain && docker network create -o com.docker.network.bridge.name=br-lan lan
+        docker network create -o com.docker.network.bridge.name=shop0 shop",
+    );
+    host.roles("docker firewall")
+        .fails("would treat br-lan as a network of containers")
+        .assert_output_contains("does not know the bridge shop0");
     host.prune();
     assert!(can_connect(&outside, host, 8080) && can_connect(&outside, host, 22));
 }
@@ -84,6 +99,9 @@ fn updates_are_in_force(host: &Host<'_>) {
         done
         printf 'Origin: Vendor\nDate: %s\nSHA256:\n %.64s %s Packages\n' "$(date -Ru -d yesterday)" "$(sha256sum Packages)" $(wc -c <Packages) >Release
         echo 'deb [trusted=yes] copy:/srv/vendor ./' >>/etc/apt/sources.list; echo own >/etc/edited.conf"#);
+    host.sh(r#"echo 'Unattended-Upgrade::Automatic-Reboot "true";' >/etc/apt/apt.conf.d/53reboots"#);
+    host.roles("updates").stops("the host reboots after updates");
+    host.sh("rm /etc/apt/apt.conf.d/53reboots");
     host.roles("updates").stops("origin=Vendor");
     let program = host
         .roles("updates")
@@ -108,8 +126,30 @@ fn time_sources_are_kept(host: &Host<'_>) {
         .assert_output_contains("ntp.corp.test");
     host.roles("time").set(r#"time.sources=["192.0.2.5"]"#).converge();
     host.sh("chronyc -n sources | grep 192.0.2.5");
+    let program = host
+        .roles("time")
+        .set(r#"time.sources=["192.0.2.5", "a-long-name-without-an-address.corp.test"]"#);
+    program.converge();
+    host.sh(r"echo 'server 192.0.2.6' >/etc/chrony/own.conf; cd /etc/systemd/system; mkdir chrony.service.d
+        printf '[Service]\nExecStart=\nExecStart=!/usr/sbin/chronyd -x -f /etc/chrony/own.conf\n' >chrony.service.d/own.conf
+        systemctl daemon-reload && systemctl restart chrony");
+    program.stops("chronyd does not use the source 192.0.2.5");
+    host.sh("rm -r /etc/systemd/system/chrony.service.d && systemctl daemon-reload && systemctl restart chrony");
     host.prune();
     host.sh("systemctl restart chrony && chronyc -n sources | grep 192.0.2.5");
+}
+
+fn failed_start_names_its_cause(host: &Host<'_>) {
+    host.start_with("");
+    let write_unit = |lines: &str| {
+        host.sh(&format!(
+            r"printf '{lines}\nExecStart=/bin/sleep 999\n' >/etc/systemd/system/legacy.service && systemctl daemon-reload"
+        ))
+    };
+    write_unit(r"[Unit]\nConditionPathExists=/srv/missing\n[Service]");
+    host.roles("legacy").fails("ConditionPathExists=/srv/missing");
+    write_unit(r"[Service]\nExecStart=/bin/true");
+    host.roles("legacy").fails("more than one ExecStart=");
 }
 
 fn dead_daemon_of_an_init_script_is_named(host: &Host<'_>) {

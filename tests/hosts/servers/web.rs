@@ -6,7 +6,9 @@ use crate::host::{Host, Test};
 
 pub(super) const TESTS: &[Test] = &[
     ("existing_sites_stay", existing_sites_stay),
+    ("hidden_site_is_reported", hidden_site_is_reported),
     ("directives_reach_the_app", directives_reach_the_app),
+    ("existing_app_keeps_its_data", existing_app_keeps_its_data),
     ("bad_release_leaves_the_app_running", bad_release_leaves_the_app_running),
     ("pool_runs_beside_existing_php", pool_runs_beside_existing_php),
     (
@@ -54,6 +56,56 @@ fn existing_sites_stay(host: &Host<'_>) {
         .stops("hides the site");
     host.prune();
     host.sh("systemctl restart nginx");
+    works();
+}
+
+fn hidden_site_is_reported(host: &Host<'_>) {
+    host.start_with("curl");
+    host.sh(CONTENT);
+    let program = host.roles("site");
+    assert!(!program.apply().stdout.contains("nginx-reach"));
+    let address = host.address();
+    host.sh(&format!(
+        "echo 'server {{ listen {address}; listen 127.0.0.2:80; return 200 own; }}' >/etc/nginx/conf.d/own.conf
+        chmod 700 /srv && systemctl restart nginx"
+    ));
+    assert_eq!(host.sh(&format!("curl -sS -H 'Host: a.test' {address}")), "own");
+    assert!(!get(host, "a.test", "/").contains("site a"));
+    let run = program.apply();
+    run.assert_output_contains(&format!("own.conf has `listen {address}`"))
+        .assert_output_contains("www-data cannot enter /srv/a");
+    assert!(!run.stdout.contains("127.0.0.2"));
+
+    host.sh(r"cd /etc; echo 'pid /run/nginx.pid; events {} http { server { listen 80; } }' >nginx/own.conf
+        printf '[Service]\nExecStart=\nExecStart=/usr/sbin/nginx -c /etc/nginx/own.conf\n' >systemd/system/nginx.service.d/own.conf
+        systemctl daemon-reload && systemctl restart nginx");
+    program.stops("nginx reads /etc/nginx/own.conf");
+}
+
+fn existing_app_keeps_its_data(host: &Host<'_>) {
+    host.start_with("curl");
+    host.sh(r"set -e; useradd -m -u 4321 echo; install -d -o echo -g echo /var/lib/echo; cd /etc/systemd/system
+        runuser -u echo -- sh -c 'echo teapot | tee ~/notes >/var/lib/echo/orders'
+        printf '[Service]\nUser=echo\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n' >echo.service
+        systemctl enable --now echo");
+    let works = || {
+        assert!(get(host, "a", ":8081").ends_with(PASSWORD));
+        let data = host.sh("runuser -u echo -- sh -c 'id -u; cat ~/notes /var/lib/echo/orders'");
+        assert_eq!(data, "4321\nteapot\nteapot\n");
+    };
+    let program = host.roles("echo");
+    program
+        .run(&["plan"], 0)
+        .assert_output_contains("the service echo already runs as echo");
+    program.converge();
+    works();
+    host.sh(r"cd /etc/systemd/system; mkdir echo.service.d; printf '[Service]\nUser=root\n' >echo.service.d/own.conf; systemctl daemon-reload");
+    program
+        .apply()
+        .assert_output_contains("own.conf overrides the command, the user");
+    host.sh("rm -r /etc/systemd/system/echo.service.d && systemctl daemon-reload");
+    host.prune();
+    host.sh("systemctl restart echo && sleep 1");
     works();
 }
 
@@ -120,6 +172,8 @@ fn pool_runs_beside_existing_php(host: &Host<'_>) {
         echo '<?php echo posix_getpwuid(posix_geteuid())["name"], " ", ini_get("memory_limit"), " ", getenv("TOKEN");' >/srv/a/index.php"#);
     let own = format!("php{}-fpm", host.sh("ls /etc/php").trim());
     let pid = host.pid_of(&own);
+    host.roles("php-typo")
+        .fails("PHP ignores the unknown setting memory_limt");
     let program = |limit| host.roles("php").with_env_var("MEMORY_LIMIT", limit);
     program("77M").converge();
     assert_eq!(get(host, "a.test", "/any/path"), format!("shop 77M {PASSWORD}"));
