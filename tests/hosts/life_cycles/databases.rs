@@ -117,7 +117,20 @@ fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     // Create a user with a line break in its name. In the list of all users, the text after the break looks like a row
     // for the user `old`. The resource that manages `old` must ignore this fake row.
     host.sh(&with_prelude(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
+    // An MD5 hash stays as long as the server accepts it.
+    let accept = |old: &str, new: &str| {
+        host.sh(&format!(
+            "sed -i 's/ {old}$/ {new}/' /etc/postgresql/*/main/pg_hba.conf && pg_ctlcluster 15 main reload"
+        ))
+    };
+    let log_in = with_prelude("PGPASSWORD=$P psql -Xw -h 127.0.0.1 -U old data -c ''");
+    accept("scram-sha-256", "md5");
     host.assert_converged("postgres-password");
+    host.sh(&log_in);
+    accept("md5", "scram-sha-256");
+    let changes = host.apply("postgres-password").changed_resources(host.name);
+    assert_eq!(changes, ["postgres-user[old] hash method"]);
+    host.sh(&log_in);
     host.sh(&with_prelude(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.with_env_var("DATABASE_PASSWORD", "changed")
         .apply("postgres-password");
