@@ -193,12 +193,12 @@ impl Engine {
     pub(super) fn remove_container(&self, system: &dyn System, name: &str) -> Result<()> {
         self.send_container_action(system, name, "stop")?;
         // Ignore the error if the container is already gone: a container that was started with `--rm` disappears when
-        // it stops.
-        self.delete(system, &format!("/containers/{name}?force=true"))
-            .or_else(|error| match self.get(system, &format!("/containers/{name}/json"))? {
-                Some(_) => Err(error),
-                None => Ok(()),
-            })
+        // it stops. Podman refuses if a restarting container exits just before its signal, so try again.
+        let delete = || self.delete(system, &format!("/containers/{name}?force=true"));
+        delete().or_else(|_| match self.get(system, &format!("/containers/{name}/json"))? {
+            Some(_) => delete(),
+            None => Ok(()),
+        })
     }
 
     fn send_and_receive(
