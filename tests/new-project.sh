@@ -145,11 +145,11 @@ review_step() {
 own_commands() {
     mesos-iac new own
     cd own
-    for name in completions diff enroll history new originals pause publish resume secrets store; do
+    for name in completions diff enroll history new originals pause publish resume secrets store unmanaged; do
         echo "mesos_iac::program_command!(|| mesos_iac::cli::clap::Command::new(\"$name\"),
             |_| Ok(mesos_iac::cli::CommandOutput::new(\"own\".into())));" >>src/main.rs
     done
-    for name in completions diff enroll history new originals pause publish resume secrets store; do [ "$(cargo run --quiet -- "$name")" = own ]; done
+    for name in completions diff enroll history new originals pause publish resume secrets store unmanaged; do [ "$(cargo run --quiet -- "$name")" = own ]; done
 }
 
 snapshots_and_agents() {

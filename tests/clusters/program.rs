@@ -34,6 +34,7 @@ mod servers;
 mod shop;
 mod simulated_pull;
 mod storage_profiles_before;
+mod unmanaged;
 mod unplaceable;
 mod verdicts;
 mod yum;
@@ -82,6 +83,7 @@ fn selected_cluster() -> Result<Cluster> {
         "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
+        "unmanaged" => unmanaged::cluster(),
         "unplaceable" => unplaceable::cluster(),
         "verdicts" => verdicts::cluster(),
         "yum" => yum::cluster(),

@@ -186,5 +186,8 @@ pub(crate) fn cluster() -> Result<Cluster> {
             _ => cluster.hosts(node),
         };
     }
+    if variable("CASE") == "unmanaged" {
+        cluster = cluster.report_unmanaged();
+    }
     cluster.build()
 }

@@ -21,6 +21,7 @@ pub(crate) struct Program<'b> {
     pub(crate) file: PathBuf,
     options: Vec<String>,
     agent: Option<PathBuf>,
+    directory: Option<PathBuf>,
     known_hosts: PathBuf,
     /// Private key to log in with.
     pub(crate) identity: PathBuf,
@@ -38,12 +39,13 @@ impl<'b> Program<'b> {
         Self::new(bed, &builds::clusters()).with_env_var("CLUSTER", name)
     }
 
-    fn new(bed: &'b Bed, file: &Path) -> Self {
+    pub(crate) fn new(bed: &'b Bed, file: &Path) -> Self {
         Self {
             bed,
             file: file.to_owned(),
             options: Vec::new(),
             agent: None,
+            directory: None,
             known_hosts: bed.known_hosts().to_owned(),
             identity: bed.private_key_path().into(),
             variables: Vec::new(),
@@ -71,6 +73,12 @@ impl<'b> Program<'b> {
     /// Sets the SSH transport and the login user, given as an entry of [`TRANSPORTS`].
     pub(crate) fn with_transport(self, (transport, login): (&str, &str)) -> Self {
         self.with_options(["--transport", transport, "--user", login])
+    }
+
+    /// Runs the program in a directory other than that of the group.
+    pub(crate) fn in_directory(mut self, directory: &Path) -> Self {
+        self.directory = Some(directory.to_owned());
+        self
     }
 
     /// Replaces the executable with another build, and keeps all options.
@@ -110,8 +118,8 @@ impl<'b> Program<'b> {
     pub(crate) fn start(&self, words: &[&str]) -> RunningProgram {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller_command(&self.file);
-        // The options belong to the second word of `secrets`.
-        let (nested, arguments) = arguments.split_at(usize::from(*subcommand == "secrets"));
+        // The options belong to the second word of these commands.
+        let (nested, arguments) = arguments.split_at(usize::from(matches!(*subcommand, "secrets" | "import")));
         command.arg(subcommand).args(nested).args(&self.options);
         let uses_ssh = !matches!(*subcommand, "check" | "show" | "mirror" | "store" | "pause" | "resume")
             && !arguments.contains(&"--from=store");
@@ -123,8 +131,10 @@ impl<'b> Program<'b> {
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
             command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
-        if let (Some(agent), "plan" | "apply" | "facts" | "history" | "secrets" | "enroll" | "publish") =
-            (&self.agent, *subcommand)
+        if let (
+            Some(agent),
+            "plan" | "apply" | "facts" | "history" | "secrets" | "enroll" | "publish" | "unmanaged" | "import",
+        ) = (&self.agent, *subcommand)
             && uses_ssh
         {
             command.arg("--agent").arg(agent);
@@ -132,6 +142,9 @@ impl<'b> Program<'b> {
         command
             .args(arguments)
             .envs(self.variables.iter().map(|(name, value)| (name, value)));
+        if let Some(directory) = &self.directory {
+            command.current_dir(directory);
+        }
         RunningProgram::new(command.spawn().unwrap())
     }
 

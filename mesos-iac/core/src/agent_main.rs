@@ -112,6 +112,7 @@ macro_rules! agent_command {
 /// * `agent` serves a controller over standard input and output.
 /// * `guard` and `undo` revert an unconfirmed run. The host starts these commands by itself.
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
+/// * `--describe-fresh-host` lists the files and accounts of a lab host, for `--against-lab`.
 /// * `--pull-client COMMAND` runs a command of a host that pulls. Those for people also have short names.
 /// * The name of a registered [`AgentCommand`] runs that command.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
@@ -156,6 +157,13 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
             report_result(revert_unless_confirmed(&LocalMachine))
         })),
         "undo" => Some(without_core_dumps(|| report_result(revert_at_boot(&LocalMachine)))),
+        crate::survey::FRESH_ARGUMENT => {
+            let print = |fresh| {
+                serde_json::to_writer(std::io::BufWriter::new(std::io::stdout()), &fresh)
+                    .map_err(|error| error.to_string())
+            };
+            Some(report_result(crate::survey::describe_fresh_host().and_then(print)))
+        }
         "kinds" => {
             let json = serde_json::to_string(&registry::kinds()).ok()?;
             let written = writeln!(std::io::stdout(), "{json}");

@@ -1,5 +1,6 @@
-//! Implements the `import` command, which prints a Rust program converted from another tool's files.
+//! Implements the `import` command, which converts running servers or another tool's files to Rust.
 
+use super::hosts::{HostsArguments, import_hosts};
 use super::stacki::Release;
 use super::{Conversion, ConvertError, SourceFile, ansible, bde, marathon, stacki};
 use crate::cli::{CommandCx, CommandError, CommandOutput, exit_code};
@@ -17,10 +18,26 @@ const EXIT_CODES_HELP: &str = "Exit codes:
   1  invalid file or command line
   4  the server could not be read";
 
-/// Print a Rust definition for the files of another tool
+const HOSTS_EXIT_CODES_HELP: &str = "Exit codes:
+  0  the project declares everything, and its plan is empty
+  3  the project was written, but items are left over, or its plan is not empty
+  1  invalid command line
+  4  a host could not be surveyed
+  5  a host is unreachable";
+
+/// Write a Rust definition for running servers or the files of another tool
 #[derive(Debug, Parser)]
 #[command(name = "import", after_help = EXIT_CODES_HELP)]
 enum ImportCommand {
+    /// Write a project for running servers, without changing them
+    #[command(after_help = HOSTS_EXIT_CODES_HELP)]
+    Hosts(Box<HostsArguments>),
+    #[command(flatten)]
+    Files(FileImport),
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum FileImport {
     /// Convert node XML files, host tables and attribute tables of Stacki or Rocks
     Stacki {
         /// XML and CSV files; list node files in the order in which they run
@@ -60,6 +77,10 @@ mesos_iac_core::program_command!(ImportCommand::command, run);
 fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     let import =
         ImportCommand::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
+    let import = match import {
+        ImportCommand::Hosts(arguments) => return import_hosts(*arguments, cx.wants_json()),
+        ImportCommand::Files(import) => import,
+    };
     let mut remarks = String::new();
     let conversion = convert(import, &cx, &mut remarks)?;
     let mut output = CommandOutput::new(match cx.wants_json() {
@@ -77,12 +98,12 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     Ok(output)
 }
 
-fn convert(import: ImportCommand, cx: &CommandCx<'_>, remarks: &mut String) -> Result<Conversion, CommandError> {
+fn convert(import: FileImport, cx: &CommandCx<'_>, remarks: &mut String) -> Result<Conversion, CommandError> {
     Ok(match import {
-        ImportCommand::Stacki { files, release } => stacki::convert(&read_source_files(&files, remarks)?, release)?,
-        ImportCommand::Bde { files } => bde::convert(&read_source_files(&files, remarks)?)?,
-        ImportCommand::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
-        ImportCommand::Marathon {
+        FileImport::Stacki { files, release } => stacki::convert(&read_source_files(&files, remarks)?, release)?,
+        FileImport::Bde { files } => bde::convert(&read_source_files(&files, remarks)?)?,
+        FileImport::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
+        FileImport::Marathon {
             sources,
             marathon_version,
             credentials_from,

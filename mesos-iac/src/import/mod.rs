@@ -6,11 +6,10 @@
 
 pub mod ansible;
 pub mod bde;
-mod code;
 mod command;
+mod hosts;
 mod json;
 pub mod marathon;
-mod passwords;
 mod program;
 mod site;
 pub mod stacki;
@@ -18,6 +17,7 @@ pub mod stacki;
 pub use mesos_iac_core::import::*;
 
 use crate::model::Problems;
+use mesos_iac_core::internal::{code, password_clues as passwords};
 use serde::Serialize;
 use std::fmt::Display;
 

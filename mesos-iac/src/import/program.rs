@@ -186,6 +186,20 @@ impl Program {
     }
 }
 
+impl super::code::Argument for crate::roles::Version {
+    type Value = Self;
+
+    fn record_source_code(self, arguments: &mut Vec<String>) -> Self {
+        arguments.push(format!(
+            "Version::new({}, {}, {})",
+            self.major(),
+            self.minor(),
+            self.patch()
+        ));
+        self
+    }
+}
+
 /// Returns the errors that the command `check` would report for a cluster.
 pub(super) fn find_check_errors(cluster: ClusterBuilder) -> Problems {
     check_cluster(cluster).map_or_else(|problems| problems, |findings| findings.errors())

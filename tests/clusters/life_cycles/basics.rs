@@ -30,6 +30,10 @@ pub(super) const CASES: &[Case] = &[
         cx.add(timer("cleanup").on_boot(Duration::from_secs(30)));
         Ok(())
     }),
+    ("crontab", |cx| {
+        cx.add(mesos_iac::crontab("nosudo").content("MAILTO=\"\"\n5 4 * * * date +\\%F"));
+        Ok(())
+    }),
     ("cron-job", |cx| {
         cx.add(
             cron_job("report")

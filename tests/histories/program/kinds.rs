@@ -73,6 +73,7 @@ const GENERAL: &[Generator] = table! { General, Resources, |cx, it|
     "sudo-rule": it.option(sudo_rule(it.name()).user("daemon").command(format!("/bin/echo {}", it.word())), |b| b.no_password());
     "limits": limits(it.name()).both("daemon", "nofile", it.port());
     "cron-job": cron_job(it.name()).schedule("0 0 29 2 *").user("root").command(format!("true {}", it.word()));
+    "crontab": user(it.name()), mesos_iac::crontab(it.name()).content(format!("0 0 29 2 * true {}\n", it.word()));
     "logrotate": package("logrotate"), it.option(logrotate(it.name()).path(it.path("log")).rotate(it.value.into()), |b| b.compress());
     "tmpfiles": tmpfiles(it.name()).entry(format!("d /run/{}{} 0750 root root", it.name(), it.word()));
     "service": it.option(service(it.name()).running(), |b| b.enabled()).restart_on((cx.add(own_file(it)), cx.add(own_unit(it))));

@@ -45,6 +45,8 @@ pub(crate) const TABLE: &[Generator] = table! { |cluster, it|
     General "ssh-hardening": cluster.set_entry(SshSettings::OPTIONS, "MaxSessions", it.pick(["7", "8", "9"])), SshHardening;
     General "firewall": cluster.set(FirewallSettings::RULES, [format!("tcp dport {} drop", it.port())]), Firewall;
     General "node-exporter": cluster.set(NodeExporterSettings::PORT, it.port()), NodeExporter;
+    General "survey": cluster.ignore(mesos_iac::unmanaged::path(it.path(&it.word())), "a test"),
+        Account::new(it.name()).key(format!("{SSH_KEY} {}", it.word()));
     General "remote-value": assign(cluster, HOSTS[1], Speaker(it.clone())), Listener(it.clone());
     SandboxOnly "facts": cluster.facts_file("facts.json"), FactReader(it.clone());
     SandboxOnly "prometheus": cluster.set(PrometheusSettings::RETENTION, it.pick(["1d", "2d", "3d"])), Prometheus;

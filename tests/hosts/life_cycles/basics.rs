@@ -63,6 +63,15 @@ const TESTS: &[Test] = &[
         }
         .verify(host);
     }),
+    ("crontab", |host| {
+        LifeCycle {
+            case: "crontab",
+            is_applied: r"crontab -l -u nosudo | grep -xF '5 4 * * * date +\%F'",
+            drift: "echo '@daily true' | crontab -u nosudo -",
+            pruning: Pruning::Undoes("! crontab -l -u nosudo"),
+        }
+        .verify(host);
+    }),
     ("limits", |host| {
         LifeCycle {
             case: "limits",

@@ -1,4 +1,4 @@
-//! Tests web servers with a certificate or PHP, servers of mirrors, and the metrics for alerts.
+//! Tests web servers with a certificate or PHP, servers of mirrors, the metrics for alerts, and surveys.
 
 use super::site::{Site, json_events};
 use super::{Test, tests};
@@ -8,6 +8,7 @@ use std::fs;
 
 pub(super) const TESTS: &[Test] = tests![
     metrics_for_alerts_follow_the_agent,
+    reports_contain_unmanaged_items,
     mirror_server_changes_before_its_client,
     check_for_drift_renews_a_certificate,
     package_comes_from_the_url_of_a_mirror,
@@ -26,6 +27,19 @@ fn metrics_for_alerts_follow_the_agent(site: &mut Site<'_>) {
     site.bed.run_on(CLIENT, "systemctl stop mesos-iac-pull.timer");
     site.await_success(CLIENT, &has("is_pulling 0"));
     site.bed.run_on(CLIENT, "systemctl start mesos-iac-pull.timer");
+}
+
+fn reports_contain_unmanaged_items(site: &mut Site<'_>) {
+    site.run("unmanaged --from=store", 4)
+        .assert_output_contains(".report_unmanaged()");
+    site.bed.run_on(CLIENT, "useradd contractor");
+    site.set("CASE", "unmanaged");
+    site.publish("", 0);
+    let text = site.run("unmanaged --from=store --detailed-exitcode", 2).stdout;
+    assert!(
+        text.starts_with("node-01  user  contractor") && text.contains("2 hosts: 1 item"),
+        "{text}"
+    );
 }
 
 fn lock_package(site: &Site<'_>, version: &str) {

@@ -4,11 +4,12 @@ use crate::support::Lab;
 use std::collections::BTreeMap;
 
 /// Headings of the options that several commands share.
-const SHARED_HEADINGS: [&str; 6] = [
+const SHARED_HEADINGS: [&str; 7] = [
     "Targets:",
     "Connection:",
     "Identity of a host:",
     "Store:",
+    "Fresh host:",
     "Exit code:",
     "Global options:",
 ];

@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 31] = [
+const LAYERS: [(&str, u8); 34] = [
     ("words", 0),
     ("collect", 0),
     ("file_access", 0),
+    ("code", 0),
     ("file_lock", 0),
     ("http", 0),
     ("network", 0),
@@ -29,7 +30,9 @@ const LAYERS: [(&str, u8); 31] = [
     ("state", 30),
     ("transport", 30),
     ("lab", 30),
+    ("survey", 31),
     ("converge", 31),
+    ("host_import", 32),
     ("agent", 32),
     ("coordinator", 33),
     ("compare", 34),
@@ -132,7 +135,15 @@ const BASE_KINDS: [&str; 8] = [
 
 /// Modules that may name any kind, because they define kinds, declare resources, or check what they mean. The
 /// released format of snapshots also treats users and groups specially.
-const MODULES_WITH_KINDS: [&str; 5] = ["kinds", "lib", "lint", "mirror", "testing/snapshot"];
+const MODULES_WITH_KINDS: [&str; 7] = [
+    "host_import",
+    "kinds",
+    "lib",
+    "lint",
+    "mirror",
+    "survey",
+    "testing/snapshot",
+];
 
 /// Files outside those modules that name a kind. They deliver the files of a mirror, which a catalog holds only as
 /// digests.

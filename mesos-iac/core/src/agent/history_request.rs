@@ -1,4 +1,4 @@
-//! Wire format of the requests that concern the history.
+//! Wire format of the requests that concern the history, or ask for a survey.
 //!
 //! Such a request is an additional field of the `Hello` message. Agents of all releases ignore unknown fields there, so
 //! an older agent still serves the run, and a run needs no additional message.
@@ -16,6 +16,8 @@ pub(crate) enum HistoryRequest {
     Record(RunOrigin),
     /// Answers this query in a run with `Mode::Look`.
     Read(HistoryQuery),
+    /// Surveys the host in a run with `Mode::Look`. The answer is an [`Event::Noted`] with the JSON of a `Result`.
+    Survey(Box<crate::survey::item::SurveyRequest>),
 }
 
 /// A part of the answer to [`HistoryRequest::Read`], sent as JSON in an [`Event::Noted`].

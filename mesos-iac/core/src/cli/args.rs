@@ -127,6 +127,8 @@ pub(super) enum Command {
     Resume(commands::ResumeArguments),
     /// Summarize the differences between each host and the definition
     Status(commands::StatusArguments),
+    /// List what people have added to or changed on the hosts, and no resource covers
+    Unmanaged(commands::UnmanagedArguments),
     /// List pending restarts and reloads
     Pending(InspectArguments),
     /// List managed resources that were removed from the definition
@@ -218,6 +220,7 @@ impl Command {
             Self::Facts(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Fetch(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Originals(command) => (&mut command.hosts.hosts, &mut command.selection),
+            Self::Unmanaged(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Run(command) => (&mut command.hosts.hosts, &mut command.selection),
             Self::Trust(command) => (&mut command.hosts, &mut command.selection),
             Self::Plan(commands::PlanArguments { inspect, .. })
@@ -287,7 +290,7 @@ pub(super) struct TargetArguments {
 }
 
 /// Arguments for SSH connections.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(super) struct ConnectionArguments {
     /// SSH client: built in (libssh2) or the `ssh` command (openssh)
     #[arg(long, value_enum, default_value_t, help_heading = CONNECTION)]

@@ -16,7 +16,10 @@ const TASKS: [(&str, &[&str]); 7] = [
     ("provide hosts", &["lab", "launch", "terminate", "trust"]),
     ("plan and make changes", &["plan", "show", "apply", "deploy", "forget"]),
     ("let hosts pull", &["store", "enroll", "publish", "pause", "resume"]),
-    ("inspect hosts", &["status", "history", "pending", "orphans", "facts"]),
+    (
+        "inspect hosts",
+        &["status", "unmanaged", "history", "pending", "orphans", "facts"],
+    ),
     ("work on hosts directly", &["run", "fetch", "originals"]),
 ];
 

@@ -41,6 +41,17 @@ pub(super) struct ReadProblem {
     pub(super) is_unreachable: bool,
 }
 
+impl ReadProblem {
+    pub(super) fn of(host: &HostName, error: &HostError) -> Self {
+        Self {
+            host: host.clone(),
+            error: error.to_string(),
+            hint: error.hint(),
+            is_unreachable: error.is_unreachable(),
+        }
+    }
+}
+
 /// Passes the runs or secrets of the selected hosts to `on_item`. Returns the problems, sorted by host.
 pub(super) fn read_histories(
     terminal: OutputSettings<'_>,
@@ -110,6 +121,10 @@ pub(super) fn report_stored_problems(terminal: OutputSettings<'_>, problems: &[(
 
 /// Prints the problems to standard error, and returns the exit code.
 pub(super) fn report_problems(terminal: OutputSettings<'_>, problems: &BTreeSet<ReadProblem>) -> ExitCode {
+    print_problems(terminal, problems).exit(false)
+}
+
+pub(super) fn print_problems(terminal: OutputSettings<'_>, problems: &BTreeSet<ReadProblem>) -> Verdict {
     let (paint, mut verdict) = (terminal.environment.stderr_style(), Verdict::new());
     for problem in problems {
         let (label, grade) = match problem.is_unreachable {
@@ -127,7 +142,7 @@ pub(super) fn report_problems(terminal: OutputSettings<'_>, problems: &BTreeSet<
             Environment::print_to_stderr(&format!("  {} {}\n", paint.cyan("hint:"), visible(hint)));
         }
     }
-    verdict.exit(false)
+    verdict
 }
 
 struct Reader<'r> {
@@ -221,12 +236,7 @@ impl Reader<'_> {
     }
 
     fn add_failure(&mut self, host: &HostName, error: &HostError) {
-        self.problems.insert(ReadProblem {
-            host: host.clone(),
-            error: error.to_string(),
-            hint: error.hint(),
-            is_unreachable: error.is_unreachable(),
-        });
+        self.problems.insert(ReadProblem::of(host, error));
     }
 
     fn empty_catalog(&self, host: &Host) -> Catalog {

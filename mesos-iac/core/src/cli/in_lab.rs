@@ -188,6 +188,7 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Facts(command) => (&None, &mut command.connection, &command.selection),
         Command::Fetch(command) => (&None, &mut command.connection, &command.selection),
         Command::Originals(command) => (&None, &mut command.connection, &command.selection),
+        Command::Unmanaged(command) => (&None, &mut command.survey.connection, &command.selection),
         Command::Run(command) => (&None, &mut command.connection, &command.selection),
         Command::Apply(command) => parts_of(&mut command.target),
         Command::Deploy(command) => parts_of(&mut command.target),

@@ -305,6 +305,12 @@ fn run_built_in_command(
             commands::status_from_store(terminal, &define()?, machines, &command)
         }
         Command::Status(command) => commands::status(&limited(define()?, &command.inspect.target.selection)?, &command),
+        Command::Unmanaged(command) if command.reads_store() => {
+            commands::unmanaged(&compiled(define()?)?, machines, &command)
+        }
+        Command::Unmanaged(command) => {
+            commands::unmanaged(&limited(define()?, &command.selection)?, machines, &command)
+        }
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
         Command::Forget(command) => commands::forget(

@@ -1,4 +1,4 @@
-//! Writes the file of `status --metrics`.
+//! Writes the file of `--metrics`.
 
 use super::error::CliError;
 use super::own_files::check_replaceable;
@@ -6,7 +6,7 @@ use crate::file_access::keep_readers;
 use crate::os;
 use crate::report::{FleetResults, PullStatus, write_metrics};
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -32,19 +32,26 @@ pub(super) fn check_writable(path: &Path) -> Result<(), CliError> {
     })
 }
 
-/// Replaces the file atomically, and keeps it readable for the same users.
+/// Writes the metrics of `status`.
 pub(super) fn save(
     path: &Path,
     cluster: &str,
     results: &FleetResults,
     pulled: Option<&PullStatus>,
 ) -> Result<(), CliError> {
+    replace(path, &|out, now| {
+        write_metrics(out, cluster, results, now)?;
+        pulled.map_or(Ok(()), |status| status.write_metrics(out))
+    })
+}
+
+/// Replaces the file atomically, and keeps it readable for the same users. `write` gets the seconds since 1970.
+pub(super) fn replace(path: &Path, write: &dyn Fn(&mut dyn Write, u64) -> io::Result<()>) -> Result<(), CliError> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let replace = |draft: &Path, file: &File| {
         keep_readers(path, file)?;
         let mut out = BufWriter::new(file);
-        write_metrics(&mut out, cluster, results, now.as_secs())?;
-        pulled.map_or(Ok(()), |status| status.write_metrics(&mut out))?;
+        write(&mut out, now.as_secs())?;
         out.flush()?;
         os::sync_all(file)?;
         fs::rename(draft, path)

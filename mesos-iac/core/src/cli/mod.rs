@@ -14,8 +14,10 @@ mod environment;
 mod error;
 pub mod exit_code;
 mod first_run;
+mod fresh_hosts;
 mod help;
 mod history_source;
+pub(crate) mod host_import;
 mod host_run;
 mod in_lab;
 mod inputs_file;
@@ -38,6 +40,7 @@ mod session;
 mod signals;
 mod store_access;
 mod store_source;
+mod surveys;
 mod table;
 
 pub use clap;

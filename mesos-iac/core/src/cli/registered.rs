@@ -69,7 +69,7 @@ impl ProgramCommand {
 }
 
 /// Built-in commands that are newer than `program_command!`. A program that has registered such a name keeps its command.
-const REPLACEABLE_COMMANDS: [&str; 10] = [
+const REPLACEABLE_COMMANDS: [&str; 11] = [
     "completions",
     "diff",
     "enroll",
@@ -80,6 +80,7 @@ const REPLACEABLE_COMMANDS: [&str; 10] = [
     "resume",
     "secrets",
     "store",
+    "unmanaged",
 ];
 
 /// Adds all registered commands to `program` as subcommands, sorted by name.
@@ -187,6 +188,12 @@ impl CommandError {
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self(self.0.with_hint(hint))
+    }
+}
+
+impl CliError {
+    pub(super) const fn into_command_error(self) -> CommandError {
+        CommandError(self)
     }
 }
 

@@ -71,7 +71,11 @@ impl Run<'_, '_> {
             return Ok(());
         }
         let content = self.system.read(&real).map_err(|error| error.to_string())?;
-        content.map_or(Ok(()), |content| originals.add(&real, &content))
+        let metadata = std::fs::metadata(real.as_path())
+            .ok()
+            .filter(|_| self.system.runs_commands() && !self.system.is_simulated());
+        let modified = metadata.and_then(|metadata| metadata.modified().ok());
+        content.map_or(Ok(()), |content| originals.add(&real, &content, modified))
     }
 }
 

@@ -8,6 +8,7 @@ mod graph;
 mod groups;
 pub(crate) mod history;
 mod html;
+mod imported;
 mod json;
 mod live;
 mod markdown;
@@ -27,11 +28,13 @@ mod state;
 mod status;
 mod tally;
 mod unfinished;
+mod unmanaged;
 
 pub(crate) use batches::record_planned_turn;
 pub use declared::Declared;
 pub(crate) use detail::Detail;
 pub use graph::{dot, mermaid};
+pub(crate) use imported::ImportReport;
 pub use json::JsonReporter;
 pub(crate) use live::print_above_live_lines;
 pub use markdown::write_markdown;
@@ -47,6 +50,7 @@ pub use run::RunReporter;
 pub(crate) use sandbox::{NextStep, SandboxSummary};
 pub use state::View;
 pub use tally::Tally;
+pub(crate) use unmanaged::Unmanaged;
 
 use crate::fleet::FleetEvent;
 

@@ -84,6 +84,20 @@ pub(super) fn encrypt(text: &[u8], recipients: &Path) -> Result<Vec<u8>> {
     run_tool(&mut age, text, "list one public key per line")
 }
 
+/// Encrypts a text for public keys from the command line.
+pub(crate) fn encrypt_to_recipients(text: &[u8], recipients: &[String]) -> Result<Vec<u8>> {
+    if recipients
+        .iter()
+        .any(|key| !key.starts_with("age1") && !key.starts_with("ssh-") || key.contains('\n'))
+    {
+        return Err("invalid recipient: expected a public key that starts with `age1` or `ssh-`".into());
+    }
+    let mut age = Command::new("age");
+    age.args(["--encrypt", "--armor"])
+        .args(recipients.iter().flat_map(|key| ["--recipient", key]));
+    run_tool(&mut age, text, "")
+}
+
 /// Returns the nearest list of recipients. The search stays within the Git repository, or else the current directory,
 /// because other users may be able to write to a directory further up.
 pub(super) fn find_recipients(real_path: &Path) -> Result<PathBuf> {

@@ -13,6 +13,7 @@ mod sops;
 mod vault;
 mod vault_settings;
 
+pub(crate) use age::encrypt_to_recipients;
 pub(crate) use encrypted_file::EncryptedFile;
 pub(crate) use generate::generate;
 pub(crate) use password_hash::hash_password;

@@ -6,6 +6,7 @@ use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// Name of the directory in the state directory.
 pub(crate) const ORIGINALS_DIRECTORY: &str = "originals";
@@ -39,7 +40,7 @@ impl Originals {
     }
 
     /// Stores the content of a file durably. Returns the reason if that is not possible.
-    pub(crate) fn add(&mut self, path: &AbsPath, content: &[u8]) -> Result<(), String> {
+    pub(crate) fn add(&mut self, path: &AbsPath, content: &[u8], modified: Option<SystemTime>) -> Result<(), String> {
         let size = BLOCK_BYTES.max(content.len() as u64);
         if size > MAX_FILE_BYTES {
             return Err("it exceeds the limit of 1 MiB".to_owned());
@@ -56,6 +57,10 @@ impl Originals {
                 .recursive(true)
                 .mode(0o700)
                 .create(copy.parent().unwrap_or(&self.directory))?;
+            // A survey dates the first version by this time.
+            if let Some(time) = modified {
+                drop(fs::File::open(&draft).and_then(|file| file.set_modified(time)));
+            }
             fs::rename(&draft, &copy)?;
             sync_parent_directory(&copy)
         };

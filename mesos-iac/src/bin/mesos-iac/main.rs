@@ -3,7 +3,6 @@
 #[cfg(not(feature = "controller"))]
 mod cli;
 mod new;
-mod origin;
 
 #[cfg(feature = "controller")]
 use mesos_iac::cli;

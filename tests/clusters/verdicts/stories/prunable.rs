@@ -60,6 +60,7 @@ pub(crate) const ITEMS: &[Item] = items! {
     "sudoers.d", sudo_rule("own").user("nosudo").command("/bin/true"), "/etc/sudoers.d/own", ["rm -f /etc/sudoers.d/own"];
     "limits.d", limits("own").both("daemon", "nofile", 4321), "/etc/security/limits.d", [":"];
     "cron.d", cron_job("own").schedule("@yearly").user("root").command("true"), "/etc/cron.d/own", ["rm -f /etc/cron.d/own", "echo >/etc/cron.d/own"];
+    "crontab", mesos_iac::crontab("nosudo").content("@yearly true"), "crontabs/nosudo", ["rm -f /var/spool/cron/crontabs/nosudo", "echo '@daily true' | crontab -u nosudo -"];
     "logrotate.d", logrotate("own").path("/var/log/own.log"), "/etc/logrotate.d/own", [":"];
     "own.service", unit_file("own").exec_start(["/bin/true"]), "/etc/systemd/system/own.service", [":"];
     "own.timer", timer("own").on_boot(Duration::from_secs(99_999)), "own.timer", [":"];

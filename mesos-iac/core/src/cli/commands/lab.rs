@@ -85,6 +85,16 @@ pub(in crate::cli) struct BootArguments {
     boot_timeout: HumanDuration,
 }
 
+impl BootArguments {
+    pub(in crate::cli) fn has_image_options(&self) -> bool {
+        self.image.is_some() || !self.mount.is_empty() || !self.allow.is_empty()
+    }
+
+    pub(in crate::cli) fn limit_boot(&self, lab: Lab) -> Lab {
+        lab.boot_timeout(self.boot_timeout.0)
+    }
+}
+
 /// Runs a subcommand of `lab`.
 pub(in crate::cli) fn run_lab_command(
     terminal: &OutputSettings<'_>,
@@ -94,7 +104,7 @@ pub(in crate::cli) fn run_lab_command(
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     match command {
         LabCommand::Up(arguments) => {
-            let lab = lab.boot_timeout(arguments.boot.boot_timeout.0);
+            let lab = arguments.boot.limit_boot(lab);
             let hosts = select_hosts_to_start(cluster, &arguments.patterns.hosts)?;
             start_hosts(&lab, cluster, &hosts, &arguments.boot)?;
             print_hosts(terminal, &lab)?;
@@ -116,7 +126,7 @@ pub(in crate::cli) fn run_lab_command(
             members::join(&lab, cluster, &hosts)?;
         }
         LabCommand::Join { pool, boot } => {
-            let lab = lab.boot_timeout(boot.boot_timeout.0);
+            let lab = boot.limit_boot(lab);
             let member = members::describe_new_member(&lab, cluster, &pool)?;
             start_hosts(&lab, cluster, &[&member], &boot)?;
             members::join(&lab, cluster, std::slice::from_ref(member.name()))?;
@@ -186,7 +196,12 @@ fn select_hosts_to_start<'c>(cluster: &'c Cluster, patterns: &[String]) -> Resul
 }
 
 /// Checks all arguments and hosts, and then builds the images and boots the hosts.
-fn start_hosts(lab: &Lab, cluster: &Cluster, hosts: &[&Host], arguments: &BootArguments) -> Result<(), CliError> {
+pub(in crate::cli) fn start_hosts(
+    lab: &Lab,
+    cluster: &Cluster,
+    hosts: &[&Host],
+    arguments: &BootArguments,
+) -> Result<(), CliError> {
     let mut servers = BTreeSet::new();
     for server in &arguments.allow {
         servers.extend(Destination::parse_all(server)?);

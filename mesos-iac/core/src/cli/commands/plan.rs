@@ -126,6 +126,12 @@ pub(super) fn run_review(
 }
 
 pub(super) fn read_only_request(arguments: &InspectArguments, view: View) -> RunRequest<'static> {
+    let mut request = read_only_run(view);
+    request.options.takeover = arguments.takeover.to_takeover();
+    request
+}
+
+pub(in crate::cli) fn read_only_run(view: View) -> RunRequest<'static> {
     RunRequest {
         command: match view {
             View::Changes => "plan",
@@ -138,7 +144,6 @@ pub(super) fn read_only_request(arguments: &InspectArguments, view: View) -> Run
             View::Changes | View::Status | View::Pending => Mode::Plan,
         },
         options: RunOptions {
-            takeover: arguments.takeover.to_takeover(),
             force: matches!(view, View::Status | View::Pending),
             ..RunOptions::default()
         },

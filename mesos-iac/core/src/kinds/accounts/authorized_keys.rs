@@ -126,6 +126,37 @@ fn key_file_id(user: &str, path: Option<&AbsPath>) -> String {
     path.map_or_else(|| user.to_owned(), |path| format!("{user} {path}"))
 }
 
+fn key_effect(file: &str, fingerprint: &str) -> Effect {
+    Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
+}
+
+/// Returns the effect of a resource that manages all keys in a file. Without `path`, that is the user's usual file.
+pub(crate) fn key_list_effect(user: &str, path: Option<&str>) -> Effect {
+    let path = path.and_then(|path| AbsPath::new(path).ok());
+    Effect::Object("SSH keys of".to_owned(), key_file_id(user, path.as_ref()))
+}
+
+/// A key in a file on a host.
+pub(crate) struct ListedKey {
+    pub(crate) fingerprint: String,
+    pub(crate) comment: String,
+}
+
+impl ListedKey {
+    pub(crate) fn parse(line: &str) -> Option<Self> {
+        (is_entry(line) && ssh_key::has_public_key(line)).then(|| Self {
+            fingerprint: fingerprint(line),
+            comment: ssh_key::comment(line).chars().take(100).collect(),
+        })
+    }
+
+    /// Returns the effect of a resource that manages this key.
+    pub(crate) fn effect(&self, user: &str, path: Option<&str>) -> Effect {
+        let path = path.and_then(|path| AbsPath::new(path).ok());
+        key_effect(&key_file_id(user, path.as_ref()), &self.fingerprint)
+    }
+}
+
 impl AuthorizedKeys {
     pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: KeyRequirement) -> Self {
         Self {
@@ -165,8 +196,7 @@ impl AuthorizedKeys {
     }
 
     fn effect_for_key(&self, fingerprint: &str) -> Effect {
-        let file = key_file_id(&self.user, self.path.as_ref());
-        Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
+        key_effect(&key_file_id(&self.user, self.path.as_ref()), fingerprint)
     }
 
     /// Returns the path of the key file with its links resolved. Returns `None` if no path is declared and the user
@@ -353,7 +383,7 @@ impl Converge for AuthorizedKeys {
             effects
                 .provides
                 .extend(keys.filter(|_| self.scope == KeyRequirement::Exact));
-            return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));
+            return effects.write(key_list_effect(&self.name, None));
         }
         effects.writes.extend(keys);
         effects

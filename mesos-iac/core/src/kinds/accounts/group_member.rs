@@ -33,7 +33,7 @@ pub struct GroupMember {
 
 /// Returns the effect that represents the membership of `user` in `group`. Every `group_member` resource writes this
 /// effect, whether it adds or removes the user.
-pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
+pub(crate) fn membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("group member".to_owned(), format!("{group}:{user}"))
 }
 

@@ -119,7 +119,7 @@ fn read_home_mode(system: &dyn ReadSystem) -> Result<Mode> {
     Ok(parse_home_mode(&String::from_utf8_lossy(&settings)).unwrap_or(Mode::DIRECTORY))
 }
 
-fn parse_home_mode(settings: &str) -> Option<Mode> {
+pub(crate) fn parse_home_mode(settings: &str) -> Option<Mode> {
     let octal = |name: &str| {
         let mut lines = settings.lines().map(str::split_whitespace);
         let value = lines.find_map(|mut words| (words.next() == Some(name)).then(|| words.next())?);

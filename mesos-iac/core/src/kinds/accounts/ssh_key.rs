@@ -67,6 +67,13 @@ fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
     })
 }
 
+/// Returns the words after the key.
+pub(super) fn comment(line: &str) -> String {
+    let options = parse(line).map_or("", |(options, _)| options);
+    let words = line.trim()[options.len()..].split_whitespace().skip(2);
+    words.collect::<Vec<_>>().join(" ")
+}
+
 /// Decodes a key written as `TYPE BASE64`. The decoded key is a series of length-prefixed fields, and the first field
 /// must repeat `TYPE`.
 fn decode_key(text: &str) -> Option<Vec<u8>> {

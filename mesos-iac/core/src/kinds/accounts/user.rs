@@ -222,6 +222,12 @@ impl User {
     }
 }
 
+/// Returns whether a resource decides about the password of a user.
+pub(crate) fn manages_password(resource: &dyn Resource) -> bool {
+    let user = (resource as &dyn Any).downcast_ref::<User>();
+    user.is_some_and(|user| user.password.is_some() || !user.present)
+}
+
 impl Converge for User {
     merge_method!({
         name: equal, present: equal, system: equal, create_home: any, uid: either, observed_uid: either,

@@ -388,6 +388,10 @@ impl Package {
         self.present
     }
 
+    pub(crate) const fn manages_hold(&self) -> bool {
+        self.options.held.is_some()
+    }
+
     /// Returns whether the definition pins the version. An upgrade of all packages must not change a pinned version.
     pub(crate) fn has_fixed_version(&self) -> bool {
         self.version.is_some() || self.options.file.is_some() || self.options.held == Some(true)

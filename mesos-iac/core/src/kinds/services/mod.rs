@@ -3,6 +3,7 @@
 mod calendar;
 mod cron;
 mod cron_schedule;
+mod crontab;
 mod installed_agent;
 mod logrotate;
 pub(super) mod logrotate_config;
@@ -12,6 +13,8 @@ mod tmpfiles;
 mod unit_file;
 
 pub use cron::{CronJobBuilder, cron_job};
+pub(crate) use crontab::{CRONTAB_DIRECTORIES, crontab_effect, without_cron_header};
+pub use crontab::{Crontab, CrontabBuilder, crontab};
 pub use installed_agent::{InstalledAgent, InstalledAgentBuilder, installed_agent};
 pub use logrotate::{LogrotateBuilder, logrotate};
 pub use service::{Service, ServiceBuilder, service};

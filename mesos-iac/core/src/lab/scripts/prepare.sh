@@ -49,3 +49,6 @@ if [ "$LOGIN" != root ]; then
     printf '"%s" ALL=(ALL) NOPASSWD: ALL\n' "$LOGIN" >/etc/sudoers.d/lab
     chmod 0440 /etc/sudoers.d/lab
 fi
+
+# `unmanaged` does not report these lines, nor the files that are as old as this one.
+{ cat /etc/hosts; printf '%s\n' "$AUTHORIZED_KEYS"; } >/var/lib/mesos-iac-lab.lines

@@ -1,4 +1,5 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
+use super::ignore::{IgnoreRule, ItemPattern};
 use super::pool::Pool;
 use crate::collect::CollectTree as _;
 use crate::model::{
@@ -31,6 +32,8 @@ pub struct Cluster {
     pub(crate) facts: FactsFile,
     pub(in crate::model) inventory: Inventory,
     allowed: Vec<Allowance>,
+    pub(super) ignored: Vec<IgnoreRule>,
+    pub(super) reports_unmanaged: bool,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
@@ -58,6 +61,8 @@ pub struct ClusterBuilder {
     hosts: Vec<Host>,
     pools: Vec<Host>,
     allowed: Vec<Allowance>,
+    pub(super) ignored: Vec<IgnoreRule>,
+    pub(super) reports_unmanaged: bool,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
@@ -96,6 +101,8 @@ impl Cluster {
             hosts: Vec::new(),
             pools: Vec::new(),
             allowed: Vec::new(),
+            ignored: Vec::new(),
+            reports_unmanaged: false,
             workloads: Vec::new(),
             #[cfg(feature = "controller")]
             extensions: Vec::new(),
@@ -416,6 +423,18 @@ impl ClusterBuilder {
         self
     }
 
+    /// Keeps [items](crate::unmanaged) of all hosts out of the report of `unmanaged`. This has no effect on runs.
+    pub fn ignore(mut self, items: ItemPattern, reason: impl Into<String>) -> Self {
+        self.ignored.push(items.because(reason));
+        self
+    }
+
+    /// Lets the hosts that pull add a survey to their reports, for `unmanaged --from store`.
+    pub const fn report_unmanaged(mut self) -> Self {
+        self.reports_unmanaged = true;
+        self
+    }
+
     /// Adds a workload: an app, a group or a job. The `deploy` command creates the workload on the cluster.
     pub fn workload(mut self, workload: impl Workload) -> Self {
         self.workloads.push(Box::new(workload));
@@ -654,6 +673,8 @@ impl ClusterBuilder {
             facts: self.facts,
             inventory: Inventory::default(),
             allowed: self.allowed,
+            ignored: self.ignored,
+            reports_unmanaged: self.reports_unmanaged,
             workloads: self.workloads,
             #[cfg(feature = "controller")]
             extensions: self.extensions,

@@ -1,4 +1,5 @@
 use super::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port, parse_host_key};
+use super::ignore::{IgnoreRule, ItemPattern};
 use crate::model::{
     Allowance, Arch, Assignment, Assignments, AttributeSpec, AttributeValue, Code, Family, Fingerprint, HostInput,
     HostSelection, IntoValue, Key, Lint, Origin, Os, Problem, Problems, Role, RoleInstance, Value, short_type_name,
@@ -98,6 +99,7 @@ pub struct Host {
     #[cfg(feature = "lint")]
     pub(crate) unapplied_import: Option<std::sync::Arc<UnappliedImport>>,
     allowed: Vec<Allowance>,
+    pub(super) ignored: Vec<IgnoreRule>,
 }
 
 /// Declares one host.
@@ -163,6 +165,7 @@ impl Host {
             #[cfg(feature = "lint")]
             unapplied_import: None,
             allowed: Vec::new(),
+            ignored: Vec::new(),
         }
     }
 
@@ -334,6 +337,12 @@ impl Host {
     pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
         let (reason, at) = (reason.into(), Location::caller());
         self.allowed.push(Allowance { lint, reason, at });
+        self
+    }
+
+    /// Keeps [items](crate::unmanaged) of this host out of the report of `unmanaged`.
+    pub fn ignore(mut self, items: ItemPattern, reason: impl Into<String>) -> Self {
+        self.ignored.push(items.because(reason));
         self
     }
 
@@ -673,6 +682,15 @@ impl Hosts {
         }
         for (host, value) in self.hosts.iter_mut().zip(values) {
             host.settings.set(key, value, at.clone());
+        }
+        self
+    }
+
+    /// Keeps items of each host out of the report of `unmanaged`; see [`Host::ignore`].
+    pub fn ignore(mut self, items: ItemPattern, reason: impl Into<String>) -> Self {
+        let rule = items.because(reason);
+        for host in &mut self.hosts {
+            host.ignored.push(rule.clone());
         }
         self
     }

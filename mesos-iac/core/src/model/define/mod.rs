@@ -8,6 +8,7 @@ mod groups;
 pub(super) mod host;
 mod host_roles;
 mod host_view;
+pub(crate) mod ignore;
 pub(super) mod member_data;
 mod peers;
 pub(crate) mod pool;
@@ -16,6 +17,7 @@ mod role;
 pub(crate) mod rolling_update;
 mod rollout;
 mod selection;
+pub(crate) mod survey_rules;
 mod workload;
 
 #[cfg(feature = "controller")]
@@ -34,6 +36,7 @@ pub(crate) use host::UnappliedImport;
 pub use host::{Host, Hosts, IntoHostPattern, fnmatch, host, hosts};
 pub(crate) use host_roles::HostRoles;
 pub use host_view::HostView;
+pub(crate) use ignore::IgnoreRule;
 pub use peers::World;
 pub use provenance::{Declaration, DroppedEdge, LeftOut, Provenance, RoleOrigin};
 pub use role::{Declares, Endpoint, EndpointInstance, Role, short_role_name};

@@ -108,6 +108,11 @@ impl Pool {
         Self(self.0.set_entry(key, name, value))
     }
 
+    /// Keeps items of the members out of the report of `unmanaged`; see [`Host::ignore`].
+    pub fn ignore(self, items: super::ignore::ItemPattern, reason: impl Into<String>) -> Self {
+        Self(self.0.ignore(items, reason))
+    }
+
     /// Disables a lint in this pool; see [`Host::allow`].
     #[track_caller]
     pub fn allow(self, lint: &'static Lint, reason: impl Into<String>) -> Self {

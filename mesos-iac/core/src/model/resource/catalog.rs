@@ -1,4 +1,5 @@
 use crate::collect::CollectTree as _;
+use crate::model::define::survey_rules::SurveyRules;
 use crate::model::secrets::secret_form::collect_formed_secrets;
 use crate::model::{
     AfterFailure, Anchor, Branches, DeclaredFacts, Diff, Effect, FormedSecret, Kind, ReadSystem, RefreshAction,
@@ -62,6 +63,7 @@ impl Entry {
             || resource.is::<Branches>()
             || resource.is::<crate::model::UsedFacts>()
             || resource.is::<crate::model::Safeguard>()
+            || resource.is::<SurveyRules>()
     }
 
     /// Returns the paths that the resource writes or edits when it applies `diff`.
@@ -236,9 +238,11 @@ impl Catalog {
         self.entries.iter().filter(|entry| !entry.is_anchor())
     }
 
-    /// Returns the entries without the safeguards, which snapshots, graphs and digests omit.
+    /// Returns the entries without the safeguards and the rules of surveys, which snapshots, graphs and digests omit.
     pub(crate) fn ordered_entries(&self) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().filter(|entry| !entry.id.is_safeguard())
+        self.entries
+            .iter()
+            .filter(|entry| !entry.id.is_safeguard() && entry.id.kind.as_str() != SurveyRules::KIND)
     }
 
     /// Returns the entry of a resource.

@@ -2,6 +2,7 @@
 
 mod digests;
 mod known_secrets;
+pub(crate) mod password_clues;
 mod passwords;
 mod private_data;
 mod private_key;

@@ -4,14 +4,14 @@ use super::state::Attempt;
 use crate::model::Shown;
 use crate::model::run::turns::RoleStatus;
 use crate::plan::{Plan, Planned};
-use crate::pull::format::{Digest, Progress, Push};
+use crate::pull::format::{Digest, Progress, Push, default_if_unreadable};
+use crate::survey::item::Survey;
 use crate::words::HostName;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Size limit of the resources of a plan, and of its other lists together. A report has room for both.
-const MAX_LIST_BYTES: usize = 80 << 10;
+pub(super) const MAX_LIST_BYTES: usize = 80 << 10;
 const MAX_MESSAGE_CHARACTERS: usize = 2000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +56,8 @@ pub(super) struct Findings {
     pub(super) push: Option<Push>,
     /// Reason why the check or the repair has failed.
     pub(super) problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "default_if_unreadable")]
+    pub(super) unmanaged: Option<Survey>,
 }
 
 impl Findings {
@@ -115,10 +117,6 @@ pub(super) fn cut_message(message: impl ToString) -> String {
     message.to_string().chars().take(MAX_MESSAGE_CHARACTERS).collect()
 }
 
-fn json_size(value: &impl Serialize) -> usize {
+pub(super) fn json_size(value: &impl Serialize) -> usize {
     serde_json::to_vec(value).map_or(0, |json| json.len())
-}
-
-fn default_if_unreadable<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(input: D) -> Result<T, D::Error> {
-    Ok(serde_json::from_value(serde_json::Value::deserialize(input)?).unwrap_or_default())
 }

@@ -17,6 +17,7 @@ mod job;
 mod pushes;
 mod reporting;
 mod state;
+mod survey;
 #[cfg(test)]
 #[cfg(feature = "controller")]
 mod tests;

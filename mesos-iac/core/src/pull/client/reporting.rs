@@ -39,6 +39,7 @@ impl Client<'_> {
             },
             pause: state.pause.clone(),
             runs: state.outbox.runs,
+            unmanaged: findings.unmanaged,
             ..Report::default()
         }
     }

@@ -5,6 +5,7 @@ use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
 use super::pushes::{drop_resolved_pushes, find_conflict, has_failed};
 use super::state::Attempt;
+use super::survey::survey_for_report;
 use super::tick::Client;
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
 use crate::collect::CollectTree as _;
@@ -108,6 +109,7 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
         }
         _ => None,
     };
+    findings.unmanaged = survey_for_report(&worker.catalog);
     Ok((progress, findings))
 }
 

@@ -97,3 +97,10 @@ pub(crate) struct FormatError {
     object: &'static str,
     reason: String,
 }
+
+/// Reads a part that another release may have written in another form.
+pub(crate) fn default_if_unreadable<'de, D: serde::Deserializer<'de>, T: DeserializeOwned + Default>(
+    input: D,
+) -> Result<T, D::Error> {
+    Ok(serde_json::from_value(serde::Deserialize::deserialize(input)?).unwrap_or_default())
+}

@@ -1,10 +1,11 @@
 //! The reports and runs of a host. They are signed by the host, then by its pool if it has one, and sealed to the read
 //! key.
 
-use super::{Digest, FORMAT, FormatError, ObjectKind, Pause, PrivateKey, PublicKey, Version};
+use super::{Digest, FORMAT, FormatError, ObjectKind, Pause, PrivateKey, PublicKey, Version, default_if_unreadable};
 use crate::model::run::turns::RoleStatus;
 use crate::plan::Plan;
 use crate::state::history::RunRecord;
+use crate::survey::item::Survey;
 use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +63,13 @@ pub(crate) struct Report {
     pub(crate) runs: u64,
     /// True if the host has left its pool, or is no longer enrolled.
     pub(crate) is_farewell: bool,
+    /// Survey of the latest run or drift check, if the definition asks for it.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "default_if_unreadable"
+    )]
+    pub(crate) unmanaged: Option<Survey>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

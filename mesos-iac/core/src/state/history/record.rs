@@ -191,7 +191,7 @@ impl RecordedChange {
 
     /// Returns the names that select this change: `kind[key]`, the key, and the paths. The key of an edit is
     /// `PATH: PART`.
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         let key = self
             .resource
             .split_once('[')

@@ -4,7 +4,13 @@
 //! call is thus also real code in this crate, where the compiler checks it. The importers also get the value that the
 //! call returns, and can validate it.
 
-use crate::roles::Version;
+#![expect(
+    missing_docs,
+    clippy::must_use_candidate,
+    clippy::return_self_not_must_use,
+    reason = "only the importers use this module"
+)]
+
 use std::fmt;
 
 /// Maximum length of an expression that is printed on one line.
@@ -12,16 +18,21 @@ const MAX_LINE_WIDTH: usize = 88;
 
 /// Source code of a method chain: the first expression, followed by its method calls.
 #[derive(Debug, Clone)]
-pub(super) struct MethodChain(Vec<String>);
+pub struct MethodChain(Vec<String>);
 
 impl MethodChain {
-    pub(super) fn new(start: impl Into<String>) -> Self {
+    pub fn new(start: impl Into<String>) -> Self {
         Self(vec![start.into()])
     }
 
-    pub(super) fn append_call(mut self, method: &str, arguments: &[String]) -> Self {
+    pub fn append_call(mut self, method: &str, arguments: &[String]) -> Self {
         self.0.push(format!(".{}", format_call(method, arguments)));
         self
+    }
+
+    /// Returns the code without the line breaks between its calls.
+    pub(crate) fn on_one_line(&self) -> String {
+        self.0.concat()
     }
 }
 
@@ -37,7 +48,7 @@ impl fmt::Display for MethodChain {
     }
 }
 
-pub(super) fn format_call(function: &str, arguments: &[String]) -> String {
+pub fn format_call(function: &str, arguments: &[String]) -> String {
     let line = arguments.join(", ");
     match line.contains('\n') || arguments.len() > 1 && line.len() > MAX_LINE_WIDTH {
         true => format!("{function}(\n{},\n)", indent(&arguments.join(",\n"))),
@@ -45,7 +56,7 @@ pub(super) fn format_call(function: &str, arguments: &[String]) -> String {
     }
 }
 
-pub(super) fn indent(code: &str) -> String {
+pub fn indent(code: &str) -> String {
     code.lines()
         .map(|line| format!("    {line}"))
         .collect::<Vec<_>>()
@@ -53,7 +64,7 @@ pub(super) fn indent(code: &str) -> String {
 }
 
 /// Converts any text to comment lines. Escapes the characters that terminals or the compiler treat specially.
-pub(super) fn format_as_comment(text: &str) -> String {
+pub fn format_as_comment(text: &str) -> String {
     let escape = |c: char| match c.is_ascii_graphic() || c == '\t' {
         true => c.to_string(),
         false => c.escape_debug().to_string(),
@@ -68,7 +79,7 @@ pub(super) fn format_as_comment(text: &str) -> String {
 
 /// Converts `text` to a lower-case identifier by joining its ASCII alphanumeric words with `separator`. Adds the prefix
 /// `imported` if the result would not start with a letter.
-pub(super) fn to_identifier(text: &str, separator: &str) -> String {
+pub fn to_identifier(text: &str, separator: &str) -> String {
     let mut words: Vec<&str> = text
         .split(|c: char| !c.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty())
@@ -84,7 +95,7 @@ pub(super) fn to_identifier(text: &str, separator: &str) -> String {
 
 /// Returns `name` unchanged if it is not taken. Otherwise appends the lowest number, starting at 2, that makes the name
 /// unique.
-pub(super) fn make_unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+pub fn make_unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut candidate = name.to_owned();
     let mut number = 1;
     while is_taken(&candidate) {
@@ -96,13 +107,13 @@ pub(super) fn make_unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> S
 
 /// A value and the code that creates it.
 #[derive(Debug, Clone)]
-pub(super) struct Built<T> {
-    pub(super) value: T,
-    pub(super) code: MethodChain,
+pub struct Built<T> {
+    pub value: T,
+    pub code: MethodChain,
 }
 
 impl<T> Built<T> {
-    pub(super) fn new(value: T, code: impl Into<String>) -> Self {
+    pub fn new(value: T, code: impl Into<String>) -> Self {
         Self {
             value,
             code: MethodChain::new(code),
@@ -111,7 +122,7 @@ impl<T> Built<T> {
 }
 
 /// An argument for the macros `built!` and `call!`. Provides both a value and the source code for that value.
-pub(super) trait Argument {
+pub trait Argument {
     type Value;
 
     /// Appends the source code of this argument to `arguments`, and returns the argument's value.
@@ -133,20 +144,6 @@ impl<'a, T> Argument for &'a Built<T> {
     fn record_source_code(self, arguments: &mut Vec<String>) -> &'a T {
         arguments.push(format!("&{}", self.code));
         &self.value
-    }
-}
-
-impl Argument for Version {
-    type Value = Self;
-
-    fn record_source_code(self, arguments: &mut Vec<String>) -> Self {
-        arguments.push(format!(
-            "Version::new({}, {}, {})",
-            self.major(),
-            self.minor(),
-            self.patch()
-        ));
-        self
     }
 }
 
@@ -180,25 +177,29 @@ literals!(
 );
 
 /// Evaluates a function call or a constant. Returns a `Built` with the value and the source code.
-macro_rules! built {
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __built {
     ($($path:ident)::+ ($($argument:expr),*)) => {{
         let arguments = &mut Vec::new();
-        let value = $($path)::+($($crate::import::code::Argument::record_source_code($argument, arguments)),*);
-        let code = $crate::import::code::format_call(&[$(stringify!($path)),+].join("::"), arguments);
-        $crate::import::code::Built::new(value, code)
+        let value = $($path)::+($($crate::internal::code::Argument::record_source_code($argument, arguments)),*);
+        let code = $crate::internal::code::format_call(&[$(stringify!($path)),+].join("::"), arguments);
+        $crate::internal::code::Built::new(value, code)
     }};
     ($($path:ident)::+) => {
-        $crate::import::code::Built::new($($path)::+, [$(stringify!($path)),+].join("::"))
+        $crate::internal::code::Built::new($($path)::+, [$(stringify!($path)),+].join("::"))
     };
 }
 
 /// Calls a method on the value of a `Built`. Returns a new `Built` whose source code includes the call.
-macro_rules! call {
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __call {
     ($receiver:expr, $method:ident($($argument:expr),*)) => {{
         let (receiver, arguments) = ($receiver, &mut Vec::new());
-        let value = receiver.value.$method($($crate::import::code::Argument::record_source_code($argument, arguments)),*);
-        $crate::import::code::Built { value, code: receiver.code.append_call(stringify!($method), arguments) }
+        let value = receiver.value.$method($($crate::internal::code::Argument::record_source_code($argument, arguments)),*);
+        $crate::internal::code::Built { value, code: receiver.code.append_call(stringify!($method), arguments) }
     }};
 }
 
-pub(super) use {built, call};
+pub use crate::{__built as built, __call as call};

@@ -1,6 +1,6 @@
 //! Finds the source from which a new project takes mesos-iac.
 
-use crate::cli::CommandError;
+use super::ProjectError;
 use std::path::{Path, PathBuf};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -9,7 +9,7 @@ const OPTIONS_HINT: &str = "name the source of mesos-iac with `--git URL`, `--pa
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(next_help_heading = "Source of mesos-iac (default: the source of this program)")]
-pub(crate) struct OriginArguments {
+pub struct OriginArguments {
     /// Git repository of mesos-iac
     #[arg(long, value_name = "URL", group = "source", value_parser = parse_url)]
     git: Option<String>,
@@ -45,7 +45,8 @@ fn parse_url(text: &str) -> Result<String, &'static str> {
 }
 
 /// Source of the dependency on mesos-iac.
-pub(crate) struct Origin {
+#[derive(Debug)]
+pub(super) struct Origin {
     /// Keys of the dependency in `Cargo.toml`.
     keys: Vec<(&'static str, String)>,
     /// Git source with its commit, as in `Cargo.lock`. A commit in `Cargo.toml` would give a cluster and its crates of
@@ -54,7 +55,7 @@ pub(crate) struct Origin {
 }
 
 impl OriginArguments {
-    pub(crate) fn resolve(self) -> Result<Origin, CommandError> {
+    pub(super) fn resolve(self) -> Result<Origin, ProjectError> {
         if let Some(url) = self.git {
             let keys = [
                 ("git", Some(without_credentials(&url))),
@@ -87,14 +88,14 @@ impl Origin {
         Self::new([("version", VERSION.to_owned())].into_iter().chain(registry))
     }
 
-    fn in_directory(directory: &Path) -> Result<Self, CommandError> {
+    fn in_directory(directory: &Path) -> Result<Self, ProjectError> {
         let find = |directory: PathBuf| {
             let manifest = read_toml(&directory.join("Cargo.toml"))?;
             let is_library = manifest.get("package")?.get("name")?.as_str()? == "mesos-iac";
             directory.canonicalize().ok().filter(|_| is_library)
         };
         let error = |expected| {
-            CommandError::usage(format!("invalid source {}: expected {expected}", directory.display()))
+            ProjectError::usage(format!("invalid source {}: expected {expected}", directory.display()))
                 .hint(OPTIONS_HINT)
         };
         let found = [directory.to_owned(), directory.join("mesos-iac")]
@@ -105,7 +106,7 @@ impl Origin {
         Ok(Self::new([("path", path.to_owned())]))
     }
 
-    fn of_this_program() -> Result<Self, CommandError> {
+    fn of_this_program() -> Result<Self, ProjectError> {
         let source = installed_source().unwrap_or_default();
         let built_in = Path::new(env!("CARGO_MANIFEST_DIR"));
         // Cargo marks the copies in its cache, which it may delete at any time.
@@ -121,7 +122,7 @@ impl Origin {
                 "registry-index",
                 without_credentials(&source),
             )))),
-            _ if is_cached || !built_in.exists() => Err(CommandError::usage(
+            _ if is_cached || !built_in.exists() => Err(ProjectError::usage(
                 "unknown source of mesos-iac: this program or its source was moved",
             )
             .hint(OPTIONS_HINT)),
@@ -144,7 +145,7 @@ impl Origin {
     }
 
     /// Returns the keys for an inline table of `Cargo.toml`.
-    pub(crate) fn to_toml(&self) -> String {
+    pub(super) fn to_toml(&self) -> String {
         let keys = self
             .keys
             .iter()
@@ -153,7 +154,7 @@ impl Origin {
     }
 
     /// Returns the entry of `Cargo.lock` that selects the commit of this program.
-    pub(crate) fn lock_entry(&self) -> Option<String> {
+    pub(super) fn lock_entry(&self) -> Option<String> {
         let source = toml::Value::from(self.locked.as_deref()?);
         Some(format!(
             "[[package]]\nname = \"mesos-iac\"\nversion = \"{VERSION}\"\nsource = {source}"
@@ -161,7 +162,7 @@ impl Origin {
     }
 
     /// Returns whether only this machine can reach the source.
-    pub(crate) fn is_local(&self) -> bool {
+    pub(super) fn is_local(&self) -> bool {
         self.keys
             .iter()
             .any(|(key, value)| *key == "path" || value.starts_with("file:"))
@@ -194,6 +195,6 @@ fn without_credentials(url: &str) -> String {
     }
 }
 
-pub(crate) fn read_toml(path: &Path) -> Option<toml::Table> {
+pub(super) fn read_toml(path: &Path) -> Option<toml::Table> {
     std::fs::read_to_string(path).ok()?.parse().ok()
 }

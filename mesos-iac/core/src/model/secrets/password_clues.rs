@@ -1,4 +1,4 @@
-//! Detects passwords in imported text. A password is recognized by its context, such as the name of a variable or the
+//! Detects passwords in imported text and in the files of hosts. A password is recognized by its context, such as the name of a variable or the
 //! surrounding command.
 
 use regex::bytes::Regex;
@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 /// Placeholder that replaces a password in the comments of the generated program.
-pub(super) const PASSWORD_PLACEHOLDER: &str = "<hidden>";
+pub const PASSWORD_PLACEHOLDER: &str = "<hidden>";
 
 /// Substrings that indicate a secret if they occur anywhere in a name.
 const SECRET_SUBSTRINGS: [&str; 24] = [
@@ -93,7 +93,7 @@ const HARMLESS_VALUES: [&str; 14] = [
 ///
 /// Two placeholders are replaced before a pattern is compiled. `VALUE` becomes the capture group `value`, which matches
 /// one word or a quoted string. `ARGUMENTS` matches a command's arguments, including lines continued with `\`.
-const PASSWORD_PATTERNS: [&str; 24] = [
+const PASSWORD_PATTERNS: [&str; 39] = [
     r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
     r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",
     r"://[^\s/:@]*:(?<value>[^\s/]+)@",
@@ -102,7 +102,7 @@ const PASSWORD_PATTERNS: [&str; 24] = [
     r#"(?m)(^[ \t]*|\s--?)(?<name>[\w.-]+)[ \t]+(?<value>"[^"\n]*"|'[^'\n]*'|[^\s=:]\S*)"#,
     r"(<|&lt;)(?<name>[\w.-]+)(>|&gt;)(?<value>[^<\n]+?)(<|&lt;)/",
     r"(?<name>[\w.-]+)(<|&lt;)/name(>|&gt;)\s*(<|&lt;)value(>|&gt;)(?<value>[^<\n]+?)(<|&lt;)/",
-    r#"(attr|name)=["']?(?<name>[\w.-]+)["']? +value=VALUE"#,
+    r#"(attr|key|name)=["']?(?<name>[\w.-]+)["']? +value=VALUE"#,
     r"(echo|printf) +(?<value>[^\n]+?) *\|[^|\n]*(passwd|--password-stdin|kinit)",
     r"(echo|printf) +(?<value>[^\n]+?) *(>|&gt;)+ *(?<name>[\w./-]+)",
     r"(identified by +|password *\(|(with|encrypted|mysqladmin.*|login \S+) password +|\bbearer +|authorization: basic +)VALUE",
@@ -116,8 +116,23 @@ const PASSWORD_PATTERNS: [&str; 24] = [
     r#""(name|key)": *"(?<name>[\w.-]+)",\s*"value": *VALUE"#,
     r#""auth": *(?<value>"[^"\n]+")"#,
     r"\w:(?<value>\S+)@(tcp|unix)\(",
+    r#"["'](?<name>[\w.-]+)["']\] *= *(?<value>"[^"\n]*"|'[^'\n]*')"#,
+    r#"Environment="(?<name>\w+)=(?<value>[^"\n]+)""#,
+    r"(?m)^[ \t-]*(?<name>[\w.-]+):[ \t]*([|>][+-]?)?\r?\n[ \t]+(?<value>[^\s:#{\[-][^:\r\n]*)\r?$",
+    r"\w\[(?<name>[\w.-]+)\][ \t]*=[ \t]*VALUE",
+    r#"\w[ \t]+(?-i:(?<name>[A-Z][A-Z0-9_]+))[ \t]+(?<value>"[^"\n]*"|'[^'\n]*'|[^\s;=]+)(?m:[ \t]*(;|$))"#,
+    r"\{(PLAIN|CLEAR|CLEARTEXT|[\w-]*(CRYPT|MD5))\}(?<value>[^\s:]+)",
+    r#"["']Basic +(?<value>[\w+/=]{8,})["']"#,
+    r#"\blftpARGUMENTS-u *["']?[^\s,]+,VALUE"#,
+    r"\bopensslARGUMENTS((?-i:-k) +|-pass\w* +pass:)VALUE",
+    r"(?m)^user +\S+ +on\b.* >(?<value>\S+)",
+    r": (PSK|EAP|XAUTH) +VALUE",
+    r"(?<value>\{S?SHA\d*\}[\w+/=]+)",
     r"https?://(?<value>[\w-]{20,})@",
     r"hooks\.slack\.com/services/(?<value>[\w/]+)",
+    r#"\( *["'](?<name>[\w.-]+)["'] *, *(?<value>"[^"\n]*"|'[^'\n]*')"#,
+    r#"(login|auth|cred\w*)[ =:]*[(\[] *["'][^"'\n]+["'] *, *(?<value>"[^"\n]*"|'[^'\n]*')"#,
+    r#"(mysqli?(_connect)?|pdo) *\([^,\n]+,[^,\n]+, *(?<value>"[^"\n]*"|'[^'\n]*')"#,
 ];
 
 static COMPILED_PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
@@ -132,7 +147,8 @@ static COMPILED_PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 });
 
 /// Returns whether a variable, field or file with this name usually contains a secret.
-pub(super) fn is_secret_name(name: &str) -> bool {
+#[must_use]
+pub fn is_secret_name(name: &str) -> bool {
     let is_in = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
     let name = separate_camel_case(name).to_lowercase();
     let mut words: Vec<&str> = name
@@ -194,7 +210,8 @@ fn separate_camel_case(name: &str) -> String {
 }
 
 /// Returns whether `value` is a secret: either `name` suggests one, or `value` contains a password.
-pub(super) fn is_secret(name: &str, value: &str) -> bool {
+#[must_use]
+pub fn is_secret(name: &str, value: &str) -> bool {
     let is_setting = value.is_empty()
         || is_standard_path(value)
         || is_plain_url(value)
@@ -204,7 +221,7 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
 
 /// Returns whether a value is a path below a standard directory such as `/etc`. Such a value may name a key file, but
 /// is not a secret itself.
-fn is_standard_path(value: &str) -> bool {
+pub(crate) fn is_standard_path(value: &str) -> bool {
     [
         "/bin/", "/sbin/", "/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/.",
     ]
@@ -239,7 +256,8 @@ fn is_harmless(value: &str) -> bool {
 }
 
 /// Returns the byte ranges of the passwords in `text`, sorted and without overlaps.
-pub(super) fn find_passwords(text: &str) -> Vec<Range<usize>> {
+#[must_use]
+pub fn find_passwords(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     for expression in COMPILED_PATTERNS.iter() {
         let mut start = 0;
@@ -281,7 +299,7 @@ fn find_yaml_block(text: &str, position: usize) -> Range<usize> {
     position + indentation(block)..position + block.len()
 }
 
-fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
+pub(crate) fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
     found.sort_by_key(|range| range.start);
     found.dedup_by(|next, previous| {
         let overlaps = next.start <= previous.end;
@@ -294,12 +312,14 @@ fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
 }
 
 /// Replaces each password in `text` with a placeholder, without changing the number of lines.
-pub(super) fn hide_passwords(text: &str) -> String {
+#[must_use]
+pub fn hide_passwords(text: &str) -> String {
     hide_ranges(text, find_passwords(text))
 }
 
 /// Replaces the given byte ranges of `text` with placeholders, without changing the number of lines.
-pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
+#[must_use]
+pub fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
     let mut hidden = text.to_owned();
     for range in merge_overlapping_ranges(ranges).into_iter().rev() {
         let lines = text[range.clone()].split('\n').map(|line| {
