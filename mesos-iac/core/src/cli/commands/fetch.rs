@@ -4,12 +4,16 @@ use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
+use crate::code::make_unique_name;
+use crate::file_lock::FileLock;
 use crate::fleet::{CommandResult, run_command_with_output_limit};
 use crate::os;
 use crate::state::STATE_DIRECTORY;
 use crate::state::originals::ORIGINALS_DIRECTORY;
 use crate::words::{AbsPath, CommandLine, visible};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -39,6 +43,11 @@ pub(in crate::cli) struct FetchArguments {
 /// Maximum size of a fetched file. The limit is needed because the files of all hosts are in memory at the same time.
 const MAX_FILE_BYTES: usize = 16 * 1024 * 1024;
 
+const TOO_LARGE: &str = "it exceeds the limit of 16 MiB";
+
+/// The file that records the source of each copy in the directory of a host.
+const SOURCES_FILE: &str = ".mesos-iac-sources.json";
+
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 /// Line that the host prints before the file's content, to separate the content from any output of the login shell.
@@ -65,9 +74,16 @@ pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -
         ),
         false => (String::new(), "it does not exist or is not a regular file"),
     };
+    // A first version is a copy, which has neither the owner nor the mode of its file.
+    let describe = if arguments.original {
+        "echo"
+    } else {
+        r#"echo "$(stat -L -c '%U:%G:%a' "$1")""#
+    };
+    let source = format!("{}{path}", if arguments.original { "first version of " } else { "" });
     let script = format!(
         "{redirection}[ -f \"$1\" ] || {{ echo '{problem}' >&2; exit 1; }}; \
-         echo {}; exec head -c {} \"$1\"",
+         echo {}; {describe}; exec head -c {} \"$1\"",
         CONTENT_MARKER.trim_end(),
         MAX_FILE_BYTES + 1
     );
@@ -77,17 +93,31 @@ pub(in crate::cli) fn fetch(session: &Session<'_>, arguments: &FetchArguments) -
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;
-        let directory = output.join(host.as_str());
-        let file = directory.join(path.file_name());
-        let saved = extract_content(result).and_then(|content| match save_private_file(&directory, &file, content) {
-            Ok(()) => Ok(content.len()),
-            Err(error) => Err(format!("cannot write {}: {error}", file.display())),
+        let saved = extract_content(result).and_then(|answer| {
+            let end = answer
+                .iter()
+                .position(|byte| *byte == b'\n')
+                .ok_or("the host sent no content")?;
+            let (permissions, content) = (String::from_utf8_lossy(&answer[..end]), &answer[end + 1..]);
+            if content.len() > MAX_FILE_BYTES {
+                return Err(TOO_LARGE.to_owned());
+            }
+            let directory = output.join(host.as_str());
+            let file = save_copy(&directory, &source, content);
+            let file = file.map_err(|error| format!("cannot write to {}: {error}", directory.display()))?;
+            Ok((file, content.len(), permissions))
         });
         let (line, object) = match saved {
-            Ok(bytes) => (
-                format!("{} ({bytes} bytes)", file.display()),
-                json!({ "host": host, "file": file.to_string_lossy(), "bytes": bytes }),
-            ),
+            Ok((file, bytes, permissions)) => {
+                let mut object = json!({ "host": host, "file": file.to_string_lossy(), "bytes": bytes });
+                let mut line = format!("{} ({bytes} bytes)", file.display());
+                if let [owner, group, mode] = permissions.split(':').collect::<Vec<_>>()[..] {
+                    let mode = format!("{mode:0>4}");
+                    line += &visible(&format!(", {owner}:{group} {mode} on the host"));
+                    (object["owner"], object["group"], object["mode"]) = (json!(owner), json!(group), json!(mode));
+                }
+                (line, object)
+            }
             Err(reason) => describe_failure(session, result, &format!("cannot fetch {path}: {reason}"), &mut verdict),
         };
         lines.push(match session.terminal.format {
@@ -162,15 +192,66 @@ pub(super) fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
     let mut windows = captured.stdout.windows(CONTENT_MARKER.len());
     let start = windows.position(|window| window == CONTENT_MARKER.as_bytes());
     let content = &captured.stdout[start.ok_or("the host sent no content")? + CONTENT_MARKER.len()..];
-    match captured.truncated || content.len() > MAX_FILE_BYTES {
-        true => Err("it exceeds the limit of 16 MiB".to_owned()),
+    match captured.truncated {
+        true => Err(TOO_LARGE.to_owned()),
         false => Ok(content),
     }
 }
 
+/// The content of [`SOURCES_FILE`].
+#[derive(Default, Serialize, Deserialize)]
+struct Record {
+    format: u32,
+    /// The name of each copy, with its path on the host.
+    sources: BTreeMap<String, String>,
+}
+
+/// Returns the name of a file. If the copy of another file has that name, returns a name for its whole path.
+fn choose_name(sources: &BTreeMap<String, String>, source: &str) -> String {
+    let is_taken = |name: &str| name == SOURCES_FILE || sources.get(name).is_some_and(|other| other != source);
+    let known = sources.iter().find(|(_, other)| *other == source);
+    let own = source.rsplit('/').next().filter(|name| !is_taken(name));
+    let short = known.map(|(name, _)| name.as_str()).or(own);
+    let make_long = || {
+        let long = source
+            .trim_start_matches('/')
+            .replace(" /", "_")
+            .replace(['/', ' '], "_");
+        let start = long.char_indices().rev().take(60).last().map_or(0, |(start, _)| start);
+        make_unique_name(&long[start..], is_taken)
+    };
+    short.map_or_else(make_long, str::to_owned)
+}
+
+fn save_copy(directory: &Path, source: &str, content: &[u8]) -> io::Result<PathBuf> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    // Some network file systems cannot lock a directory.
+    let _lock = fs::File::open(directory).and_then(FileLock::wait).ok();
+    let record = fs::read(directory.join(SOURCES_FILE)).unwrap_or_default();
+    let Record { mut sources, .. } = serde_json::from_slice(&record).unwrap_or_default();
+    let exists = |name: &str| directory.join(name).symlink_metadata().is_ok();
+    sources.retain(|name, _| !name.contains('/') && exists(name));
+    let name = choose_name(&sources, source);
+    let file = directory.join(&name);
+    // Scripts expect the copy under this name, but a file without a record may be a copy of another path.
+    if !sources.contains_key(&name) && fs::read(&file).is_ok_and(|old| old != content) {
+        fs::rename(
+            &file,
+            directory.join(make_unique_name(&format!("{name}.earlier"), exists)),
+        )?;
+    }
+    sources.insert(name, source.to_owned());
+    save_private_file(directory, &file, content)?;
+    save_private_file(
+        directory,
+        &directory.join(SOURCES_FILE),
+        &serde_json::to_vec_pretty(&Record { format: 1, sources })?,
+    )?;
+    Ok(file)
+}
+
 /// Replaces a file atomically. The new file is readable only by its owner, because the content may include secrets.
 fn save_private_file(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let draft = directory.join(format!(".mesos-iac-fetch-{}", std::process::id()));
     let mut opened = OpenOptions::new()
         .write(true)
