@@ -11,6 +11,7 @@
     reason = "a test fails by panicking, and prints its measurements"
 )]
 
+mod adopt;
 mod bed;
 mod builds;
 mod comparison;
@@ -50,6 +51,7 @@ const AREAS: &[runner::Area] = &[
     ("kernel", kernel::groups),
     ("pull", pull::groups),
     ("servers", servers::groups),
+    ("adopt", adopt::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),
     ("life_cycles", life_cycles::groups),

@@ -25,21 +25,23 @@ const COMPLETE_MARKER: &str = "complete";
 enum Source {
     /// The lab's image of this Debian release, completed by `debian.sh`.
     Debian(&'static str),
-    /// Like [`Self::Debian`], but the repository offers the packages in `server-packages.txt`.
-    Servers(&'static str),
+    /// Like [`Self::Debian`], but the repository offers the packages that this file lists.
+    Listed(&'static str, &'static str),
     /// A parent system, and the scripts in `layers/` that change it.
     Layer(&'static str, &'static [&'static str]),
 }
 
 const RPM_SCRIPTS: &[&str] = &["rpm-distribution.sh", "rpm-packages.sh", "rpm-repository.sh"];
 
-const SYSTEMS: [(&str, Source); 14] = [
+const SYSTEMS: [(&str, Source); 16] = [
     ("debian11", Source::Debian("11")),
     ("debian12", Source::Debian("12")),
     ("debian13", Source::Debian("13")),
     ("debian-sid", Source::Debian("sid")),
-    ("servers12", Source::Servers("12")),
-    ("servers13", Source::Servers("13")),
+    ("servers12", Source::Listed("12", "server-packages.txt")),
+    ("servers13", Source::Listed("13", "server-packages.txt")),
+    ("old11", Source::Listed("11", "old-packages.txt")),
+    ("old12", Source::Listed("12", "old-packages.txt")),
     ("java", Source::Layer("debian12", &["java.sh"])),
     ("rpm", Source::Layer("debian12", &["rpm-tools.sh"])),
     // No stable release of Debian has dnf 5.
@@ -83,7 +85,7 @@ impl Images {
     pub(crate) fn system(&self, name: &str) -> Result<System> {
         match *source_of(name)? {
             Source::Debian(version) => self.debian(name, version, None),
-            Source::Servers(version) => self.debian(name, version, Some("server-packages.txt")),
+            Source::Listed(version, list) => self.debian(name, version, Some(list)),
             Source::Layer(parent, scripts) => self.layer(name, self.system(parent)?, scripts),
         }
     }
