@@ -16,11 +16,11 @@ const SECRET_TOOLS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/secret-tools")
 /// Lists the places in which people work, with owners, modes and contents. The order of accounts and lines of tables, and
 /// the spacing in those lines, mean nothing.
 const LIST_FILES: &str = r#"places=$(ls -d /etc /home /opt /root /srv /usr/local /var/spool/cron /var/www 2>/dev/null)
-    tables='/etc/passwd /etc/group /etc/shadow /etc/gshadow /etc/fstab /etc/hosts'
+    tables='/etc/passwd /etc/group /etc/shadow /etc/gshadow /etc/fstab /etc/hosts /etc/locale.gen'
     find $places -xdev -printf '%p\t%y %m %u %g %l\n'
     find $places -xdev -type f -exec md5sum {} + | sed -E 's/^(\S+)  (.*)/\2\t\1/' |
         grep -vE "^($(echo $tables | tr ' ' '|')|/var/spool/cron/.*|.*/authorized_keys)\s"
-    for file in $tables $(find /var/spool/cron -type f) $(find $places -xdev -name authorized_keys); do
+    for file in $(ls $tables 2>/dev/null) $(find /var/spool/cron -type f) $(find $places -xdev -name authorized_keys); do
         grep -vE '^\s*(#|$)' "$file" | tr -s ' \t' ' ' | case $file in
             /etc/shadow) cut -d : -f 1,2 | sed 's/:[!*]*$//' ;;
             /etc/gshadow) cut -d : -f 1,4 ;;
