@@ -39,6 +39,10 @@ impl CallingCrate {
         Some(self.manifest_dir.as_ref()?.join("Cargo.toml")).filter(|path| path.is_file())
     }
 
+    pub(crate) fn root(&self) -> Option<PathBuf> {
+        std::path::absolute(self.manifest_dir.as_ref()?).ok()
+    }
+
     /// Returns the directories that may hold templates for the macro call at `call`, in search order.
     pub(crate) fn template_dirs(&self, call: Span) -> Vec<PathBuf> {
         let mut dirs = Vec::new();

@@ -25,6 +25,15 @@ pub(crate) fn search_dirs(dirs: &[PathBuf], main: Option<&Path>) -> Vec<PathBuf>
     all
 }
 
+/// Returns the directory whose folder `templates` has a template.
+pub(crate) fn role_directory(template: &Path) -> Option<&Path> {
+    template
+        .ancestors()
+        .skip(1)
+        .find(|dir| dir.ends_with("templates"))?
+        .parent()
+}
+
 /// Returns the line and the error message of each unknown filter, test and method in one of the translations `all`.
 pub(crate) fn find_unknown_names(
     translation: &Translation,
@@ -60,11 +69,19 @@ pub(crate) fn find_unknown_names(
 /// Returns the variables that need a field, and the names of the variables that may have one.
 pub(crate) fn find_variables(names: &[&str], translations: &[Translation]) -> (Vec<Variable>, BTreeSet<String>) {
     let (mut required, mut optional) = (Vec::new(), BTreeSet::new());
+    // The names in `template_vars` are unknown until the template renders.
+    let has_template_variables = translations
+        .iter()
+        .flat_map(|one| &one.lookups)
+        .any(|lookup| lookup.has_variables);
     for (index, (template, translation)) in names.iter().zip(translations).enumerate() {
         optional.extend(translation.optional_variables.iter().cloned());
         for Usage { line, name, .. } in translation.variables.iter().cloned() {
             let mut others = translations.iter().enumerate().filter(|(other, _)| *other != index);
-            if is_built_in_variable(&name) || others.any(|(_, other)| other.definitions.contains(&name)) {
+            if is_built_in_variable(&name)
+                || index > 0 && has_template_variables
+                || others.any(|(_, other)| other.definitions.contains(&name))
+            {
                 optional.insert(name);
             } else {
                 required.push(Variable {

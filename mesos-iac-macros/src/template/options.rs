@@ -88,6 +88,8 @@ impl Parse for Filter {
 pub(crate) struct TemplateOptions {
     dialect: Option<Dialect>,
     filters: Vec<Filter>,
+    /// Set by `..`: the template reads all variables of its host.
+    pub(crate) has_all_variables: bool,
 }
 
 impl TemplateOptions {
@@ -119,7 +121,14 @@ impl TemplateOptions {
     }
 
     pub(crate) fn dialect(&self, calling_crate: &CallingCrate, span: Span) -> syn::Result<Dialect> {
-        self.dialect.map_or_else(|| Dialect::of_crate(calling_crate, span), Ok)
+        match (self.has_all_variables, self.dialect) {
+            (true, Some(Dialect::Plain)) => Err(syn::Error::new(
+                span,
+                "`..` needs Ansible's dialect: remove `dialect = \"plain\"`",
+            )),
+            (true, _) => Ok(Dialect::Ansible),
+            (false, dialect) => dialect.map_or_else(|| Dialect::of_crate(calling_crate, span), Ok),
+        }
     }
 
     pub(crate) fn has_filter(&self, name: &str) -> bool {

@@ -8,7 +8,7 @@ use super::{ansible, filters};
 use crate::calling_crate::{CallingCrate, display_path};
 use crate::errors::Errors;
 use crate::names::join_quoted;
-use mesos_iac_jinja::{Include, Options, SyntaxError, Translation, translate};
+use mesos_iac_jinja::{Include, Lookup, Options, SyntaxError, Translation, short_name, translate, unsupported_lookup};
 use proc_macro2::{Span, TokenStream};
 use quote::quote_spanned;
 use std::collections::BTreeSet;
@@ -77,8 +77,10 @@ pub(crate) fn load(
     let mut loader = Loader {
         span: template.span(),
         dirs: calling_crate.template_dirs(template.span()),
+        root: calling_crate.root().filter(|_| dialect == Dialect::Ansible),
         options,
         files: Vec::new(),
+        looked_up: Vec::new(),
         has_errors: false,
     };
     match template {
@@ -145,6 +147,10 @@ struct TemplateFile {
 struct Loader<'a> {
     span: Span,
     dirs: Vec<PathBuf>,
+    /// The root of the crate, where a template in Ansible's dialect is searched last.
+    root: Option<PathBuf>,
+    /// The names and paths of the files of `lookup('file', …)`.
+    looked_up: Vec<(String, PathBuf)>,
     options: &'a TemplateOptions,
     /// The main template, followed by its includes in the order of their first use.
     files: Vec<TemplateFile>,
@@ -153,7 +159,11 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     fn find_template_file(&self, name: &str) -> Option<PathBuf> {
-        self.dirs.iter().map(|dir| dir.join(name)).find(|path| path.is_file())
+        self.dirs
+            .iter()
+            .chain(&self.root)
+            .map(|dir| dir.join(name))
+            .find(|path| path.is_file())
     }
 
     fn format_search_dirs(&self) -> String {
@@ -234,6 +244,9 @@ impl Loader<'_> {
                 .includes
                 .iter()
                 .for_each(|include| self.load_include(&name, include, errors));
+            for lookup in &translation.lookups {
+                self.load_lookup(&name, lookup, errors);
+            }
             translations.push(translation);
         }
         for (index, translation) in translations.iter().enumerate() {
@@ -245,6 +258,90 @@ impl Loader<'_> {
             }
         }
         Some(translations)
+    }
+
+    /// Embeds the files that a lookup names in quotes. A template with `..` can also read files when the program runs.
+    fn load_lookup(&mut self, template: &str, lookup: &Lookup, errors: &mut Errors) {
+        let (line, is_strict) = (lookup.line, !self.options.has_all_variables);
+        let (plugin, names) = match lookup.arguments.split_first() {
+            Some((Some(plugin), names)) => (plugin, names),
+            _ if is_strict => {
+                return self.record_error(
+                    format!("template `{template}`, line {line}: `lookup` requires the name of the lookup in quotes"),
+                    errors,
+                );
+            }
+            _ => return,
+        };
+        let mut reasons = Vec::from_iter(unsupported_lookup(plugin));
+        let plugin = short_name(plugin);
+        if plugin == "first_found" {
+            reasons.push("lookup `first_found` requires `template!(…, ..)`".to_owned());
+        }
+        for name in names.iter().filter(|_| ["file", "template", "vars"].contains(&plugin)) {
+            match (plugin, name) {
+                ("vars", _) | (_, None) => reasons.push(format!(
+                    "lookup `{plugin}` requires {}`template!(…, ..)`",
+                    if plugin == "vars" { "" } else { "a name in quotes, or " }
+                )),
+                ("template", Some(name)) => {
+                    let include = Include {
+                        line,
+                        names: vec![name.clone()],
+                        may_be_missing: lookup.may_be_missing || !is_strict,
+                    };
+                    self.load_include(template, &include, errors);
+                }
+                (_, Some(name)) => match self.find_looked_up_file(name) {
+                    Some(path) => self.looked_up.push((name.clone(), path)),
+                    None if lookup.may_be_missing => {}
+                    None => reasons.push(format!(
+                        "cannot find the file `{name}` in `files` or in the root of the role or the crate"
+                    )),
+                },
+            }
+        }
+        for reason in reasons.into_iter().filter(|_| is_strict) {
+            self.record_error(format!("template `{template}`, line {line}: {reason}"), errors);
+        }
+    }
+
+    /// Finds a text file within the role of the main template, or within the crate.
+    fn find_looked_up_file(&self, name: &str) -> Option<PathBuf> {
+        let role = self.files.first()?.path.as_deref().and_then(ansible::role_directory);
+        role.into_iter().chain(self.root.as_deref()).find_map(|directory| {
+            let inside = directory.canonicalize().ok()?;
+            let paths = [directory.join("files").join(name), directory.join(name)];
+            let mut paths = paths
+                .into_iter()
+                .filter(|path| path.is_file())
+                .filter_map(|path| path.canonicalize().ok());
+            paths.find(|path| path.starts_with(&inside) && fs::read_to_string(path).is_ok())
+        })
+    }
+
+    /// Generates the entries of `TemplateSource::includes` for `..` and for the files of lookups.
+    fn generate_variable_entries(&self, errors: &mut Errors) -> Option<Vec<TokenStream>> {
+        let mut entries = Vec::new();
+        for (name, path) in &self.looked_up {
+            let (name, text) = (
+                format!("mesos_iac.file:{name}"),
+                generate_include_str(path, self.span, errors)?,
+            );
+            entries.push(quote_spanned!(self.span=> (#name, #text)));
+        }
+        if self.options.has_all_variables {
+            let role = self.files.first()?.path.as_deref().and_then(ansible::role_directory);
+            let role = role.and_then(|role| role.canonicalize().ok()).unwrap_or_default();
+            let root = self.root.as_ref().and_then(|root| root.canonicalize().ok());
+            let role = root
+                .and_then(|root| role.strip_prefix(root).ok())
+                .unwrap_or(&role)
+                .display()
+                .to_string();
+            entries.push(quote_spanned!(self.span=> (::mesos_iac::__private::ALL_VARIABLES, #role)));
+        }
+        Some(entries)
     }
 
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
@@ -292,6 +389,7 @@ impl Loader<'_> {
         let includes = includes
             .iter()
             .map(|(name, text)| quote_spanned!(self.span=> (#name, #text)))
+            .chain(self.generate_variable_entries(errors)?)
             .chain(self.options.generate_entries(dialect, self.span));
         Some(quote_spanned! {self.span=>
             ::mesos_iac::TemplateSource {

@@ -1,3 +1,4 @@
+use crate::values::MAX_DEPTH;
 use crate::{MAX_ITEMS, MAX_TEXT_BYTES};
 use minijinja::{Error, ErrorKind};
 
@@ -14,6 +15,15 @@ pub struct SyntaxError {
     pub reason: String,
 }
 
+impl SyntaxError {
+    pub(crate) fn from_minijinja(error: &Error) -> Self {
+        Self {
+            line: error.line().unwrap_or(1),
+            reason: error.detail().unwrap_or("invalid syntax").to_owned(),
+        }
+    }
+}
+
 /// The cause of a rendering error that is no ordinary mistake in the template.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Stop {
@@ -28,6 +38,25 @@ pub enum Stop {
     /// The template exceeds a limit.
     #[error("{0}")]
     Limit(String),
+    /// A variable that the template reads cannot be determined.
+    #[error("{0}")]
+    Variable(String),
+}
+
+impl Stop {
+    /// Finds the cause among the sources of an error.
+    pub fn of(error: &Error) -> Option<&Self> {
+        let first: &(dyn std::error::Error + 'static) = error;
+        std::iter::successors(Some(first), |error| error.source()).find_map(|cause| cause.downcast_ref())
+    }
+
+    pub(crate) fn too_many_items() -> Self {
+        Self::Limit(format!("a value has more than the allowed {MAX_ITEMS} items"))
+    }
+
+    pub(crate) fn too_many_levels() -> Self {
+        Self::Limit(format!("a value has more than the allowed {MAX_DEPTH} levels"))
+    }
 }
 
 impl From<Stop> for Error {
@@ -54,6 +83,6 @@ pub(crate) fn check_text_size(bytes: usize) -> Result<()> {
 pub(crate) fn check_item_count(count: usize) -> Result<()> {
     match count <= MAX_ITEMS {
         true => Ok(()),
-        false => Err(Stop::Limit(format!("a value has more than the allowed {MAX_ITEMS} items")).into()),
+        false => Err(Stop::too_many_items().into()),
     }
 }

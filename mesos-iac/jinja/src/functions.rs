@@ -1,15 +1,13 @@
-//! Global functions, including Ansible's lookups.
+//! Global functions.
 
 use crate::arguments::{Arguments, Call, Function, find, moving, reading};
 use crate::error::{Result, check_item_count, invalid};
-use crate::filters::short_name;
+use crate::lookups::lookup;
 use crate::runtime::Runtime;
-use crate::values::{as_integer, as_text, dict, entries, integer, is_list, items, list, missing, none, pairs, walk};
+use crate::values::{as_integer, dict, entries, integer, list, missing, none, pairs};
 use minijinja::value::Kwargs;
 use minijinja::{State, Value};
 use std::sync::atomic::{AtomicBool, Ordering};
-
-const LOOKUPS: [&str; 4] = ["dict", "flattened", "items", "list"];
 
 const FUNCTIONS: &[Function] = &[
     reading("range", "*", range),
@@ -34,30 +32,20 @@ const FUNCTIONS: &[Function] = &[
             c.text_or("hint", "a mandatory variable is not set")?.to_owned(),
         ))
     }),
-    moving("lookup query q", "name * wantlist", lookup),
+    moving("lookup query q", "name * wantlist errors **", lookup),
 ];
 
 pub(crate) fn is_function(name: &str) -> bool {
     ["namespace", "now", "cycler", "lipsum"].contains(&name) || find(FUNCTIONS, name).is_some()
 }
 
-/// Rejects a call that cannot work. `first` is the first argument if it is a string literal.
-pub(crate) fn check_call(name: &str, first: Option<&str>) -> std::result::Result<(), String> {
-    match (name, first.map(short_name)) {
-        ("now" | "lipsum", _) => Err(format!(
+/// Rejects a call that cannot work.
+pub(crate) fn check_call(name: &str) -> std::result::Result<(), String> {
+    match name {
+        "now" | "lipsum" => Err(format!(
             "unsupported function `{name}`: each run must render the same text"
         )),
-        ("cycler", _) => Err("unsupported function `cycler`: use `loop.cycle`".to_owned()),
-        ("lookup" | "query" | "q", Some(plugin)) if !LOOKUPS.contains(&plugin) => {
-            let hint = match plugin {
-                "file" => "pass the text as a field, from `include_str!`",
-                "template" => "use `{% include %}`",
-                "env" | "password" | "pipe" => "pass a `Secret` or another value as a field",
-                _ => "compute the value in Rust, and pass it as a field",
-            };
-            Err(format!("unsupported lookup `{plugin}`: {hint}"))
-        }
-        ("lookup" | "query" | "q", None) => Err(format!("`{name}` requires the name of the lookup in quotes")),
+        "cycler" => Err("unsupported function `cycler`: use `loop.cycle`".to_owned()),
         _ => Ok(()),
     }
 }
@@ -93,36 +81,4 @@ fn range(c: &Call<'_>) -> Result<Value> {
     let count = ((stop - start + step - step.signum()) / step).max(0);
     check_item_count(count.try_into().unwrap_or(usize::MAX))?;
     Ok(list((0..count).map(|index| integer(start + index * step))))
-}
-
-fn lookup(c: &Call<'_>) -> Result<Value> {
-    let mut found = Vec::new();
-    for term in &c.rest.positional {
-        walk(term, &mut |_| Ok(()))?;
-        match short_name(as_text(c.required("name")?)?) {
-            "flattened" => flatten_into(term, &mut found)?,
-            "items" if is_list(term) => found.extend(items(term)?),
-            "dict" => found.extend(
-                entries(term)?
-                    .into_iter()
-                    .map(|(key, value)| dict([("key", key), ("value", value)])),
-            ),
-            _ => found.push(term.clone()),
-        }
-    }
-    let texts: Option<Vec<&str>> = found.iter().map(Value::as_str).collect();
-    Ok(match (&found[..], texts) {
-        _ if c.name != "lookup" || c.is_set("wantlist") || found.is_empty() => list(found),
-        ([only], _) => only.clone(),
-        (_, Some(texts)) => texts.join(",").into(),
-        _ => list(found),
-    })
-}
-
-fn flatten_into(value: &Value, flat: &mut Vec<Value>) -> Result<()> {
-    if is_list(value) {
-        return items(value)?.iter().try_for_each(|item| flatten_into(item, flat));
-    }
-    flat.push(value.clone());
-    Ok(())
 }

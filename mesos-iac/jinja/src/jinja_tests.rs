@@ -5,8 +5,8 @@ use crate::error::{Result, invalid};
 use crate::filters::{self, short_name};
 use crate::methods::has_case;
 use crate::operators::{compare, operate, order, position_of};
-use crate::values::{as_text, is_list, is_map, is_missing, items, list, type_name};
-use crate::{pattern, spelling};
+use crate::values::{as_text, check_public, is_list, is_map, is_missing, items, list, type_name};
+use crate::{pattern, secrets, spelling};
 use minijinja::Value;
 
 const TESTS: &[Function] = &[
@@ -23,19 +23,21 @@ const TESTS: &[Function] = &[
         has_type(c, &["str", "list", "tuple", "dict"])
     }),
     typing("true false", "", |c| {
+        secrets::check_known_type(c.value, &format_args!("test `{}`", c.name))?;
         Ok((type_name(c.value) == "bool" && c.value.is_true() == (c.name == "true")).into())
     }),
     typing("sameas", "other", |c| {
         let other = c.required("other")?;
+        secrets::check_known_type(c.value, &"test `sameas`")?;
         Ok((type_name(c.value) == type_name(other) && compare(c.value, "==", other)?).into())
     }),
-    moving("eq == equalto", "other", |c| holds(c, "==")),
-    moving("ne !=", "other", |c| holds(c, "!=")),
+    typing("eq == equalto", "other", |c| holds(c, "==")),
+    typing("ne !=", "other", |c| holds(c, "!=")),
     moving("lt < lessthan", "other", |c| holds(c, "<")),
     moving("le <=", "other", |c| holds(c, "<=")),
-    moving("gt > greaterthan", "other", |c| holds(c, ">")),
+    typing("gt > greaterthan", "other", |c| holds(c, ">")),
     moving("ge >=", "other", |c| holds(c, ">=")),
-    moving("in", "other", |c| holds(c, "in")),
+    typing("in", "other", |c| holds(c, "in")),
     moving("contains", "item", |c| {
         compare(c.required("item")?, "in", c.value).map(Value::from)
     }),
@@ -52,7 +54,10 @@ const TESTS: &[Function] = &[
     reading("test", "", |c| Ok(find(c.input()?).is_some().into())),
     reading("any", "", |c| Ok(c.items()?.iter().any(Value::is_true).into())),
     reading("all", "", |c| Ok(c.items()?.iter().all(Value::is_true).into())),
-    moving("truthy falsy", "convert_bool", |c| {
+    typing("truthy falsy", "convert_bool", |c| {
+        if c.is_set("convert_bool") || !secrets::is_filled(c.value) {
+            check_public(c.value, &format_args!("test `{}`", c.name))?;
+        }
         let word = c
             .value
             .as_str()
@@ -99,9 +104,12 @@ pub fn jinja_test_names() -> impl Iterator<Item = &'static str> {
     TESTS.iter().flat_map(|test| test.names.split(' '))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "the result is that of a test")]
 fn has_type(c: &Call<'_>, types: &[&str]) -> Result<Value> {
-    Ok(types.contains(&type_name(c.value)).into())
+    if !["none", "mapping"].contains(&c.name) {
+        secrets::check_known_type(c.value, &format_args!("test `{}`", c.name))?;
+    }
+    let name = type_name(c.value).split(' ').next().unwrap_or_default();
+    Ok(types.contains(&name).into())
 }
 
 fn holds(c: &Call<'_>, operator: &str) -> Result<Value> {

@@ -5,6 +5,7 @@
 //! therefore rewrites each operation as a call of a helper filter, and [`render`] provides these filters.
 //!
 //! A secret is a text that contains [`MARK`]. The helpers see every operation, and reject those that would inspect it.
+//! Some filters give a new secret instead; see [`Mark`].
 
 mod arguments;
 mod error;
@@ -13,11 +14,17 @@ mod formatting;
 mod functions;
 mod host_variables;
 mod jinja_tests;
+mod large_integers;
+mod lookups;
 mod methods;
+mod node;
 mod operators;
 mod ordered_json;
 mod pattern;
+mod program;
 mod runtime;
+mod scope;
+mod secrets;
 mod spelling;
 mod syntax;
 mod values;
@@ -30,12 +37,17 @@ pub use error::{Stop, SyntaxError};
 pub use filters::{filter_names, short_name};
 pub use host_variables::{FACT_NAMES, is_built_in_variable, is_host_variable};
 pub use jinja_tests::jinja_test_names;
+pub use lookups::unsupported_lookup;
 pub use methods::is_method;
-pub use ordered_json::{ORDER_FIELD, to_ordered_json};
+pub use node::{Expression, Node};
+pub use ordered_json::{ORDER_FIELD, ORDERED_STRUCT, to_ordered_json, to_sorted_json};
 pub use pattern::compile_pattern;
-pub use runtime::{Context, CustomFilter, Program, apply_filter, call_method, perform_test, render};
-pub use syntax::{Include, Options, Translation, Usage, translate};
-pub use variables::{Answer, LazyVariables, parse_ordered_json};
+pub use program::Program;
+pub use runtime::{Context, CustomFilter, apply_filter, call_method, evaluate, perform_test, render};
+pub use scope::{FileLookup, Scope, SharedFilter};
+pub use secrets::{Knowledge, Mark, Part, Piece, split_at_marks};
+pub use syntax::{Include, Lookup, Options, Translation, Usage, translate};
+pub use variables::parse_ordered_json;
 
 /// The character that encloses the placeholder of a secret. It is a Unicode noncharacter, so normal text lacks it.
 pub const MARK: char = '\u{10FFFF}';

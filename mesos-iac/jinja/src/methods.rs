@@ -5,11 +5,11 @@ use crate::error::{Result, check_item_count, check_text_size, invalid};
 use crate::formatting::format_text;
 use crate::operators::{position_of, sort_by_key};
 use crate::runtime::Runtime;
+use crate::scope::LazyMap;
 use crate::values::{
     Dict, List, as_text, check_key, check_readable, dict, entries, is_list, is_map, is_missing, item, items, list,
     lock, none, pairs, try_list, tuple,
 };
-use crate::variables::LazyMap;
 use indexmap::IndexMap;
 use minijinja::formatting::FormatStyle;
 use minijinja::{State, Value};
@@ -273,14 +273,14 @@ const FIXED: &str = "only a list or map of the Ansible dialect can change";
 fn lock_list<'c>(c: &'c Call<'_>) -> Result<MutexGuard<'c, Vec<Value>>> {
     c.value
         .downcast_object_ref::<List>()
-        .map(|list| lock(&list.0))
+        .map(|list| lock(&list.items))
         .ok_or_else(|| invalid(FIXED))
 }
 
 fn lock_dict<'c>(c: &'c Call<'_>) -> Result<MutexGuard<'c, IndexMap<Value, Value>>> {
     c.value
         .downcast_object_ref::<Dict>()
-        .map(|dict| lock(&dict.0))
+        .map(|dict| lock(&dict.entries))
         .ok_or_else(|| invalid(FIXED))
 }
 

@@ -2,11 +2,11 @@
 
 use crate::error::{Result, check_item_count, check_text_size, invalid};
 use crate::formatting::format_text;
-use crate::spelling;
 use crate::values::{
     as_float, as_integer, as_text, check_defined, check_public, check_readable, entries, integer, is_list, is_map,
-    is_missing, item, items, list, tuple, type_name, wrong_type,
+    is_missing, item, items, literal_list, tuple, type_name, wrong_type,
 };
+use crate::{large_integers, secrets, spelling};
 use minijinja::Value;
 use minijinja::formatting::FormatStyle;
 use std::cmp::Ordering;
@@ -100,6 +100,9 @@ fn mismatch(operator: &str, one: &Value, two: &Value) -> minijinja::Error {
 }
 
 pub(crate) fn compare(one: &Value, operator: &str, two: &Value) -> Result<bool> {
+    if let Some(answer) = secrets::compare_with_nothing(one, operator, two) {
+        return Ok(answer);
+    }
     check_readable(one, &format_args!("`{operator}`"))?;
     check_defined(one)?;
     if operator.ends_with("in") && is_map(two) {
@@ -122,6 +125,11 @@ pub(crate) fn compare(one: &Value, operator: &str, two: &Value) -> Result<bool> 
 
 pub(crate) fn operate(one: &Value, operator: &str, two: &Value) -> Result<Value> {
     let is_sequence = |value: &Value| value.as_str().is_some() || is_list(value);
+    if operator != "~" {
+        for operand in [one, two] {
+            secrets::check_known_type(operand, &format_args!("`{operator}`"))?;
+        }
+    }
     match operator {
         "~" => Ok((spelling::text(one)? + &spelling::text(two)?).into()),
         "+" if is_sequence(one) && type_name(one) == type_name(two) => match (one.as_str(), two.as_str()) {
@@ -144,7 +152,11 @@ pub(crate) fn operate(one: &Value, operator: &str, two: &Value) -> Result<Value>
 }
 
 fn sequence_like(model: &Value, items: Vec<Value>) -> Value {
-    if model.is_tuple() { tuple(items) } else { list(items) }
+    if model.is_tuple() {
+        tuple(items)
+    } else {
+        literal_list(items)
+    }
 }
 
 fn repeat(sequence: &Value, times: i128) -> Result<Value> {
@@ -159,6 +171,13 @@ fn repeat(sequence: &Value, times: i128) -> Result<Value> {
 }
 
 fn calculate(one: &Value, operator: &str, two: &Value) -> Result<Value> {
+    if operator == "%"
+        && let Some(rest) = as_integer(two)
+            .ok()
+            .and_then(|divisor| large_integers::remainder(one, divisor))
+    {
+        return Ok(integer(rest));
+    }
     let (Ok(x), Ok(y)) = (as_float(one), as_float(two)) else {
         return Err(mismatch(operator, one, two));
     };

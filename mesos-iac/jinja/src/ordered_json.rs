@@ -15,17 +15,32 @@ type Serialized = Result<Option<Json>, Error>;
 /// # Errors
 /// The value cannot be serialized.
 pub fn to_ordered_json<T: Serialize + ?Sized>(value: &T) -> Serialized {
-    value.serialize(Serializer)
+    value.serialize(Serializer { keeps_order: true })
+}
+
+/// The name of a newtype struct whose maps always keep their order.
+pub const ORDERED_STRUCT: &str = "mesos_iac.ordered";
+
+/// Serializes like [`to_ordered_json`], but sorts the keys outside of an [`ORDERED_STRUCT`].
+///
+/// # Errors
+/// The value cannot be serialized.
+pub fn to_sorted_json<T: Serialize + ?Sized>(value: &T) -> Serialized {
+    value.serialize(Serializer { keeps_order: false })
 }
 
 pub(crate) fn key_text(key: &Json) -> String {
     key.as_str().map_or_else(|| key.to_string(), ToOwned::to_owned)
 }
 
-struct Serializer;
+#[derive(Clone, Copy, Default)]
+struct Serializer {
+    keeps_order: bool,
+}
 
 #[derive(Default)]
 struct Collector {
+    serializer: Serializer,
     /// The variant of an enum, which becomes the only key of an enclosing object.
     variant: Option<&'static str>,
     keys: Vec<Json>,
@@ -33,15 +48,16 @@ struct Collector {
 }
 
 impl Collector {
-    fn of_variant(variant: &'static str) -> Self {
+    fn new(serializer: Serializer, variant: Option<&'static str>) -> Self {
         Self {
-            variant: Some(variant),
+            serializer,
+            variant,
             ..Self::default()
         }
     }
 
     fn add_entry<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
-        match to_ordered_json(value)? {
+        match value.serialize(self.serializer)? {
             Some(json) => self.items.push(json),
             None => drop(self.keys.pop()),
         }
@@ -51,10 +67,11 @@ impl Collector {
     fn finish(self, is_map: bool) -> Json {
         let json = if is_map {
             let mut map: Map<_, _> = self.keys.iter().map(key_text).zip(self.items).collect();
-            if !map
-                .keys()
-                .map(|key| Some(key.as_str()))
-                .eq(self.keys.iter().map(Json::as_str))
+            if self.serializer.keeps_order
+                && !map
+                    .keys()
+                    .map(|key| Some(key.as_str()))
+                    .eq(self.keys.iter().map(Json::as_str))
             {
                 map.insert(ORDER_FIELD.to_owned(), self.keys.into());
             }
@@ -115,7 +132,7 @@ impl ser::Serializer for Serializer {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Serialized {
-        Ok(Some(to_ordered_json(value)?.into()))
+        Ok(Some(value.serialize(self)?.into()))
     }
 
     fn serialize_unit(self) -> Serialized {
@@ -126,8 +143,10 @@ impl ser::Serializer for Serializer {
         Ok(Some(variant.into()))
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Serialized {
-        to_ordered_json(value)
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &'static str, value: &T) -> Serialized {
+        value.serialize(Self {
+            keeps_order: self.keeps_order || name == ORDERED_STRUCT,
+        })
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -137,19 +156,19 @@ impl ser::Serializer for Serializer {
         variant: &'static str,
         value: &T,
     ) -> Serialized {
-        Ok(Some(Json::from_iter([(variant, to_ordered_json(value)?)])))
+        Ok(Some(Json::from_iter([(variant, value.serialize(self)?)])))
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Collector, Error> {
-        Ok(Collector::default())
+        Ok(Collector::new(self, None))
     }
 
     fn serialize_tuple(self, _: usize) -> Result<Collector, Error> {
-        Ok(Collector::default())
+        Ok(Collector::new(self, None))
     }
 
     fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Collector, Error> {
-        Ok(Collector::default())
+        Ok(Collector::new(self, None))
     }
 
     fn serialize_tuple_variant(
@@ -159,15 +178,15 @@ impl ser::Serializer for Serializer {
         variant: &'static str,
         _: usize,
     ) -> Result<Collector, Error> {
-        Ok(Collector::of_variant(variant))
+        Ok(Collector::new(self, Some(variant)))
     }
 
     fn serialize_map(self, _: Option<usize>) -> Result<Collector, Error> {
-        Ok(Collector::default())
+        Ok(Collector::new(self, None))
     }
 
     fn serialize_struct(self, _: &'static str, _: usize) -> Result<Collector, Error> {
-        Ok(Collector::default())
+        Ok(Collector::new(self, None))
     }
 
     fn serialize_struct_variant(
@@ -177,7 +196,7 @@ impl ser::Serializer for Serializer {
         variant: &'static str,
         _: usize,
     ) -> Result<Collector, Error> {
-        Ok(Collector::of_variant(variant))
+        Ok(Collector::new(self, Some(variant)))
     }
 }
 
@@ -188,7 +207,7 @@ macro_rules! collect_items {
             type Error = Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
-                self.items.push(to_ordered_json(value)?.into());
+                self.items.push(value.serialize(self.serializer)?.into());
                 Ok(())
             }
 

@@ -2,17 +2,20 @@
 
 use crate::arguments::Arguments;
 use crate::error::{Result, Stop, check_item_count, check_text_size, invalid};
+use crate::node::{Node, force};
+use crate::program::{Program, count_final_line_breaks};
+use crate::scope::{EmptyScope, Scope};
 use crate::values::{
     self, Missing, Omit, check_defined, check_key, check_public, check_readable, dict, entries, is_missing, items,
-    list, lock, missing, tuple,
+    list, literal_dict, literal_list, lock, missing, pass, tuple,
 };
-use crate::variables::{LazyMap, LazyVariables, from_json, to_json};
-use crate::{Options, SyntaxError, filters, functions, jinja_tests, methods, operators, spelling, translate};
+use crate::variables::{from_json, to_json};
+use crate::{filters, functions, jinja_tests, methods, operators, secrets, spelling};
 use minijinja::{AutoEscape, Environment, State, Value};
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock, Mutex};
 
 /// Maximum number of evaluation steps.
 const MAX_STEPS: u64 = 50_000_000;
@@ -23,46 +26,11 @@ const MAX_CREATED_BYTES: usize = 1 << 30;
 /// A filter of the user. It gets the value, followed by the arguments.
 pub type CustomFilter = fn(&[Json]) -> std::result::Result<Json, String>;
 
-/// A translated template with the templates that it includes.
-#[derive(Debug)]
-pub struct Program {
-    /// Names and texts. The main template is the first.
-    templates: Vec<(String, String)>,
-    variables: BTreeSet<String>,
-    /// Number of line breaks at the end of the main template.
-    final_line_breaks: usize,
-}
+/// The output for a value that keeps its type if the expression has no other output. It is a Unicode noncharacter.
+const HELD: &str = "\u{10FFFE}";
 
-impl Program {
-    /// Translates templates, given by name and text. The first is the main template.
-    ///
-    /// # Errors
-    /// A template is invalid. The error has its name.
-    pub fn new(templates: &[(&str, &str)]) -> std::result::Result<Self, (String, SyntaxError)> {
-        let (main, text) = templates.first().copied().unwrap_or_default();
-        let (options, body, first_line) = Options::split_from(text).map_err(|error| (main.to_owned(), error))?;
-        let mut program = Self {
-            templates: Vec::new(),
-            variables: BTreeSet::new(),
-            final_line_breaks: count_final_line_breaks(body),
-        };
-        let includes = templates.iter().skip(1).map(|(name, text)| (*name, *text, 1));
-        for (name, text, line) in [(main, body, first_line)].into_iter().chain(includes) {
-            let translation = translate(text, &options, line).map_err(|error| (name.to_owned(), error))?;
-            let variables = translation.variables.into_iter().map(|usage| usage.name);
-            program
-                .variables
-                .extend(variables.chain(translation.optional_variables));
-            program.templates.push((name.to_owned(), translation.text));
-        }
-        Ok(program)
-    }
-
-    /// Returns the variables that the templates may read.
-    pub fn variables(&self) -> impl Iterator<Item = &str> {
-        self.variables.iter().map(String::as_str)
-    }
-}
+// The helper filters belong to a compiled template, which all renderings share.
+scoped_tls::scoped_thread_local!(static RUNTIME: Runtime);
 
 /// The input of a rendering.
 #[derive(Debug, Default)]
@@ -70,32 +38,89 @@ impl Program {
 pub struct Context {
     /// Names and values of the variables.
     pub variables: Vec<(String, Json)>,
-    /// The source of the variables that are not in `variables`.
-    pub lazy: Option<Arc<dyn LazyVariables>>,
+    /// The source of files, and of the variables that are not in `variables`.
+    pub scope: Option<Arc<dyn Scope>>,
     /// Filters that add to or override the built-in ones.
     pub filters: Vec<(&'static str, CustomFilter)>,
     /// A function that gets each printed text.
     pub on_print: Option<fn(&str)>,
+    /// Set if `indent` also indents the lines of the secrets within a longer text.
+    pub indents_secrets: bool,
 }
 
-#[derive(Default)]
 pub(crate) struct Runtime {
+    pub(crate) scope: Arc<dyn Scope>,
+    pub(crate) indents_secrets: bool,
+    /// The variables that are given or have been read. A change to a list or map lasts until the rendering ends.
+    variables: Mutex<HashMap<String, Value>>,
     custom_filters: Vec<(&'static str, CustomFilter)>,
     on_print: Option<fn(&str)>,
     created_bytes: AtomicUsize,
     printed_bytes: AtomicUsize,
-    /// The last printed value that is not text, as it was printed.
-    last_object: Mutex<Option<String>>,
+    /// Set if the last printed value is not text.
+    has_printed_object: AtomicBool,
     prints: AtomicUsize,
+    /// The output of an expression. `None` while a file is rendered.
+    output: Option<Mutex<Output>>,
+}
+
+#[derive(Default)]
+struct Output {
+    /// The value for which [`HELD`] stands.
+    held: Option<Value>,
+    values: usize,
 }
 
 impl Runtime {
+    fn new(context: Context) -> Self {
+        let variables = context.variables.into_iter();
+        Self {
+            scope: context.scope.unwrap_or_else(|| Arc::new(EmptyScope)),
+            indents_secrets: context.indents_secrets,
+            variables: Mutex::new(variables.map(|(name, json)| (name, from_json(&json))).collect()),
+            custom_filters: context.filters,
+            on_print: context.on_print,
+            created_bytes: AtomicUsize::new(0),
+            printed_bytes: AtomicUsize::new(0),
+            has_printed_object: AtomicBool::new(false),
+            prints: AtomicUsize::new(0),
+            output: None,
+        }
+    }
+
+    fn run(&self, program: &Program) -> Result<String> {
+        RUNTIME.set(self, || program.environment.get_template(&program.name)?.render(()))
+    }
+
+    pub(crate) fn variable(&self, name: &str) -> Result<Value> {
+        if let Some(value) = lock(&self.variables).get(name) {
+            return Ok(value.clone());
+        }
+        let value = match (self.scope.get(&[name.to_owned()]), name) {
+            (Some(node), _) => node.to_value(&self.scope)?,
+            (None, "ansible_managed") => "Ansible managed".into(),
+            (None, "omit") => Value::from_object(Omit),
+            (None, _) => missing(format!("`{name}` is undefined")),
+        };
+        if value.as_object().is_some() {
+            lock(&self.variables).insert(name.to_owned(), value.clone());
+        }
+        Ok(value)
+    }
+
     pub(crate) fn filter(&self, name: &str, value: &Value, arguments: Arguments) -> Result<Value> {
-        let result = match self.custom_filters.iter().find(|(known, _)| *known == name) {
-            Some((_, filter)) => call_custom_filter(*filter, name, value, &arguments),
-            None => {
-                let filter = filters::find(name).ok_or_else(|| invalid(format!("unknown filter `{name}`")))?;
-                filter.call(self, "filter", filters::short_name(name), value, arguments)
+        let result = if let Some((_, filter)) = self.custom_filters.iter().find(|(known, _)| *known == name) {
+            call_custom_filter(filter, name, value, &arguments)
+        } else if let Some(filter) = self.scope.filter(name) {
+            call_custom_filter(&*filter, name, value, &arguments)
+        } else {
+            let filter = filters::find(name).ok_or_else(|| invalid(format!("unknown filter `{name}`")))?;
+            let name = filters::short_name(name);
+            match filter.call(self, "filter", name, value, arguments.clone()) {
+                Err(error) if matches!(Stop::of(&error), Some(Stop::Secret { .. })) => {
+                    secrets::derive(name, value, &arguments)?.ok_or(error)
+                }
+                result => result,
             }
         };
         self.account(result?)
@@ -134,13 +159,30 @@ impl Runtime {
         let text = self.spell(value)?;
         check_text_size(self.printed_bytes.fetch_add(text.len(), Ordering::Relaxed) + text.len())?;
         self.prints.fetch_add(1, Ordering::Relaxed);
-        *lock(&self.last_object) = value.as_str().is_none().then(|| text.clone());
+        self.has_printed_object
+            .store(value.as_str().is_none(), Ordering::Relaxed);
         Ok(text)
+    }
+
+    /// Prints a value that becomes a part of the output.
+    fn output(&self, value: &Value) -> Result<String> {
+        let Some(output) = &self.output else {
+            return self.print(value);
+        };
+        let mut output = lock(output);
+        output.values += usize::from(!value.is_none());
+        if output.values == 1 && !value.is_none() && value.as_str().is_none() {
+            output.held = Some(value.clone());
+            return Ok(HELD.to_owned());
+        }
+        drop(output);
+        self.print(value)
     }
 
     fn method(&self, state: &mut State<'_, '_>, value: &Value, name: &str, arguments: Arguments) -> Result<Value> {
         match methods::call(self, state, value, name, &arguments) {
-            Some(result) => self.account(result?),
+            Some(result) if values::is_literal(value) => self.account(pass(&as_literal(force(result?)?, name)?)?),
+            Some(result) => self.account(force(result?)?),
             None if is_missing(value) => Ok(value.clone()),
             None if value.as_object().is_some() && !values::is_list(value) && !methods::is_dict(value) => {
                 value.call_method(state, name, &arguments.for_minijinja())
@@ -153,7 +195,21 @@ impl Runtime {
     }
 }
 
-fn call_custom_filter(filter: CustomFilter, name: &str, value: &Value, arguments: &Arguments) -> Result<Value> {
+/// Marks the new list or map of a method as literal, so that [`pass`] also copies its items.
+fn as_literal(result: Value, method: &str) -> Result<Value> {
+    Ok(match method {
+        "copy" if values::is_map(&result) => literal_dict(entries(&result)?.into_iter().collect()),
+        "copy" | "items" | "values" => literal_list(items(&result)?),
+        _ => result,
+    })
+}
+
+fn call_custom_filter(
+    filter: &dyn Fn(&[Json]) -> std::result::Result<Json, String>,
+    name: &str,
+    value: &Value,
+    arguments: &Arguments,
+) -> Result<Value> {
     let mut converted = Vec::new();
     for argument in [value].into_iter().chain(&arguments.positional) {
         if is_missing(argument) {
@@ -172,95 +228,101 @@ fn call_custom_filter(filter: CustomFilter, name: &str, value: &Value, arguments
         .map_err(|reason| invalid(format!("filter `{name}`: {reason}")))
 }
 
-fn count_final_line_breaks(text: &str) -> usize {
-    text.len() - text.trim_end_matches('\n').len()
-}
-
 /// Renders a template as Ansible's module `template` does.
 ///
 /// # Errors
 /// The template fails. If it inspects a secret or exceeds a limit, a source of the error is a [`Stop`].
 pub fn render(program: &Program, context: Context) -> Result<String> {
-    let mut variables: Vec<_> = context
-        .variables
-        .iter()
-        .map(|(name, json)| (name.as_str(), from_json(json)))
-        .collect();
-    let lazy = context.lazy.map(|source| {
-        Value::from_object(LazyMap {
-            source,
-            path: Vec::new(),
-        })
-    });
-    let defaults = [
-        ("ansible_managed", "Ansible managed".into()),
-        ("omit", Value::from_object(Omit)),
-    ];
-    variables.splice(..0, defaults);
-    let runtime = Arc::new(Runtime {
-        custom_filters: context.filters,
-        on_print: context.on_print,
-        ..Runtime::default()
-    });
-    let mut environment = Environment::empty();
-    environment.set_auto_escape_callback(|_| AutoEscape::None);
-    environment.set_fuel(Some(MAX_STEPS));
-    add_helpers(&mut environment, &runtime);
-    environment.add_filter("_variable", move |value: Value, name: Value| -> Result<Value> {
-        let value = match &lazy {
-            Some(lazy) if value.is_undefined() => values::item(lazy, &name)?,
-            _ if value.is_undefined() => value,
-            _ => return Ok(value),
-        };
-        Ok(if is_missing(&value) {
-            missing(format!("`{name}` is undefined"))
-        } else {
-            value
-        })
-    });
-    for (name, text) in program.templates.iter().skip(1) {
-        environment.add_template(name, text)?;
-    }
-    let (name, text) = &program.templates[0];
-    let output = environment
-        .template_from_named_str(name, text)?
-        .render(Value::from_pairs(variables))?;
+    let runtime = Runtime::new(context);
+    let output = runtime.run(program)?;
     // Ansible restores the template's final line breaks, unless the result is nothing or a single value that is no text.
     let is_text = match runtime.prints.load(Ordering::Relaxed) {
-        0 => text.is_empty(),
-        1 => lock(&runtime.last_object).is_none(),
+        0 => program.is_empty,
+        1 => !runtime.has_printed_object.load(Ordering::Relaxed),
         _ => true,
     };
+    Ok(if is_text {
+        with_final_line_breaks(output, program)
+    } else {
+        output
+    })
+}
+
+/// Evaluates a template as Ansible evaluates a variable: if the output is a single value, that value keeps its type.
+///
+/// # Errors
+/// The same as for [`render`].
+pub fn evaluate(program: &Program, context: Context) -> Result<Node> {
+    let mut runtime = Runtime::new(context);
+    runtime.output = Some(Mutex::default());
+    let text = runtime.run(program)?;
+    let output = runtime.output.as_ref().map(|output| std::mem::take(&mut *lock(output)));
+    let text = match output.unwrap_or_default() {
+        Output {
+            held: Some(value),
+            values: 1,
+        } if text == HELD => return Node::from_value(&value),
+        Output { held: Some(value), .. } => text.replacen(HELD, &runtime.print(&value)?, 1),
+        Output { values: 0, .. } if text.is_empty() && !program.is_empty => return Ok(Node::Scalar(values::none())),
+        Output { .. } => text,
+    };
+    Ok(Node::Scalar(with_final_line_breaks(text, program).into()))
+}
+
+fn with_final_line_breaks(output: String, program: &Program) -> String {
     let lost = program
         .final_line_breaks
         .saturating_sub(count_final_line_breaks(&output));
-    Ok(output + &"\n".repeat(if is_text { lost } else { 0 }))
+    output + &"\n".repeat(lost)
 }
 
 fn collect_arguments(positional: &Value, named: &Value) -> Result<Arguments> {
     Ok(Arguments {
-        positional: items(positional)?,
+        positional: items(positional)?.iter().map(pass).collect::<Result<_>>()?,
         named: entries(named)?
             .into_iter()
-            .map(|(name, value)| (name.to_string(), value))
-            .collect(),
+            .map(|(name, value)| Ok((name.to_string(), pass(&value)?)))
+            .collect::<Result<_>>()?,
     })
 }
 
 pub(crate) fn is_true(value: &Value) -> Result<bool> {
     check_defined(value)?;
+    if secrets::is_filled(value) {
+        return Ok(true);
+    }
     check_public(value, &"a condition").map(|()| value.is_true())
 }
 
-fn add_helpers(environment: &mut Environment<'_>, runtime: &Arc<Runtime>) {
+/// Returns an environment with the helper filters.
+pub(crate) fn environment() -> Environment<'static> {
+    static EMPTY: LazyLock<Environment<'static>> = LazyLock::new(|| {
+        let mut environment = Environment::empty();
+        environment.set_auto_escape_callback(|_| AutoEscape::None);
+        environment.set_fuel(Some(MAX_STEPS));
+        add_helpers(&mut environment);
+        environment
+    });
+    EMPTY.clone()
+}
+
+fn add_helpers(environment: &mut Environment<'_>) {
+    environment.add_filter("_variable", |value: Value, name: &str| match value.is_undefined() {
+        true => RUNTIME.with(|runtime| runtime.variable(name)),
+        false => force(value),
+    });
+    environment.add_filter("_pass", |value: Value| pass(&value));
     environment.add_filter("_blank", |_: Value| Value::from_object(Missing::Blank));
-    environment.add_filter("_list", |value: Value| items(&value).map(list));
+    environment.add_filter("_list", |value: Value| items(&value).map(literal_list));
     environment.add_filter("_tuple", |value: Value| items(&value).map(tuple));
     environment.add_filter("_dict", |value: Value| -> Result<Value> {
         let items = items(&value)?;
         items.iter().step_by(2).try_for_each(check_key)?;
-        Ok(dict(
-            items.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())),
+        Ok(literal_dict(
+            items
+                .chunks_exact(2)
+                .map(|pair| (pair[0].clone(), pair[1].clone()))
+                .collect(),
         ))
     });
     environment.add_filter("_spread", |own: Value, more: Value| -> Result<Value> {
@@ -270,8 +332,7 @@ fn add_helpers(environment: &mut Environment<'_>, runtime: &Arc<Runtime>) {
         })
     });
     environment.add_filter("_iterate", |value: Value| items(&value).map(list));
-    let shared = Arc::clone(runtime);
-    environment.add_filter("_text", move |value: Value| shared.spell(&value));
+    environment.add_filter("_text", |value: Value| RUNTIME.with(|runtime| runtime.spell(&value)));
     environment.add_filter("_condition", |value: Value| is_true(&value).map(|_| value));
     environment.add_filter("_not", |value: Value| is_true(&value).map(|is_true| !is_true));
     environment.add_filter("_item", |value: Value, key: Value| values::item(&value, &key));
@@ -294,43 +355,31 @@ fn add_helpers(environment: &mut Environment<'_>, runtime: &Arc<Runtime>) {
             value.call(state, &collect_arguments(&positional, &named)?.for_minijinja())
         },
     );
-    let shared = Arc::clone(runtime);
-    environment.add_filter("_print", move |value: Value| shared.print(&value));
-    let shared = Arc::clone(runtime);
-    environment.add_filter("_operate", move |one: Value, operator: &str, two: Value| {
-        shared.account(operators::operate(&one, operator, &two)?)
+    environment.add_filter("_print", |value: Value| RUNTIME.with(|runtime| runtime.print(&value)));
+    environment.add_filter("_output", |value: Value| RUNTIME.with(|runtime| runtime.output(&value)));
+    environment.add_filter("_operate", |one: Value, operator: &str, two: Value| {
+        RUNTIME.with(|runtime| runtime.account(operators::operate(&one, operator, &two)?))
     });
-    let shared = Arc::clone(runtime);
     environment.add_filter(
         "_filter",
-        move |value: Value, name: &str, positional: Value, named: Value| {
-            shared.filter(name, &value, collect_arguments(&positional, &named)?)
+        |value: Value, name: &str, positional: Value, named: Value| {
+            RUNTIME.with(|runtime| runtime.filter(name, &pass(&value)?, collect_arguments(&positional, &named)?))
         },
     );
-    let shared = Arc::clone(runtime);
-    environment.add_filter(
-        "_test",
-        move |value: Value, name: &str, positional: Value, named: Value| {
-            shared.test(name, &value, collect_arguments(&positional, &named)?)
-        },
-    );
-    let shared = Arc::clone(runtime);
+    environment.add_filter("_test", |value: Value, name: &str, positional: Value, named: Value| {
+        RUNTIME.with(|runtime| runtime.test(name, &value, collect_arguments(&positional, &named)?))
+    });
     environment.add_filter(
         "_method",
-        move |state: &mut State<'_, '_>, value: Value, name: &str, positional: Value, named: Value| {
-            shared.method(state, &value, name, collect_arguments(&positional, &named)?)
+        |state: &mut State<'_, '_>, value: Value, name: &str, positional: Value, named: Value| {
+            RUNTIME.with(|runtime| runtime.method(state, &value, name, collect_arguments(&positional, &named)?))
         },
     );
-    let shared = Arc::clone(runtime);
     environment.add_filter(
         "_function",
-        move |state: &mut State<'_, '_>, name: &str, positional: Value, named: Value| {
-            shared.account(functions::call(
-                &shared,
-                state,
-                name,
-                collect_arguments(&positional, &named)?,
-            )?)
+        |state: &mut State<'_, '_>, name: &str, positional: Value, named: Value| {
+            let arguments = collect_arguments(&positional, &named)?;
+            RUNTIME.with(|runtime| runtime.account(functions::call(runtime, state, name, arguments)?))
         },
     );
 }
@@ -356,10 +405,10 @@ fn defined(result: Value) -> Result<Value> {
 /// The filter is unknown, or fails.
 pub fn apply_filter(name: &str, custom_filters: &[(&'static str, CustomFilter)], arguments: &[Value]) -> Result<Value> {
     let (value, arguments) = split_arguments(arguments)?;
-    let runtime = Runtime {
-        custom_filters: custom_filters.to_vec(),
-        ..Runtime::default()
-    };
+    let runtime = Runtime::new(Context {
+        filters: custom_filters.to_vec(),
+        ..Context::default()
+    });
     defined(runtime.filter(name, &value, arguments)?)
 }
 
@@ -369,7 +418,7 @@ pub fn apply_filter(name: &str, custom_filters: &[(&'static str, CustomFilter)],
 /// The test is unknown, or fails.
 pub fn perform_test(name: &str, arguments: &[Value]) -> Result<Value> {
     let (value, arguments) = split_arguments(arguments)?;
-    defined(Runtime::default().test(name, &value, arguments)?)
+    defined(Runtime::new(Context::default()).test(name, &value, arguments)?)
 }
 
 /// Calls a Python method in a template of plain minijinja.
@@ -378,6 +427,6 @@ pub fn perform_test(name: &str, arguments: &[Value]) -> Result<Value> {
 /// The method is unknown, or fails.
 pub fn call_method(state: &mut State<'_, '_>, value: &Value, name: &str, arguments: &[Value]) -> Result<Value> {
     let (value, arguments) = split_arguments(&[std::slice::from_ref(value), arguments].concat())?;
-    let result = methods::call(&Runtime::default(), state, &value, name, &arguments);
+    let result = methods::call(&Runtime::new(Context::default()), state, &value, name, &arguments);
     defined(result.unwrap_or_else(|| Err(minijinja::ErrorKind::UnknownMethod.into()))?)
 }

@@ -1,8 +1,10 @@
 //! Python's spelling of values: `str`, `repr` and `json.dumps`.
 
+use crate::arguments::Arguments;
 use crate::error::{Result, check_text_size, invalid};
 use crate::operators::sort_by_key;
-use crate::values::{as_float, entries, is_blank, is_list, is_map, is_omitted, items, walk, wrong_type};
+use crate::secrets::{Knowledge, derive_as};
+use crate::values::{as_float, check_public, entries, is_blank, is_list, is_map, is_omitted, items, walk, wrong_type};
 use minijinja::Value;
 use minijinja::value::ValueKind;
 use std::fmt::Write as _;
@@ -100,12 +102,20 @@ fn string_repr(text: &str) -> String {
     spelled
 }
 
+#[derive(PartialEq)]
+pub(crate) enum KeyOrder {
+    Given,
+    ByValue,
+    /// Ansible's filters convert the keys to text first, so `10` precedes `9`.
+    BySpelling,
+}
+
 /// The options of `json.dumps`.
 pub(crate) struct JsonStyle {
     pub(crate) indent: Option<String>,
     /// The texts after an item and after a key.
     pub(crate) separators: [String; 2],
-    pub(crate) sorts_keys: bool,
+    pub(crate) order: KeyOrder,
     pub(crate) is_ascii: bool,
 }
 
@@ -123,6 +133,9 @@ impl JsonStyle {
                 ['[', ']'],
                 items(value)?.into_iter().map(|item| (Value::UNDEFINED, item)).collect(),
             ),
+            ValueKind::String if value.as_str().is_some_and(|text| text.contains(crate::MARK)) => {
+                return self.quote_secret(value).map(|secret| json.push_str(&secret));
+            }
             ValueKind::String => {
                 json.push_str(&self.quote(value.as_str().unwrap_or_default()));
                 return Ok(());
@@ -130,7 +143,12 @@ impl JsonStyle {
             _ => return json_scalar(value).map(|scalar| json.push_str(&scalar)),
         };
         parts.retain(|(_, item)| !is_omitted(item));
-        if self.sorts_keys && is_map(value) {
+        if self.order != KeyOrder::Given && is_map(value) {
+            for (key, _) in &mut parts {
+                if self.order == KeyOrder::BySpelling && key.as_str().is_none() {
+                    *key = json_scalar(key)?.into();
+                }
+            }
             parts = sort_by_key(parts, false)?;
         }
         let break_line = |json: &mut String, depth| {
@@ -157,6 +175,18 @@ impl JsonStyle {
         }
         json.push(brackets[1]);
         Ok(())
+    }
+
+    /// Encodes only the secret later, so that plans show the rest of the document.
+    fn quote_secret(&self, secret: &Value) -> Result<String> {
+        let arguments = Arguments {
+            named: Vec::from_iter((!self.is_ascii).then(|| ("ensure_ascii".to_owned(), false.into()))),
+            ..Arguments::default()
+        };
+        match derive_as(Knowledge::FilledText, "to_json", secret, &arguments)? {
+            Some(derived) => Ok(derived.to_string()),
+            None => check_public(secret, &"filter `to_json`").map(|()| String::new()),
+        }
     }
 
     fn quote(&self, text: &str) -> String {

@@ -1,7 +1,8 @@
 //! Python's lists and dictionaries, and Ansible's undefined value.
 
 use crate::error::{Result, Stop, check_item_count, check_text_size, invalid};
-use crate::variables::LazyMap;
+use crate::node::force;
+use crate::scope::LazyMap;
 use crate::{MARK, spelling};
 use indexmap::IndexMap;
 use minijinja::value::{Enumerator, Object, ObjectRepr, Tuple, ValueKind};
@@ -13,10 +14,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) const MAX_DEPTH: usize = 100;
 
 #[derive(Debug)]
-pub(crate) struct List(pub(crate) Mutex<Vec<Value>>);
+pub(crate) struct List {
+    pub(crate) items: Mutex<Vec<Value>>,
+    /// Set if the template has written the list itself; see [`pass`].
+    is_literal: bool,
+}
 
 #[derive(Debug)]
-pub(crate) struct Dict(pub(crate) Mutex<IndexMap<Value, Value>>);
+pub(crate) struct Dict {
+    pub(crate) entries: Mutex<IndexMap<Value, Value>>,
+    /// Set if the template has written the map itself; see [`pass`].
+    is_literal: bool,
+}
 
 /// An undefined value. Attributes, filters and methods pass it on, so that `default` can replace it at the end.
 #[derive(Debug)]
@@ -37,11 +46,11 @@ impl Object for List {
     }
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        lock(&self.0).get(key.as_usize()?).cloned()
+        lock(&self.items).get(key.as_usize()?).cloned()
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Seq(lock(&self.0).len())
+        Enumerator::Seq(lock(&self.items).len())
     }
 
     fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -51,15 +60,15 @@ impl Object for List {
 
 impl Object for Dict {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        lock(&self.0).get(key).cloned()
+        lock(&self.entries).get(key).cloned()
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Values(lock(&self.0).keys().cloned().collect())
+        Enumerator::Values(lock(&self.entries).keys().cloned().collect())
     }
 
     fn enumerator_len(self: &Arc<Self>) -> Option<usize> {
-        Some(lock(&self.0).len())
+        Some(lock(&self.entries).len())
     }
 
     fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -88,7 +97,54 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 pub(crate) fn list(items: impl IntoIterator<Item: Into<Value>>) -> Value {
-    Value::from_object(List(Mutex::new(items.into_iter().map(Into::into).collect())))
+    Value::from_object(List {
+        items: Mutex::new(items.into_iter().map(Into::into).collect()),
+        is_literal: false,
+    })
+}
+
+pub(crate) fn literal_list(items: Vec<Value>) -> Value {
+    Value::from_object(List {
+        items: Mutex::new(items),
+        is_literal: true,
+    })
+}
+
+pub(crate) fn literal_dict(entries: IndexMap<Value, Value>) -> Value {
+    Value::from_object(Dict {
+        entries: Mutex::new(entries),
+        is_literal: true,
+    })
+}
+
+pub(crate) fn is_literal(value: &Value) -> bool {
+    value.downcast_object_ref::<List>().is_some_and(|list| list.is_literal)
+        || value.downcast_object_ref::<Dict>().is_some_and(|dict| dict.is_literal)
+}
+
+/// Returns a value as it enters or leaves a call. Ansible then copies the lists and maps that the template has written
+/// itself, but not those of variables or earlier calls.
+pub(crate) fn pass(value: &Value) -> Result<Value> {
+    pass_within(value, 0, &mut 0)
+}
+
+fn pass_within(value: &Value, depth: usize, count: &mut usize) -> Result<Value> {
+    if !is_literal(value) && !value.is_tuple() {
+        return Ok(value.clone());
+    }
+    *count += value.len().unwrap_or_default();
+    check_item_count(*count)?;
+    if depth > MAX_DEPTH {
+        return Err(Stop::too_many_levels().into());
+    }
+    let mut below = |item: Value| pass_within(&item, depth + 1, count);
+    if let Some(map) = value.downcast_object_ref::<Dict>() {
+        let entries = lock(&map.entries).clone().into_iter();
+        let entries = entries.map(|(key, item)| Ok((key, below(item)?)));
+        return entries.collect::<Result<Vec<_>>>().map(dict);
+    }
+    let items = value.try_iter()?.map(below).collect::<Result<Vec<_>>>()?;
+    Ok(if value.is_tuple() { tuple(items) } else { list(items) })
 }
 
 pub(crate) fn try_list(items: impl IntoIterator<Item = Result<Value>>) -> Result<Value> {
@@ -109,7 +165,10 @@ pub(crate) fn tuple(items: impl IntoIterator<Item: Into<Value>>) -> Value {
 
 pub(crate) fn dict<K: Into<Value>, V: Into<Value>>(entries: impl IntoIterator<Item = (K, V)>) -> Value {
     let entries = entries.into_iter().map(|(key, value)| (key.into(), value.into()));
-    Value::from_object(Dict(Mutex::new(entries.collect())))
+    Value::from_object(Dict {
+        entries: Mutex::new(entries.collect()),
+        is_literal: false,
+    })
 }
 
 pub(crate) fn missing(description: String) -> Value {
@@ -152,6 +211,7 @@ pub(crate) fn type_name(value: &Value) -> &'static str {
         ValueKind::Seq | ValueKind::Iterable => "list",
         ValueKind::Map => "dict",
         _ if is_missing(value) => "UndefinedMarker",
+        _ if crate::large_integers::is_large(value) => "int of more than 128 bits",
         _ => "object",
     }
 }
@@ -193,7 +253,7 @@ pub(crate) fn walk(value: &Value, visit: &mut dyn FnMut(&Value) -> Result<()>) -
     while let Some((value, depth)) = open.pop() {
         visit(&value)?;
         if depth > MAX_DEPTH {
-            return Err(Stop::Limit(format!("a value has more than the allowed {MAX_DEPTH} levels")).into());
+            return Err(Stop::too_many_levels().into());
         }
         bytes += value.as_str().map_or(0, str::len);
         check_text_size(bytes)?;
@@ -244,7 +304,7 @@ pub(crate) fn items(value: &Value) -> Result<Vec<Value>> {
     match value.kind() {
         ValueKind::String | ValueKind::Seq | ValueKind::Iterable | ValueKind::Map => {
             check_item_count(value.len().unwrap_or_default())?;
-            Ok(value.try_iter()?.collect())
+            value.try_iter()?.map(force).collect()
         }
         _ if is_blank(value) => Ok(Vec::new()),
         _ => Err(wrong_type(value, "a list")),
@@ -300,7 +360,7 @@ pub(crate) fn item(value: &Value, key: &Value) -> Result<Value> {
         None => None,
     };
     Ok(match found {
-        Some(item) => item,
+        Some(item) => force(item)?,
         None => missing(format!(
             "the `{}` has no item {}",
             type_name(value),

@@ -1,102 +1,24 @@
 //! Converts between JSON and the values of a template.
 
-use crate::error::{Result, invalid};
+use crate::error::Result;
+use crate::node::Node;
 use crate::values::{self, dict, entries, is_list, is_map, items, list, none};
 use crate::{ORDER_FIELD, spelling};
 use minijinja::Value;
-use minijinja::value::{Enumerator, Object, ValueKind};
+use minijinja::value::ValueKind;
 use serde_json::Value as Json;
 use std::fmt;
-use std::sync::Arc;
-
-/// Variables that are looked up only when a template reads them, such as `hostvars`.
-pub trait LazyVariables: fmt::Debug + Send + Sync {
-    /// Returns the value at a path of keys.
-    ///
-    /// # Errors
-    /// The value exists, but cannot be determined.
-    fn get(&self, path: &[String]) -> std::result::Result<Answer, String>;
-
-    /// Returns the keys of the map at a path.
-    ///
-    /// # Errors
-    /// The map cannot be listed.
-    fn keys(&self, path: &[String]) -> std::result::Result<Vec<String>, String>;
-}
-
-/// A result of [`LazyVariables::get`].
-#[derive(Debug)]
-pub enum Answer {
-    /// No value exists.
-    Undefined,
-    /// A complete value.
-    Value(Json),
-    /// A map whose entries are looked up in the same way.
-    Map,
-}
-
-#[derive(Debug)]
-pub(crate) struct LazyMap {
-    pub(crate) source: Arc<dyn LazyVariables>,
-    pub(crate) path: Vec<String>,
-}
-
-impl LazyMap {
-    pub(crate) fn get(&self, key: &Value) -> Result<Option<Value>> {
-        let Some(key) = key.as_str() else { return Ok(None) };
-        let path = [&self.path[..], &[key.to_owned()]].concat();
-        Ok(match self.source.get(&path).map_err(invalid)? {
-            Answer::Undefined => None,
-            Answer::Value(json) => Some(from_json(&json)),
-            Answer::Map => Some(Value::from_object(Self {
-                source: Arc::clone(&self.source),
-                path,
-            })),
-        })
-    }
-
-    pub(crate) fn keys(&self) -> Result<Vec<Value>> {
-        Ok(self
-            .source
-            .keys(&self.path)
-            .map_err(invalid)?
-            .into_iter()
-            .map(Value::from)
-            .collect())
-    }
-}
-
-impl Object for LazyMap {
-    fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        self.get(key).unwrap_or_else(|error| Some(error.into()))
-    }
-
-    fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Values(self.keys().unwrap_or_default())
-    }
-
-    fn is_true(self: &Arc<Self>) -> bool {
-        true
-    }
-}
 
 pub(crate) fn from_json(json: &Json) -> Value {
-    match json {
-        Json::Null => none(),
-        Json::Bool(truth) => Value::from(*truth),
-        Json::Number(number) => number
-            .as_i128()
-            .map_or_else(|| number.as_f64().unwrap_or(f64::NAN).into(), values::integer),
-        Json::String(text) => Value::from(text.as_str()),
-        Json::Array(items) => list(items.iter().map(from_json)),
-        Json::Object(map) => match map.get(ORDER_FIELD).and_then(Json::as_array) {
-            Some(keys) => dict(
-                keys.iter()
-                    .filter_map(|key| Some((from_json(key), from_json(map.get(&crate::ordered_json::key_text(key))?)))),
-            ),
-            None => dict(map.iter().map(|(key, item)| (key.as_str(), from_json(item)))),
-        },
+    fn complete(node: &Node) -> Value {
+        match node {
+            Node::List(items) => list(items.iter().map(complete)),
+            Node::Map(entries) => dict(entries.iter().map(|(key, item)| (key.clone(), complete(item)))),
+            Node::Scalar(value) => value.clone(),
+            _ => none(),
+        }
     }
+    complete(&Node::from_json(json))
 }
 
 /// Converts a value that has passed [`values::check_readable`].

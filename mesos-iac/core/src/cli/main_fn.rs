@@ -265,10 +265,17 @@ fn run_built_in_command(
             let (host, subject) = command.into_host_and_subject()?;
             let cluster = define()?;
             let index = selection::resolve_host_index(&cluster, &host)?;
-            match subject.as_deref().and_then(|subject| cluster.attributes().get(subject)) {
-                Some(spec) => commands::explain_attribute(&terminal, &cluster, index, spec),
-                None => commands::explain(&shown(cluster)?, index, subject.as_deref()),
-            }
+            let variables = cluster.hosts_and_pools()[index].variables.clone();
+            let value = subject.as_deref().and_then(|subject| {
+                match cluster
+                    .attributes()
+                    .get(variables.as_ref().map_or(subject, |own| own.attribute_of(subject)))
+                {
+                    Some(spec) => Some(commands::explain_attribute(&terminal, &cluster, index, spec)),
+                    None => commands::explain_variable(&terminal, &cluster, index, subject),
+                }
+            });
+            value.unwrap_or_else(|| commands::explain(&shown(cluster)?, index, subject.as_deref()))
         }
         Command::Diff(command) => commands::diff(|| compiled(define()?), &cli.global, &command),
         Command::Render(command) => {

@@ -18,6 +18,7 @@ fn files_of(source: &SecretSource) -> Vec<(&str, bool)> {
         SecretSource::Age(address) | SecretSource::Sops(address) | SecretSource::AnsibleVault(address) => {
             address.split('#').take(1).map(|path| (path, true)).collect()
         }
+        SecretSource::Derived { sources, .. } => sources.iter().flat_map(files_of).collect(),
         // Any word may name a script or a file, also within `sh -c` or after `--file=`.
         SecretSource::Command(line) => {
             let words = line.arguments().iter().map(String::as_str).chain([line.program()]);

@@ -94,11 +94,33 @@ impl<'r> Reader<'r> {
             SecretSource::Age(_) | SecretSource::Sops(_) | SecretSource::AnsibleVault(_) | SecretSource::Vault(_) => {
                 return self.stores.read(source, self.variables);
             }
+            SecretSource::Derived {
+                expression, sources, ..
+            } => return self.derive(expression, sources).map(Stored::Exact),
             SecretSource::Exact(inner) => {
                 let (Stored::Unmarked(value) | Stored::Exact(value)) = self.fetch(inner)?;
                 return Ok(Stored::Exact(value));
             }
         }))
+    }
+
+    fn derive(&mut self, expression: &str, sources: &[SecretSource]) -> Result<Vec<u8>, String> {
+        let mut texts = Vec::new();
+        for source in sources {
+            let value = self.read_once(source).map_err(|error| match sources {
+                [_] => error.why,
+                _ => format!("{source}: {}", error.why),
+            })?;
+            texts.push(String::from_utf8(value.expose().to_vec()).map_err(|_| "a filter needs UTF-8 text")?);
+        }
+        let mut context = mesos_iac_jinja::Context::default();
+        context.variables.push(("secret".to_owned(), texts.into()));
+        let program = mesos_iac_jinja::Program::new(&[("secret", &format!("{{{{ {expression} }}}}"))]);
+        // The error of a filter may quote the value.
+        let text = program
+            .ok()
+            .and_then(|program| mesos_iac_jinja::render(&program, context).ok());
+        Ok(text.ok_or("a filter rejects the value or its arguments")?.into_bytes())
     }
 
     fn read(&mut self, source: &SecretSource) -> Result<SecretText, String> {

@@ -20,6 +20,8 @@ pub struct Variable {
     /// The name that Ansible reads, if a file of secrets spells the key differently: `83` for `0123`.
     pub(super) ansible_name: Option<Box<str>>,
     pub(super) is_from_command: bool,
+    /// The key as Ansible reads it, if that is a number or a boolean.
+    pub(super) typed_key: Option<Box<Json>>,
 }
 
 impl Variable {
@@ -31,6 +33,15 @@ impl Variable {
             secret_address: None,
             ansible_name: None,
             is_from_command: false,
+            typed_key: None,
+        }
+    }
+
+    /// Creates the entry of a map. `name` is the text of `key`.
+    pub(super) fn with_key(name: String, key: &Data, value: Data, at: &Location) -> Self {
+        Self {
+            typed_key: matches!(key, Data::Scalar { .. }).then(|| Box::new(key.to_json())),
+            ..Self::new(name, value, at)
         }
     }
 
@@ -79,7 +90,8 @@ pub enum Data {
         /// Description of the type that Ansible infers for the value, such as `a timestamp`.
         kind: &'static str,
     },
-    /// Text that contains Jinja syntax. Assigning it to an attribute is an error.
+    /// Text that contains Jinja syntax. A [`Mapping`](super::Mapping) rejects it, and
+    /// [`VariableFiles`](super::ansible::VariableFiles) evaluates it.
     Template(String),
     /// A value encrypted with Ansible Vault. Only an attribute of the type `Secret` can take it.
     Encrypted,
@@ -151,6 +163,17 @@ impl Data {
             Self::Map(entries) => entries.iter().find_map(|entry| entry.value.find_leaf(find)),
             leaf => find(leaf),
         }
+    }
+
+    /// Returns the nested value at a path of keys and list positions, with its place. `at` is the place of this value.
+    pub(super) fn descend<'d>(&'d self, at: &'d Location, path: &[String]) -> (&'d Self, &'d Location) {
+        let next = path.split_first().and_then(|(key, rest)| match self {
+            Self::List(items) => items
+                .get(key.parse::<usize>().ok()?)
+                .map(|item| item.value.descend(&item.at, rest)),
+            _ => self.get(key).map(|entry| entry.value.descend(&entry.at, rest)),
+        });
+        next.unwrap_or((self, at))
     }
 
     /// Returns the map entry named `key`. Returns `None` if there is no such entry, or if the value is not a map.

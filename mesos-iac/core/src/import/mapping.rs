@@ -6,6 +6,7 @@ use super::convert::{ConvertedValue, convert_to_attribute_type};
 use super::secret_sources::check_sources;
 use super::source::{add_problem_within_limit, error_at, imported_host_name};
 use crate::collect::CollectTree as _;
+use crate::model::variables::unused_key_problem;
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
     Result, UnappliedImport, nearest, registry,
@@ -57,9 +58,10 @@ pub struct Mapping<'a> {
     named: BTreeMap<String, Vec<AttributeSpec>>,
     address: Option<(String, Location)>,
     ignored: Vec<glob::Pattern>,
-    allowed_sources: Vec<glob::Pattern>,
-    ignored_hosts: BTreeSet<String>,
+    pub(super) allowed_sources: Vec<glob::Pattern>,
+    pub(super) ignored_hosts: BTreeSet<String>,
     ignores_other_hosts: bool,
+    sets_attributes: bool,
     /// The separator of the table that the variables come from.
     separator: Option<char>,
     problems: Problems,
@@ -83,6 +85,7 @@ impl<'a> Mapping<'a> {
             allowed_sources: Vec::new(),
             ignored_hosts: BTreeSet::new(),
             ignores_other_hosts: false,
+            sets_attributes: true,
             separator: None,
             problems: Problems::new(),
         }
@@ -165,12 +168,11 @@ impl<'a> Mapping<'a> {
             warnings: self.warnings.clone(),
         };
         import.register_mapped_attributes();
-        import.warn_about_unknown_variables();
+        if self.sets_attributes {
+            import.warn_about_unknown_variables();
+        }
         for at in self.encrypted_files {
-            let problem = error_at(at, "cannot read a file that is encrypted with Ansible Vault").hint(
-                "read the inventory with `ansible::read_encrypted`, or skip the file with `.ignore_encrypted_files()`",
-            );
-            add_problem_within_limit(&mut import.problems, problem);
+            add_problem_within_limit(&mut import.problems, encrypted_file_problem(at));
         }
         for section in &self.sections {
             import.mark_applied(section);
@@ -182,6 +184,17 @@ impl<'a> Mapping<'a> {
         }
         import.cluster.import_warnings.extend(import.warnings);
         Ok(import.problems.into_result(import.cluster)?)
+    }
+
+    /// Declares that the variables are read in another way, so that `apply_to` checks only the hosts, their
+    /// connections and their addresses. `sections` gets the name of the variable with the address.
+    pub(super) fn without_attributes(
+        mut self,
+        sections: impl FnOnce(Option<&str>) -> Vec<TargetVariables<'a>>,
+    ) -> Self {
+        self.sections = sections(self.address.as_ref().map(|(name, _)| name.as_str()));
+        self.sets_attributes = false;
+        self
     }
 
     /// Marks `hosts` as having variables that are not yet imported. [`Mapping::apply_to`] clears the mark. If the
@@ -204,13 +217,21 @@ impl<'a> Mapping<'a> {
         hosts
     }
 
-    fn is_ignored(&self, variable: &str) -> bool {
+    pub(super) fn is_ignored(&self, variable: &str) -> bool {
         self.ignored.iter().any(|pattern| pattern.matches(variable))
     }
 }
 
+pub(super) fn encrypted_file_problem(at: &Location) -> Problem {
+    error_at(at, "cannot read a file that is encrypted with Ansible Vault")
+        .hint("read the inventory with `ansible::read_encrypted`, or skip the file with `.ignore_encrypted_files()`")
+}
+
 #[track_caller]
-fn parse_patterns<S: AsRef<str>>(texts: impl IntoIterator<Item = S>, problems: &mut Problems) -> Vec<glob::Pattern> {
+pub(super) fn parse_patterns<S: AsRef<str>>(
+    texts: impl IntoIterator<Item = S>,
+    problems: &mut Problems,
+) -> Vec<glob::Pattern> {
     let mut patterns = Vec::new();
     for text in texts {
         let text = text.as_ref();
@@ -355,6 +376,7 @@ impl<'a> ImportState<'a> {
             if keys.is_empty() && is_effective && !aliased_names.contains(&variable.name) {
                 self.report_unmapped_variable(variable);
             }
+            let is_only_taker = keys.len() == 1;
             for key in keys {
                 if is_effective && let Some(other) = setters.insert(key.clone(), variable) {
                     let message = format!(
@@ -371,6 +393,9 @@ impl<'a> ImportState<'a> {
                 let Some(assignment) = self.convert_to_assignment(effective, key, is_effective) else {
                     continue;
                 };
+                if is_effective && is_only_taker {
+                    self.warn_about_skipped_keys(effective, &assignment.key);
+                }
                 match check_sources(variable, &assignment.value, &self.mapping.allowed_sources) {
                     Ok(()) => assignments.push(assignment),
                     Err(problem) if is_effective => add_problem_within_limit(&mut self.problems, problem),
@@ -390,6 +415,7 @@ impl<'a> ImportState<'a> {
     /// Returns the names of the attributes that a variable sets.
     fn attributes_set_by(&self, variable: &str) -> Vec<String> {
         match self.mapping.named.get(variable) {
+            _ if !self.mapping.sets_attributes => Vec::new(),
             Some(_) if self.mapping.ignored.iter().any(|name| name.as_str() == variable) => Vec::new(),
             Some(specs) => specs.iter().map(|spec| spec.name.clone()).collect(),
             None if self.cluster.keys.contains_key(variable) && !self.mapping.is_ignored(variable) => {
@@ -452,6 +478,16 @@ impl<'a> ImportState<'a> {
         })
     }
 
+    fn warn_about_skipped_keys(&mut self, variable: &Variable, key: &str) {
+        let Some(Ok(converted)) = self.converted.get_mut(&(std::ptr::from_ref(variable), key.to_owned())) else {
+            return;
+        };
+        for path in std::mem::take(&mut converted.skipped) {
+            let at = variable.value.descend(&variable.at, &path).1;
+            add_problem_within_limit(&mut self.warnings, unused_key_problem(&variable.name, &path, at));
+        }
+    }
+
     fn report_unmapped_variable(&mut self, variable: &'a Variable) {
         let name = variable.name.as_str();
         let is_address = self
@@ -465,6 +501,7 @@ impl<'a> ImportState<'a> {
         let skip = format!("skip it with `.ignore([{name:?}])`");
         let (message, hint) = match (self.mapping.usage)(variable) {
             UnmappedPolicy::Builtin => return,
+            UnmappedPolicy::Attribute if !self.mapping.sets_attributes => return,
             UnmappedPolicy::Replaced(replacement) => (
                 format!("unsupported variable `{name}`"),
                 format!("{skip}, and {replacement}"),

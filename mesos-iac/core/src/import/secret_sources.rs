@@ -35,7 +35,7 @@ pub(super) fn check_sources(variable: &Variable, value: &Value, allowed: &[Patte
     ))
 }
 
-fn has_only_allowed(json: &Json, allowed: &[Pattern]) -> bool {
+pub(super) fn has_only_allowed(json: &Json, allowed: &[Pattern]) -> bool {
     match json {
         Json::Object(map) => {
             let is_valid =
@@ -50,6 +50,7 @@ fn has_only_allowed(json: &Json, allowed: &[Pattern]) -> bool {
 fn is_allowed(source: &SecretSource, allowed: &[Pattern]) -> bool {
     match source.innermost() {
         SecretSource::Environment(_) | SecretSource::Vault(_) => true,
+        SecretSource::Derived { .. } => false,
         other => {
             let text = other.to_string();
             // The first name of a path follows the scheme instead of a slash.

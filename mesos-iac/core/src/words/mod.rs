@@ -13,7 +13,7 @@ pub(crate) mod glob;
 mod host_pattern;
 pub(crate) mod join_list;
 mod location;
-mod mode;
+pub(crate) mod mode;
 mod name;
 pub(crate) mod secret;
 pub(crate) mod shell;

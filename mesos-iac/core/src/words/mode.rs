@@ -191,9 +191,15 @@ impl Serialize for Mode {
     }
 }
 
+/// The name by which a deserializer recognizes a mode, whose digits it must not take from a decimal number.
+pub(crate) const MODE_STRUCT: &str = "mesos_iac.mode";
+
 impl<'de> Deserialize<'de> for Mode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
+        #[derive(Deserialize)]
+        #[serde(rename = "mesos_iac.mode")]
+        struct Octal(String);
+        let Octal(text) = Octal::deserialize(deserializer)?;
         text.parse().map_err(de::Error::custom)
     }
 }

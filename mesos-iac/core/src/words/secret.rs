@@ -1,5 +1,6 @@
 use super::{CommandLine, CommandLineError, ValueRef};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use std::cell::Cell;
 use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
@@ -41,6 +42,16 @@ pub enum SecretSource {
     PasswordHash(String, Box<Self>),
     /// All bytes of another source, including a trailing newline.
     Exact(Box<Self>),
+    /// A value that a template or a variable computes from other secrets, such as `{{ password | quote }}`.
+    #[doc(hidden)]
+    Derived {
+        /// An expression in Ansible's dialect, in which `secret[0]` is the first source.
+        expression: String,
+        /// The secrets that the expression reads.
+        sources: Vec<Self>,
+        /// Cleared if the result is a number or a boolean.
+        is_text: bool,
+    },
 }
 
 impl SecretSource {
@@ -50,6 +61,15 @@ impl SecretSource {
         match self {
             Self::PasswordHash(_, inner) | Self::Exact(inner) => inner.innermost(),
             _ => self,
+        }
+    }
+
+    /// Returns the sources that hold the value, or the values from which it is derived.
+    #[cfg(feature = "controller")]
+    pub(crate) fn origins(&self) -> Vec<&Self> {
+        match self.innermost() {
+            Self::Derived { sources, .. } => sources.iter().flat_map(Self::origins).collect(),
+            source => vec![source],
         }
     }
 
@@ -113,6 +133,14 @@ impl fmt::Display for SecretSource {
             Self::Vault(address) => write!(f, "vault:{address}"),
             Self::PasswordHash(user, password) => write!(f, "{password} (hashed for {user})"),
             Self::Exact(source) => write!(f, "exact:{source}"),
+            Self::Derived {
+                expression, sources, ..
+            } => {
+                let name = |text: String, (index, source): (usize, &Self)| {
+                    text.replace(&format!("secret[{index}]"), &source.to_string())
+                };
+                f.write_str(&sources.iter().enumerate().fold(expression.clone(), name))
+            }
         }
     }
 }
@@ -283,6 +311,19 @@ impl<T> Serialize for Secret<T> {
     }
 }
 
+thread_local! {
+    static REFUSES_SOURCES_IN_TEXT: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs a deserialization in which text such as `command:…` is no secret, if `is_refused`. A deserializer cannot ensure
+/// that itself, because serde may buffer the text.
+pub(crate) fn refusing_sources_in_text<T>(is_refused: bool, deserialize: impl FnOnce() -> T) -> T {
+    let outer = REFUSES_SOURCES_IN_TEXT.replace(is_refused);
+    let result = deserialize();
+    REFUSES_SOURCES_IN_TEXT.set(outer);
+    result
+}
+
 impl<'de, T> Deserialize<'de> for Secret<T> {
     /// Accepts a serialized `Secret`, or a [`SecretSource`] as a string such as `env:TOKEN`.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -296,7 +337,13 @@ impl<'de, T> Deserialize<'de> for Secret<T> {
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<SecretSource, E> {
-                text.parse().map_err(E::custom)
+                let source = text.parse().map_err(E::custom)?;
+                match REFUSES_SOURCES_IN_TEXT.get() {
+                    true => Err(E::custom(
+                        "text that a host or an inventory command may have chosen cannot name the source of a secret",
+                    )),
+                    false => Ok(source),
+                }
             }
 
             // Reject booleans and numbers with a custom error. serde's default error would quote the value, which may

@@ -1,6 +1,6 @@
-use crate::arguments::{Call, Function, reading};
+use crate::arguments::{Call, Function, reading, typing};
 use crate::error::{Result, invalid};
-use crate::spelling::{self, JsonStyle};
+use crate::spelling::{self, JsonStyle, KeyOrder};
 use crate::values::{as_text, dict, is_list, is_map, is_missing, item, items, list, pairs};
 use crate::variables::Ordered;
 use crate::yaml::{self, YamlStyle};
@@ -15,10 +15,10 @@ use std::fmt::Write as _;
 const UUID_NAMESPACE: &str = "361E6D51-FAEC-444A-9079-341386DA8E2E";
 
 pub(super) const FILTERS: &[Function] = &[
-    reading("to_json", "* indent sort_keys separators ensure_ascii", |c| {
+    typing("to_json", "* indent sort_keys separators ensure_ascii", |c| {
         to_json(c, None).map(Value::from)
     }),
-    reading("to_nice_json", "indent sort_keys * separators ensure_ascii", |c| {
+    typing("to_nice_json", "indent sort_keys * separators ensure_ascii", |c| {
         to_json(c, Some(4)).map(Value::from)
     }),
     reading("tojson", "indent", |c| {
@@ -124,7 +124,11 @@ fn to_json(c: &Call<'_>, default_indent: Option<usize>) -> Result<String> {
     JsonStyle {
         indent,
         separators,
-        sorts_keys,
+        order: match c.name {
+            _ if !sorts_keys => KeyOrder::Given,
+            "tojson" => KeyOrder::ByValue,
+            _ => KeyOrder::BySpelling,
+        },
         is_ascii: c.flag_or("ensure_ascii", true),
     }
     .dump(c.value)

@@ -48,7 +48,9 @@ const GENERAL: &[Function] = &[
                 .cloned(),
         }
     }),
-    probing("type_debug", "", |c| Ok(type_name(c.value).into())),
+    probing("type_debug", "", |c| {
+        crate::secrets::check_known_type(c.value, &"filter `type_debug`").map(|()| type_name(c.value).into())
+    }),
 ];
 
 const TABLES: [&[Function]; 8] = [

@@ -1,5 +1,6 @@
 use crate::arguments::{Call, Function, reading};
 use crate::error::{Result, invalid};
+use crate::large_integers;
 use crate::values::{as_float, as_integer, as_text, integer, list, wrong_type};
 use minijinja::Value;
 use rand_mt::Mt;
@@ -20,15 +21,19 @@ pub(super) const FILTERS: &[Function] = &[
     reading("int", "default base", |c| {
         let exact = match c.value.as_str() {
             Some(text) => parse_integer(text, c.integer_or("base", 10)?),
-            None => as_integer(c.value).ok(),
+            None if large_integers::is_large(c.value) => Some(c.value.clone()),
+            None => as_integer(c.value).ok().map(integer),
         };
-        let number = exact.or_else(|| to_float(c.value).and_then(truncate));
-        Ok(number
-            .map(integer)
+        let truncated = || large_integers::parse(&format!("{:.0}", to_float(c.value)?.trunc()), 10);
+        Ok(exact
+            .or_else(truncated)
             .or_else(|| c.given("default").cloned())
             .unwrap_or_else(|| 0.into()))
     }),
     reading("float", "default", |c| {
+        if large_integers::is_large(c.value) {
+            return Err(wrong_type(c.value, "a smaller number"));
+        }
         Ok(to_float(c.value)
             .map(Value::from)
             .or_else(|| c.given("default").cloned())
@@ -135,17 +140,16 @@ fn without_separators(text: &str) -> Option<String> {
         .collect()
 }
 
-fn parse_integer(text: &str, base: i128) -> Option<i128> {
+fn parse_integer(text: &str, base: i128) -> Option<Value> {
     let text = without_separators(text)?.to_lowercase();
     let prefix = [(2, "0b"), (8, "0o"), (16, "0x")]
         .into_iter()
         .find(|(radix, prefix)| [0, *radix].contains(&base) && text.trim_start_matches(['+', '-']).starts_with(prefix));
     let (radix, prefix) = prefix.unwrap_or((if base == 0 { 10 } else { base }, ""));
-    i128::from_str_radix(
+    large_integers::parse(
         &text.replacen(prefix, "", 1),
         u32::try_from(radix).ok().filter(|radix| (2..=36).contains(radix))?,
     )
-    .ok()
 }
 
 fn to_float(value: &Value) -> Option<f64> {

@@ -1,14 +1,20 @@
-use crate::arguments::{Call, Function, moving, reading, typing};
+use crate::arguments::{Arguments, Call, Function, moving, reading, typing};
 use crate::error::{Result, check_text_size, invalid};
 use crate::formatting::format_text;
 use crate::methods::{self, capitalize_words, split_lines};
+use crate::secrets::{Knowledge, Piece, derive_as, split_at_marks};
 use crate::spelling;
-use crate::values::{as_text, dict, is_list, list, tuple};
+use crate::values::{as_text, check_public, dict, is_list, list, tuple};
 use minijinja::Value;
 use minijinja::formatting::FormatStyle;
 
 pub(super) const FILTERS: &[Function] = &[
-    typing("string safe", "", |c| c.spelled().map(Value::from)),
+    typing("string safe", "", |c| {
+        match crate::secrets::check_known_type(c.value, &c.name) {
+            Ok(()) => c.spelled().map(Value::from),
+            Err(error) => derive_as(Knowledge::FilledText, "string", c.value, &Arguments::default())?.ok_or(error),
+        }
+    }),
     reading("lower", "", |c| Ok(c.spelled()?.to_lowercase().into())),
     reading("upper", "", |c| Ok(c.spelled()?.to_uppercase().into())),
     reading("capitalize", "", |c| {
@@ -39,7 +45,6 @@ pub(super) const FILTERS: &[Function] = &[
             &[dict(c.rest.named.iter().cloned())],
         ),
     }),
-    // Macros are often indented as a whole. The placeholder of a secret has no line break, so it stays intact.
     typing("indent", "width first blank", indent),
     reading("truncate", "length killwords end leeway", truncate),
     reading("wordwrap", "width break_long_words wrapstring break_on_hyphens", wrap),
@@ -108,15 +113,11 @@ pub(super) const FILTERS: &[Function] = &[
 ];
 
 fn indent(c: &Call<'_>) -> Result<Value> {
-    // The purpose is then to indent the lines of the secret itself, such as a key, and those are unknown.
-    if matches!(c.input()?.split(crate::MARK).collect::<Vec<_>>()[..], ["", _, ""]) {
-        crate::values::check_public(c.value, &"filter `indent`")?;
-    }
     let prefix = match c.optional("width").and_then(Value::as_str) {
         Some(prefix) => prefix.to_owned(),
         None => " ".repeat(c.size_or("width", 4)?),
     };
-    let (text, mut indented) = (format!("{}\n", c.input()?), String::new());
+    let (text, mut indented) = (with_indented_secrets(c, &prefix)? + "\n", String::new());
     for (index, line) in split_lines(&text, false).enumerate() {
         let is_indented = if index == 0 {
             c.is_set("first")
@@ -131,6 +132,31 @@ fn indent(c: &Call<'_>) -> Result<Value> {
         check_text_size(indented.len())?;
     }
     Ok(indented.into())
+}
+
+/// Replaces the secrets in the value by secrets whose own lines are indented.
+fn with_indented_secrets(c: &Call<'_>, prefix: &str) -> Result<String> {
+    let is_only_a_secret = matches!(c.input()?.split(crate::MARK).collect::<Vec<_>>()[..], ["", _, ""]);
+    let pieces = split_at_marks(c.input()?).filter(|_| is_only_a_secret || c.runtime.indents_secrets);
+    let Some(pieces) = pieces else {
+        return Ok(c.input()?.to_owned());
+    };
+    let arguments = Arguments {
+        positional: vec![prefix.into()],
+        named: Vec::from_iter(c.is_set("blank").then(|| ("blank".to_owned(), true.into()))),
+    };
+    let indent = |piece| match piece {
+        Piece::Text(text) => Ok(text.to_owned()),
+        Piece::Mark(mark) if matches!(mark.knowledge, Knowledge::Scalar | Knowledge::Length) => Ok(mark.to_text()),
+        Piece::Mark(mark) => {
+            let secret = Value::from(mark.to_text());
+            match derive_as(mark.knowledge, "indent", &secret, &arguments)? {
+                Some(indented) => Ok(indented.to_string()),
+                None => check_public(&secret, &"filter `indent`").map(|()| String::new()),
+            }
+        }
+    };
+    pieces.into_iter().map(indent).collect()
 }
 
 fn truncate(c: &Call<'_>) -> Result<Value> {

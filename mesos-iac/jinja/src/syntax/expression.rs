@@ -1,7 +1,7 @@
 //! Translates expressions. Each result is an operand to which a further `|filter` can be appended.
 
 use super::lexer::Token;
-use super::{Result, Translator, Usage, quote};
+use super::{Lookup, Result, Translator, Usage, quote};
 use crate::{SyntaxError, filters, functions};
 
 const MAX_DEPTH: usize = 40;
@@ -35,9 +35,9 @@ impl Arguments {
     }
 
     fn for_macro(&self) -> String {
-        let mut words = self.positional.clone();
+        let mut words: Vec<_> = self.positional.iter().map(|value| format!("{value}|_pass")).collect();
         words.extend(self.spread[0].iter().map(|rest| format!("*{rest}")));
-        words.extend(self.named.iter().map(|(name, value)| format!("{name}={value}")));
+        words.extend(self.named.iter().map(|(name, value)| format!("{name}={value}|_pass")));
         words.extend(self.spread[1].iter().map(|rest| format!("**{rest}")));
         words.join(",")
     }
@@ -318,7 +318,18 @@ impl Translator {
             self.read_variable(name);
             return Ok(format!("{name}({})", arguments.for_macro()));
         }
-        functions::check_call(name, arguments.literal(0).as_deref()).map_err(|reason| self.error(reason))?;
+        functions::check_call(name).map_err(|reason| self.error(reason))?;
+        if ["lookup", "query", "q"].contains(&name) {
+            let has = |option| arguments.named.iter().any(|(name, _)| name == option);
+            self.result.lookups.push(Lookup {
+                line: self.line,
+                arguments: (0..arguments.positional.len())
+                    .map(|index| arguments.literal(index))
+                    .collect(),
+                may_be_missing: has("errors"),
+                has_variables: has("template_vars"),
+            });
+        }
         Ok(format!("{}|_function({})", quote(name), arguments.for_helper()))
     }
 
@@ -358,6 +369,12 @@ impl Translator {
 
     pub(super) fn filters_and_tests(&mut self, mut value: String) -> Result<String> {
         while let Some(symbol) = self.accept_any(&["|", "is"]) {
+            let word = self.peek(usize::from(self.peek(0) == Some("not")));
+            if matches!(word, Some("default" | "d" | "defined" | "undefined"))
+                && let Some((name, _)) = value.split_once("|_variable(")
+            {
+                self.result.guarded_variables.insert(name.to_owned());
+            }
             value += &if symbol == "|" { self.filter()? } else { self.test()? };
         }
         Ok(value)

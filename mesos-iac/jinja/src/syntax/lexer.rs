@@ -200,7 +200,7 @@ impl<'t> Lexer<'t> {
             let Some(first) = self.rest().chars().next() else {
                 return Err(unclosed);
             };
-            let token = self.read_token(first, tokens.last() == Some(&Token::Symbol(".")))?;
+            let token = self.read_token(first, kind, tokens.last() == Some(&Token::Symbol(".")))?;
             match token {
                 Token::Symbol("(" | "[" | "{") => depth += 1,
                 Token::Symbol(")" | "]" | "}") => depth = depth.saturating_sub(1),
@@ -210,7 +210,7 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    fn read_token(&mut self, first: char, follows_dot: bool) -> Result<Token> {
+    fn read_token(&mut self, first: char, kind: TagKind, follows_dot: bool) -> Result<Token> {
         let rest = self.rest();
         let word_length = |text: &str| {
             text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_')
@@ -235,7 +235,7 @@ impl<'t> Lexer<'t> {
         } else if word_length(rest) > 0 {
             Ok(Token::Name(self.advance(word_length(rest)).to_owned()))
         } else if matches!(first, '"' | '\'') {
-            self.read_string(first)
+            self.read_string(first, kind == TagKind::Variable && self.options.keeps_backslashes)
         } else {
             let symbol = SYMBOLS.into_iter().find(|symbol| rest.starts_with(symbol));
             let symbol = symbol.ok_or_else(|| self.error(format!("unexpected character {first:?}")))?;
@@ -244,7 +244,7 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    fn read_string(&mut self, quote: char) -> Result<Token> {
+    fn read_string(&mut self, quote: char, keeps_backslashes: bool) -> Result<Token> {
         let mut is_escaped = false;
         let length = self.rest()[1..].find(|c| {
             let is_end = c == quote && !is_escaped;
@@ -252,7 +252,12 @@ impl<'t> Lexer<'t> {
             is_end
         });
         let length = length.ok_or_else(|| self.error(format!("unclosed string: expected `{quote}`")))?;
-        let text = decode_escapes(&self.advance(length + 2)[1..=length].replace('\n', &self.options.newline_sequence));
+        let text = self.advance(length + 2)[1..=length].replace('\n', &self.options.newline_sequence);
+        let text = if keeps_backslashes {
+            Some(text)
+        } else {
+            decode_escapes(&text)
+        };
         let text = text.ok_or_else(|| self.error("invalid escape in a string: expected `\\\\` for a backslash".into()));
         text.map(Token::Text)
     }

@@ -35,6 +35,20 @@ pub struct Include {
     pub may_be_missing: bool,
 }
 
+/// A call of `lookup`, `query` or `q`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Lookup {
+    /// Line number, starting at 1.
+    pub line: usize,
+    /// The name of the lookup, followed by the other arguments. An argument that is not in quotes is `None`.
+    pub arguments: Vec<Option<String>>,
+    /// Set by the option `errors`.
+    pub may_be_missing: bool,
+    /// Set by the option `template_vars`.
+    pub has_variables: bool,
+}
+
 /// A translated template, and the names that it uses.
 #[derive(Debug, Default)]
 #[non_exhaustive]
@@ -55,6 +69,10 @@ pub struct Translation {
     pub methods: Vec<Usage>,
     /// Other templates.
     pub includes: Vec<Include>,
+    /// Lookups.
+    pub lookups: Vec<Lookup>,
+    /// Variables to which the template applies `default`, `is defined` or `is undefined`.
+    pub guarded_variables: BTreeSet<String>,
 }
 
 /// Translates a template. An included template has the `options` of the main template.
@@ -88,7 +106,11 @@ pub fn translate(text: &str, options: &Options, first_line: usize) -> Result<Tra
                 quote(&text.replace('\n', &options.newline_sequence))
             ),
             Piece::Expression(tokens) => {
-                format!("{{{{ {}|_print }}}}", translator.parse_tag(tokens, Translator::tuple)?)
+                let helper = if translator.is_captured() { "_print" } else { "_output" };
+                format!(
+                    "{{{{ {}|{helper} }}}}",
+                    translator.parse_tag(tokens, Translator::tuple)?
+                )
             }
             Piece::Statement(tokens) => format!("{{% {} %}}", translator.parse_tag(tokens, Translator::statement)?),
         };
@@ -98,10 +120,7 @@ pub fn translate(text: &str, options: &Options, first_line: usize) -> Result<Tra
     // minijinja checks that the statements nest.
     minijinja::Environment::empty()
         .template_from_str(&result.text)
-        .map_err(|error| SyntaxError {
-            line: error.line().unwrap_or(1),
-            reason: error.detail().unwrap_or("invalid syntax").to_owned(),
-        })?;
+        .map_err(|error| SyntaxError::from_minijinja(&error))?;
     Ok(result)
 }
 

@@ -15,6 +15,8 @@ pub struct Options {
     pub(super) lstrip_blocks: bool,
     pub(super) keep_trailing_newline: bool,
     pub(super) newline_sequence: String,
+    /// Set for a variable, in whose `{{ … }}` a backslash in a string is no escape.
+    pub(crate) keeps_backslashes: bool,
 }
 
 impl Options {
@@ -31,6 +33,7 @@ impl Options {
             lstrip_blocks: false,
             keep_trailing_newline: false,
             newline_sequence: "\n".into(),
+            keeps_backslashes: false,
         };
         let Some(rest) = text.strip_prefix(HEADER) else {
             return Ok((options, text, 1));

@@ -12,6 +12,8 @@ enum ScopeKind {
     Branch,
     /// The body of a macro or block.
     Deferred,
+    /// The body of a `set`, `filter` or `call` block.
+    Captured,
 }
 
 #[derive(Debug, Default)]
@@ -41,7 +43,7 @@ impl Translator {
                 name + &self.parameters()?
             }
             "call" => {
-                self.open(ScopeKind::Plain, &[]);
+                self.open(ScopeKind::Captured, &[]);
                 let parameters = if self.peek(0) == Some("(") {
                     self.parameters()?
                 } else {
@@ -51,7 +53,7 @@ impl Translator {
             }
             "filter" => {
                 let first = self.filter()?;
-                self.open(ScopeKind::Plain, &[]);
+                self.open(ScopeKind::Captured, &[]);
                 self.filters_and_tests(first)?[1..].to_owned() + "|_text %}{% with"
             }
             "block" => {
@@ -124,7 +126,7 @@ impl Translator {
         };
         names.iter().for_each(|name| self.define(name));
         if is_block {
-            self.open(ScopeKind::Plain, &[]);
+            self.open(ScopeKind::Captured, &[]);
         }
         Ok(targets + &value)
     }
@@ -270,6 +272,11 @@ impl Translator {
 
     pub(super) fn is_in_macro(&self) -> bool {
         self.scopes.iter().any(|scope| scope.kind == ScopeKind::Deferred)
+    }
+
+    /// Returns whether printed text becomes a value, instead of a part of the output.
+    pub(super) fn is_captured(&self) -> bool {
+        self.is_in_macro() || self.scopes.iter().any(|scope| scope.kind == ScopeKind::Captured)
     }
 
     pub(super) fn read_variable(&mut self, name: &str) {

@@ -1,6 +1,8 @@
 //! Explains where the value of an attribute comes from.
 
 use super::explain::Explanation;
+use super::explain_variable::explain_references;
+use crate::model::variables::{Definition, Rank};
 use crate::model::{AttributeSpec, Cluster, HostView, Scope, catch_panic, registry};
 use crate::words::visible;
 use serde_json::{Value, json};
@@ -25,6 +27,7 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
     let mut lines = vec![format!("{} on {name}: {effective}", spec.name)];
     let width = |of: fn(&ScopedValue) -> String| values.iter().map(|one| of(one).chars().count()).max().unwrap_or(0);
     let (scopes_width, values_width) = (width(|one| one.scope.to_string()), width(|one| visible(&one.text)));
+    let mut references = None;
     for one in &values {
         let (state, scope, value) = (one.state, one.scope.to_string(), visible(&one.text));
         lines.push(format!(
@@ -33,6 +36,10 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
         ));
         if one.state == "active" {
             explain_reads(cluster, host, &one.reads, "    ", &mut BTreeSet::new(), &mut lines);
+            let variable = variables_for(cluster, host, spec).into_iter().next();
+            if let Some(definition) = variable.filter(|definition| definition.at.to_string() == one.origin) {
+                references = Some(explain_references(cluster, host, &definition.value, &mut lines));
+            }
         }
     }
     lines.push(format!("  declared as {} at {}", spec.type_name(), spec.at));
@@ -51,8 +58,11 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
     };
     let values: Vec<Value> = values.iter().map(to_json).collect();
     let (type_name, declared) = (spec.type_name(), spec.at.to_string());
-    let json =
+    let mut json =
         json!({ "host": name, "attribute": spec.name, "type": type_name, "declared": declared, "values": values });
+    if let Some(references) = references {
+        json["references"] = references;
+    }
     Explanation { lines, json }
 }
 
@@ -99,6 +109,14 @@ pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
     Some(Value::Object(maps.flatten().collect()).to_string())
 }
 
+/// Returns the definitions of the variable that an attribute takes.
+fn variables_for<'c>(cluster: &'c Cluster, host: usize, spec: &AttributeSpec) -> Vec<&'c Definition> {
+    let definitions = cluster.hosts_and_pools()[host].variables.as_ref();
+    definitions
+        .map(|own| own.all_of(own.variable_of(&spec.name)))
+        .unwrap_or_default()
+}
+
 /// Lists every scope that sets an attribute. The narrowest scope is first, and the default is last.
 pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSpec) -> Vec<ScopedValue> {
     let (mut values, mut is_settled) = (Vec::new(), false);
@@ -123,6 +141,21 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
             one.value.to_string(),
             one.origin.to_string(),
             one.value.is_entry(),
+            Vec::new(),
+        );
+    }
+    let variables = HostView::new(cluster, host).variables();
+    for (index, definition) in variables_for(cluster, host, spec).into_iter().enumerate() {
+        let scope = if definition.rank == Rank::RoleDefault {
+            Scope::Default
+        } else {
+            Scope::Host
+        };
+        add(
+            scope,
+            variables.show(&definition.value, index == 0),
+            definition.at.to_string(),
+            false,
             Vec::new(),
         );
     }

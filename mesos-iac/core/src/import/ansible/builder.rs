@@ -3,11 +3,14 @@
 
 use super::inventory::{ALL_GROUP, UNGROUPED};
 use super::{Inventory, InventoryGroup, InventoryHost, ranges};
-use crate::import::source::{MAX_HOSTS, MAX_VALUES, add_problem_within_limit, check_depth, check_limit, error_at};
+use crate::import::source::{
+    MAX_HOSTS, MAX_VALUES, add_problem_within_limit, check_depth, check_limit, error_at, imported_host_name,
+};
 use crate::import::{Data, Variable};
+use crate::model::variables::GroupOrder;
 use crate::model::{Code, Problem, Problems};
 use crate::words::Location;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 pub(super) const PRIORITY_VARIABLE: &str = "ansible_group_priority";
@@ -22,6 +25,12 @@ pub(super) struct InventoryBuilder {
     /// the location where the inventory declares the relationship.
     parents: Vec<BTreeMap<usize, Location>>,
     priorities: HashMap<usize, i64>,
+    /// Pairs of a group and a host, in the order of the inventory.
+    memberships: Vec<(usize, usize)>,
+    /// Pairs of a parent and a child group, in the order in which Ansible connects them.
+    children: Vec<(usize, usize)>,
+    /// The groups in the order in which Ansible creates them, except for those that only an INI file has mentioned yet.
+    created: Vec<usize>,
     values: usize,
     pub(super) warnings: Problems,
 }
@@ -35,6 +44,9 @@ impl InventoryBuilder {
             group_indexes: HashMap::new(),
             parents: Vec::new(),
             priorities: HashMap::new(),
+            memberships: Vec::new(),
+            children: Vec::new(),
+            created: Vec::new(),
             values: 0,
             warnings: Problems::new(),
         };
@@ -74,12 +86,65 @@ impl InventoryBuilder {
                 variables: Vec::new(),
             });
             self.parents.push(BTreeMap::new());
+            self.created.push(self.groups.len() - 1);
             self.groups.len() - 1
         })
     }
 
     pub(super) fn add_child(&mut self, parent: usize, child: usize, at: &Location) {
         self.parents[child].insert(parent, at.clone());
+        self.children.push((parent, child));
+    }
+
+    /// Orders a group as if the inventory mentioned it only now. Ansible creates a child in an INI file, and adds it to
+    /// its parents, when it reaches the child's own section.
+    pub(super) fn declare_late(&mut self, group: usize) {
+        self.created.retain(|other| *other != group);
+        self.created.push(group);
+        let waiting: Vec<_> = self.children.extract_if(.., |(_, child)| *child == group).collect();
+        self.children.extend(waiting);
+    }
+
+    /// Lists the hosts of each group as Ansible does: its own, then those of its children, then of their children.
+    fn group_order(&self) -> GroupOrder {
+        let (mut hosts, mut children) = (vec![Vec::new(); self.groups.len()], vec![Vec::new(); self.groups.len()]);
+        let is_ungrouped = |host: usize| {
+            self.hosts[host]
+                .groups
+                .iter()
+                .all(|group| [ALL_GROUP, UNGROUPED].contains(group))
+        };
+        let ungrouped = (0..self.hosts.len()).map(|host| (UNGROUPED, host));
+        for (group, host) in self.memberships.iter().copied().chain(ungrouped) {
+            hosts[group].extend((group != UNGROUPED || is_ungrouped(host)).then_some(host));
+        }
+        let has_no_parent = |group: &&usize| self.parents[**group].contains_key(&ALL_GROUP);
+        let top = self
+            .created
+            .iter()
+            .filter(has_no_parent)
+            .map(|group| (ALL_GROUP, *group));
+        for (parent, child) in [(ALL_GROUP, UNGROUPED)]
+            .into_iter()
+            .chain(self.children.iter().copied())
+            .chain(top)
+        {
+            children[parent].push(child);
+        }
+        let members_of = |start: usize| {
+            let (mut open, mut seen_groups, mut seen_hosts) = (VecDeque::from([start]), HashSet::new(), HashSet::new());
+            let mut members = Vec::new();
+            while let Some(group) = open.pop_front() {
+                let new = hosts[group].iter().filter(|host| seen_hosts.insert(**host));
+                members.extend(new.map(|host| imported_host_name(&self.hosts[*host].name)));
+                open.extend(children[group].iter().filter(|child| seen_groups.insert(**child)));
+            }
+            members
+        };
+        self.created
+            .iter()
+            .map(|group| (self.groups[*group].name.clone(), members_of(*group)))
+            .collect()
     }
 
     pub(super) fn add_host(&mut self, group: usize, name: &str, at: &Location) -> Result<usize, Problem> {
@@ -93,6 +158,7 @@ impl InventoryBuilder {
             self.hosts.len() - 1
         });
         self.hosts[index].groups.push(group);
+        self.memberships.push((group, index));
         check_limit(self.hosts.len(), MAX_HOSTS, "hosts", at)?;
         self.count_values_against_limit(1, at)?;
         Ok(index)
@@ -205,7 +271,7 @@ impl InventoryBuilder {
                 }
             });
         }
-        let mut hosts = std::mem::take(&mut self.hosts);
+        let mut hosts = self.hosts.clone();
         for (index, host) in hosts.iter_mut().enumerate() {
             host.groups.retain(|group| ![ALL_GROUP, UNGROUPED].contains(group));
             if host.groups.is_empty() {
@@ -230,6 +296,9 @@ impl InventoryBuilder {
             });
         }
         Ok(Inventory {
+            order: Arc::new(self.group_order()),
+            directory: None,
+            hidden_values: HashMap::new(),
             hosts,
             groups: self.groups,
             group_files: Vec::new(),

@@ -1,10 +1,10 @@
 //! Applies Ansible's connection variables, such as `ansible_host` and `ansible_user`, to imported hosts.
 
 use super::InventoryHost;
-use crate::import::convert::{parse_boolean_word, without_zero_fraction};
 use crate::import::mapping::UnmappedPolicy;
 use crate::import::source::{declare_host, error_at};
 use crate::import::{Data, Variable};
+use crate::model::variables::{parse_boolean_word, without_zero_fraction};
 use crate::model::{Host, Problem};
 
 /// Creates the `Host` for an inventory entry, and applies its connection variables. `variables` is ordered from lowest

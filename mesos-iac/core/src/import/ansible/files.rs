@@ -88,6 +88,7 @@ pub(super) fn add_variable_directories(inventory: &mut Inventory, directory: &Pa
         warnings: &mut inventory.warnings,
         encrypted_files: &mut inventory.encrypted_files,
         passwords: inventory.passwords.as_ref(),
+        hidden_values: &mut inventory.hidden_values,
     };
     let groups = reader.read_directory(directory, "group", inventory.groups.iter().map(|group| &group.name))?;
     inventory.group_files.push(groups);
@@ -99,13 +100,24 @@ pub(super) fn add_variable_directories(inventory: &mut Inventory, directory: &Pa
     Ok(())
 }
 
-struct VariableReader<'a> {
-    warnings: &'a mut Problems,
-    encrypted_files: &'a mut Vec<Location>,
-    passwords: Option<&'a VaultPasswords>,
+pub(super) struct VariableReader<'a> {
+    pub(super) warnings: &'a mut Problems,
+    pub(super) encrypted_files: &'a mut Vec<Location>,
+    pub(super) passwords: Option<&'a VaultPasswords>,
+    pub(super) hidden_values: &'a mut vault::HiddenValues,
 }
 
 impl VariableReader<'_> {
+    /// Reads the file or directory `main` in the `defaults` or `vars` of a role.
+    pub(super) fn read_role(&mut self, directory: &Path) -> Result<Vec<Variable>, Problem> {
+        let mut paths = [".yml", ".yaml", ".json", ""]
+            .into_iter()
+            .map(|extension| directory.join(format!("main{extension}")));
+        paths
+            .find(|path| path.exists())
+            .map_or(Ok(Vec::new()), |path| self.read_path(&path))
+    }
+
     /// Reads `group_vars` or `host_vars`, depending on `kind`. Returns the variables of each group or host, keyed by
     /// the position of its name in `names`.
     fn read_directory<'n>(
@@ -137,7 +149,7 @@ impl VariableReader<'_> {
         Ok(variables)
     }
 
-    fn read_path(&mut self, path: &Path) -> Result<Vec<Variable>, Problem> {
+    pub(super) fn read_path(&mut self, path: &Path) -> Result<Vec<Variable>, Problem> {
         let files = list_files_recursively(path, 0, &mut |path| {
             let extension = extension(path);
             let is_read =
@@ -161,6 +173,7 @@ impl VariableReader<'_> {
                 (false, _) => yaml::parse(&source, self.warnings)?,
                 (true, Some(passwords)) => {
                     let mut root = yaml::parse(&vault::decrypt(&source, passwords)?, self.warnings)?;
+                    vault::record_hidden_values(&root.value, &format!("{}#", root.at.file), self.hidden_values);
                     vault::hide_values(&mut root.value);
                     root
                 }

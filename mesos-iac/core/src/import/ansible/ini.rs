@@ -7,7 +7,7 @@ use crate::import::Variable;
 use crate::import::source::{Source, error_at};
 use crate::model::{Code, Problem, nearest};
 use crate::words::Location;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, PartialEq)]
 enum SectionKind {
@@ -21,6 +21,7 @@ pub(super) fn add_ini(builder: &mut InventoryBuilder, source: &Source) -> Result
     // A group can be mentioned, for example in `[NAME:vars]`, before a `[NAME]` or `[NAME:children]` section declares
     // it. Track such groups, and report an error if one is still undeclared at the end of the file.
     let mut undeclared = BTreeMap::new();
+    let mut only_children = BTreeSet::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
@@ -33,6 +34,9 @@ pub(super) fn add_ini(builder: &mut InventoryBuilder, source: &Source) -> Result
                 undeclared.insert(name, at.clone());
             }
             (group, section) = (builder.find_or_add_group(name, &at), kind);
+            if only_children.remove(name) {
+                builder.declare_late(group);
+            }
             continue;
         }
         match section {
@@ -46,6 +50,7 @@ pub(super) fn add_ini(builder: &mut InventoryBuilder, source: &Source) -> Result
                 }
                 if !builder.has_group(name) {
                     undeclared.insert(name, at.clone());
+                    only_children.insert(name);
                 }
                 let child = builder.find_or_add_group(name, &at);
                 builder.add_child(group, child, &at);

@@ -1,14 +1,16 @@
 //! Stores a parsed inventory, and resolves the precedence of its variables.
 
-use super::{VaultPasswords, connection, files};
+use super::vault::HiddenValues;
+use super::{VariableFiles, VaultPasswords, connection, files};
 use crate::collect::CollectTree as _;
 use crate::import::Variable;
 use crate::import::mapping::{Mapping, Target, TargetVariables};
 use crate::import::source::{collect_hosts, read_error};
+use crate::model::variables::GroupOrder;
 use crate::model::{Code, Hosts, Problem, Problems, nearest};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Index of the group `all`.
@@ -27,6 +29,10 @@ pub struct Inventory {
     pub(super) encrypted_files: Vec<Location>,
     pub(super) passwords: Option<VaultPasswords>,
     pub(super) warnings: Problems,
+    pub(super) order: Arc<GroupOrder>,
+    /// The directory of the inventory, if it is a file.
+    pub(super) directory: Option<PathBuf>,
+    pub(super) hidden_values: HiddenValues,
 }
 
 /// A host of an [`Inventory`].
@@ -57,7 +63,7 @@ pub struct InventoryGroup {
 
 impl Inventory {
     /// Declares the hosts that belong to a group or to its child groups. Applies connection variables, such as
-    /// `ansible_user`, to these hosts. Use [`Inventory::attributes`] to import all other variables.
+    /// `ansible_user`, to these hosts. Use [`Inventory::variable_files`] or [`Inventory::attributes`] to import all other variables.
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and
     /// `web:!web-3` the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown
@@ -70,6 +76,7 @@ impl Inventory {
                     let mut host = connection::declare_host_with_connection(entry, &self.assignments(entry))?;
                     host.groups
                         .extend(self.groups_of(entry).map(|group| group.name.clone()));
+                    host.group_order = Some(Arc::clone(&self.order));
                     Ok(host)
                 });
                 self.mapping_for_hosts(hosts).mark_unapplied(collect_hosts(declared))
@@ -81,6 +88,12 @@ impl Inventory {
     /// Returns a builder that maps the inventory's variables to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
         self.mapping_for_hosts(self.hosts.iter())
+    }
+
+    /// Returns a builder that gives the hosts their variables as they are, together with those of roles and plays.
+    /// Unlike with [`Inventory::attributes`], a variable needs no attribute, and may contain `{{ … }}`.
+    pub fn variable_files(&self) -> VariableFiles<'_> {
+        VariableFiles::new(self, self.mapping_for_hosts(std::iter::empty()))
     }
 
     fn mapping_for_hosts<'a>(&'a self, hosts: impl Iterator<Item = &'a InventoryHost>) -> Mapping<'a> {
@@ -195,7 +208,7 @@ impl Inventory {
     /// Returns the hosts that match a pattern such as `web:db:!web-3`. Like Ansible, first collects the hosts of all
     /// plain names, and then applies the intersections (`&`) and exclusions (`!`), regardless of the order in the
     /// pattern.
-    fn select_hosts(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
+    pub(super) fn select_hosts(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
         let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
             .split([':', ','])
             .map(str::trim)

@@ -15,16 +15,19 @@
 
 mod builder;
 mod connection;
+mod definitions;
 pub(crate) mod document;
 mod dynamic;
 mod files;
 mod ini;
 mod inventory;
 mod json;
+mod layers;
 mod python;
 mod ranges;
 mod scalars;
 mod structured;
+mod variable_files;
 pub(super) mod vault;
 mod yaml;
 mod yaml_events;
@@ -32,6 +35,7 @@ mod yaml_events;
 pub use crate::secret_stores::ansible_vault::VaultPasswords;
 pub use dynamic::{command, script};
 pub use inventory::{Inventory, InventoryGroup, InventoryHost};
+pub use variable_files::VariableFiles;
 
 use super::source::{Source, start_of};
 use crate::model::{Problem, Problems};
@@ -63,6 +67,7 @@ fn read_files(path: &Path, passwords: Option<&VaultPasswords>) -> Result<Invento
     let mut inventory = builder.finish()?;
     inventory.passwords = passwords.cloned();
     let directory = path.parent().filter(|_| !path.is_dir()).unwrap_or(path);
+    inventory.directory = Some(directory.to_owned());
     files::add_variable_directories(&mut inventory, directory)?;
     Ok(inventory)
 }

@@ -6,6 +6,7 @@ use crate::import::source::{Origin, Source, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::Problem;
 use crate::words::{Location, SECRET_FIELD};
+use std::collections::HashMap;
 
 pub(super) fn decrypt(source: &Source, passwords: &VaultPasswords) -> Result<Source, Problem> {
     let at = source.at(1);
@@ -32,6 +33,40 @@ pub(super) fn encrypted_value(source: &Source, text: &str) -> Data {
     }
 }
 
+/// What is known about an encrypted value that is not ordinary text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum HiddenValue {
+    Empty,
+    /// A number or a boolean.
+    Scalar,
+}
+
+/// Values of decrypted files, by their address `FILE#KEY`.
+pub(super) type HiddenValues = HashMap<String, HiddenValue>;
+
+/// Records the values of a decrypted file that Ansible would not read as ordinary text. `prefix` ends with `#` or `.`.
+pub(super) fn record_hidden_values(data: &Data, prefix: &str, known: &mut HiddenValues) {
+    let members: Vec<(String, &Data)> = match data {
+        Data::List(items) => items
+            .iter()
+            .enumerate()
+            .map(|(index, item)| (index.to_string(), &item.value))
+            .collect(),
+        Data::Map(entries) => entries.iter().map(|entry| (entry.name.clone(), &entry.value)).collect(),
+        _ => return,
+    };
+    for (key, value) in members {
+        match value {
+            Data::Scalar { .. } => drop(known.insert(format!("{prefix}{key}"), HiddenValue::Scalar)),
+            Data::Text(text) if text.is_empty() => drop(known.insert(format!("{prefix}{key}"), HiddenValue::Empty)),
+            _ => record_hidden_values(value, &format!("{prefix}{key}."), known),
+        }
+    }
+}
+
+/// The text that replaces an expression in a decrypted file, because the expression may contain a secret.
+pub(super) const HIDDEN_TEMPLATE: &str = "{{ … }}";
+
 /// Discards the values of a decrypted file, and keeps its structure.
 pub(super) fn hide_values(data: &mut Data) {
     match data {
@@ -39,7 +74,7 @@ pub(super) fn hide_values(data: &mut Data) {
         Data::Map(entries) => entries.iter_mut().for_each(|entry| hide_values(&mut entry.value)),
         Data::Null => {}
         Data::Template(text) if aliased_name(text).is_some() => {}
-        Data::Template(text) => "{{ … }}".clone_into(text),
+        Data::Template(text) => HIDDEN_TEMPLATE.clone_into(text),
         _ => *data = Data::Encrypted,
     }
 }

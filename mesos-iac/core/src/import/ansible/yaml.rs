@@ -150,7 +150,7 @@ impl Reader<'_> {
                     error_at(&key.at, format!("key is not text: {difference}")).hint("put the key in quotes"),
                 );
             }
-            own.push(Variable::new(name, item.value, &key.at));
+            own.push(Variable::with_key(name, &key.value, item.value, &key.at));
         }
         merged.extend(deduplicate_with_warnings(own, self.warnings));
         Ok(Data::Map(deduplicate(merged, |_, _| {})))

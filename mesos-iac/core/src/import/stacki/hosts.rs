@@ -1,12 +1,12 @@
 //! Reads Stacki's host tables, which have one row per network interface.
 
 use super::csv::{self, Row};
-use crate::import::convert::parse_boolean_word;
 use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
 use crate::import::source::{
     MAX_HOSTS, Source, add_problem_within_limit, check_limit, collect_hosts, declare_host, error_at,
 };
 use crate::import::{Data, Variable};
+use crate::model::variables::parse_boolean_word;
 use crate::model::{Code, Host, Hosts, Problem, Problems, nearest};
 use crate::words::Location;
 use std::collections::BTreeMap;

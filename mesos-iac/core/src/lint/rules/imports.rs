@@ -36,7 +36,10 @@ fn check_imports(cx: &LintCx<'_>) {
     // Several lines can cause warnings with the same message, but `cx.report` would keep only the first warning. Merge
     // such warnings into one finding that lists all the lines.
     let mut findings = BTreeMap::new();
-    for warning in warnings.iter() {
+    for warning in warnings
+        .iter()
+        .filter(|warning| warning.code.as_str() != super::UNUSED_KEY.name)
+    {
         let finding = findings
             .entry(&warning.message)
             .or_insert_with(|| SUSPICIOUS_IMPORT.finding(&warning.message));

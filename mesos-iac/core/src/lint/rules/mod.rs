@@ -15,6 +15,7 @@ mod text;
 mod triggers;
 mod units;
 mod upgrades;
+mod variables;
 
 pub use crate::model::warnings::{AMENDMENT_MISSES_HOST, DECIMAL_MODE, JOB_MISREAD, SUDO_PATTERN};
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
@@ -32,5 +33,6 @@ pub use text::{BROKEN_CONTINUATION, BYTE_ORDER_MARK, CRLF_LINES, JINJA_HEADER, T
 pub use triggers::CONSTANT_TRIGGER;
 pub use units::{ENABLED_WITHOUT_INSTALL, RELOAD_UNSUPPORTED, RUNNING_ONE_SHOT, TIMER_NEVER_STARTS};
 pub use upgrades::UPGRADE_WITHOUT_RESTART;
+pub use variables::{UNUSED_KEY, UNUSED_VARIABLE};
 
 crate::lint_rule!([&AMENDMENT_MISSES_HOST]);

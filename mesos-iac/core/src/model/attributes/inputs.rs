@@ -89,6 +89,7 @@ impl Cluster {
     /// An attribute is unknown or has a value of the wrong type. An address, login or port is invalid. A pattern
     /// matches no host or contradicts another pattern. All problems are returned together.
     pub fn with_inputs(mut self, inputs: &Inputs) -> Result<Self, Problems> {
+        self.inventory = crate::model::Inventory::default();
         let mut problems = Problems::new();
         for input in &inputs.attributes {
             match self.parse_assignment(input) {

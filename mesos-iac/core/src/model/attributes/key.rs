@@ -157,6 +157,6 @@ pub trait Attributes: Sized {
 #[track_caller]
 pub fn attribute_json<T: AttributeValue>(host: &HostView<'_>, key: Key<T>) -> Result<serde_json::Value> {
     let value = host.get(key)?;
-    serde_json::to_value(&value)
+    crate::model::template::attribute_to_json(&value)
         .map_err(|error| crate::model::Error::message(format!("cannot serialise attribute `{}`: {error}", key.name())))
 }

@@ -17,4 +17,5 @@ pub use inputs::{HostInput, InputValue, Inputs, RawValue};
 pub use key::{Attributes, Key, attribute_json};
 pub(crate) use layer::Layer;
 pub use scope::{Assignment, Assignments, AttributeError, Origin, Precedence, Scope};
+pub(crate) use value::INVALID_SECRET_MESSAGE;
 pub use value::{AttributeValue, IntoValue, Value, short_type_name};

@@ -153,7 +153,7 @@ impl<T: AttributeValue> AnyValue for T {
     }
 
     fn to_json(&self) -> Result<serde_json::Value, serde_json::Error> {
-        serde_json::to_value(self)
+        crate::model::template::attribute_to_json(self)
     }
 
     fn equals(&self, other: &dyn AnyValue) -> bool {
@@ -261,7 +261,7 @@ impl Value {
     }
 }
 
-const INVALID_SECRET_MESSAGE: &str =
+pub(crate) const INVALID_SECRET_MESSAGE: &str =
     "expected the source of a secret, such as `env:NAME`; the value is not shown because it may contain the secret";
 
 fn message_without_position(error: &serde_json::Error) -> String {

@@ -20,7 +20,7 @@ pub struct Cluster {
     settings: AttributeSettings,
     appliances: BTreeMap<String, Appliance>,
     environments: BTreeMap<String, AttributeGroup>,
-    separates_environments: bool,
+    pub(in crate::model) separates_environments: bool,
     systems: BTreeMap<String, AttributeGroup>,
     /// The named hosts, followed by the pools.
     pub(crate) hosts: Vec<Host>,
@@ -146,6 +146,7 @@ impl Cluster {
 
     #[cfg(feature = "controller")]
     pub(crate) fn hosts_mut(&mut self) -> &mut [Host] {
+        self.inventory = Inventory::default();
         &mut self.hosts[..self.host_count]
     }
 
@@ -162,15 +163,19 @@ impl Cluster {
     /// Returns the values that any scope sets, in no particular order.
     #[cfg(feature = "lint")]
     pub(crate) fn all_assignments(&self) -> impl Iterator<Item = &Assignment> {
+        let global = self.settings.assignments.iter().chain(self.inputs.iter());
+        global.chain(self.narrow_assignments())
+    }
+
+    /// Returns the values that are set for only some hosts, in no particular order.
+    pub(in crate::model) fn narrow_assignments(&self) -> impl Iterator<Item = &Assignment> {
         let groups = self.environments.values().chain(self.systems.values());
-        let settings = std::iter::once(&self.settings)
-            .chain(self.appliances.values().map(|appliance| &appliance.settings))
+        let settings = (self.appliances.values().map(|appliance| &appliance.settings))
             .chain(groups.map(|group| &group.settings))
             .chain(self.hosts.iter().map(|host| &host.settings));
-        let inputs = self.hosts.iter().map(|host| &host.inputs).chain([&self.inputs]);
         settings
             .map(|settings| &settings.assignments)
-            .chain(inputs)
+            .chain(self.hosts.iter().map(|host| &host.inputs))
             .flat_map(crate::model::Assignments::iter)
     }
 
@@ -306,6 +311,7 @@ impl Cluster {
     /// `at` as its source location.
     #[cfg(feature = "controller")]
     pub(crate) fn import_assignments(&mut self, owner: ImportTarget<'_>, assignments: Vec<Assignment>, at: &Location) {
+        self.inventory = Inventory::default();
         let settings = match owner {
             ImportTarget::Cluster => Some(&mut self.settings),
             ImportTarget::Appliance(name) => self.appliances.get_mut(name).map(|appliance| &mut appliance.settings),
@@ -577,6 +583,7 @@ impl ClusterBuilder {
         for host in &mut self.hosts {
             if let Some(member) = members.get(host.name()) {
                 host.groups.extend(member.groups.iter().cloned());
+                host.group_order = host.group_order.take().or_else(|| member.group_order.clone());
                 *host = change(host.clone());
             }
         }

@@ -72,6 +72,9 @@ pub(crate) struct UnappliedImport {
 #[must_use = "a host has no effect until it is passed to `Cluster::new(…).hosts(…)`"]
 pub struct Host {
     pub(crate) name: HostName,
+    /// The groups of the inventory that has the host.
+    pub(crate) group_order: Option<std::sync::Arc<crate::model::variables::GroupOrder>>,
+    pub(crate) variables: Option<std::sync::Arc<crate::model::variables::HostDefinitions>>,
     at: Location,
     /// Maximum number of members, if this value represents a pool.
     pub(crate) pool_limit: Option<u32>,
@@ -164,6 +167,8 @@ impl Host {
             inputs: Assignments::new(),
             #[cfg(feature = "lint")]
             unapplied_import: None,
+            group_order: None,
+            variables: None,
             allowed: Vec::new(),
             ignored: Vec::new(),
         }

@@ -1,5 +1,6 @@
 use super::member_data::MemberData;
 use crate::model::attributes::computed;
+use crate::model::variables::Conversion;
 use crate::model::{
     Arch, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
 };
@@ -135,7 +136,7 @@ impl<'w> HostView<'w> {
     }
 
     /// Returns the value of an attribute for this host, taken from the scope with the highest precedence. Falls back to
-    /// the attribute's default.
+    /// the [variable](Self::variables) of the same name, and then to the attribute's default.
     ///
     /// # Errors
     /// The attribute is not set and has no default, or was set with another type.
@@ -159,10 +160,17 @@ impl<'w> HostView<'w> {
                     .ok_or_else(|| wrong_type(assignment))?
                     .clone(),
             ),
-            None => match key.computed_default() {
-                Some(compute) => Some(computed::compute_default(self, key.name(), || compute(self)).0?),
-                None => key.default_value(),
-            },
+            None => {
+                let target = (std::any::type_name::<T>(), T::HOLDS_SECRETS);
+                match (
+                    self.read_variable_for(key.name(), target, &Conversion::run)?,
+                    key.computed_default(),
+                ) {
+                    (Some(value), _) => Some(value),
+                    (None, Some(compute)) => Some(computed::compute_default(self, key.name(), || compute(self)).0?),
+                    (None, None) => key.default_value(),
+                }
+            }
         };
         for (_, entry) in entries {
             value = Some(entry.value.insert_into(value).ok_or_else(|| wrong_type(entry))?);
@@ -179,10 +187,10 @@ impl<'w> HostView<'w> {
         })
     }
 
-    /// Returns whether any scope sets an attribute for this host, even to its default.
+    /// Returns whether any scope or variable sets an attribute for this host, even to its default.
     #[must_use]
     pub fn is_set<T: AttributeValue>(&self, key: Key<T>) -> bool {
-        !self.cluster.assignments(self.index, key.name()).is_empty()
+        !self.cluster.assignments(self.index, key.name()).is_empty() || self.variable_for(key.name()).is_some()
     }
 
     /// Reads the host's values for all fields of `A`, a struct with `#[derive(Attributes)]`.
@@ -203,6 +211,10 @@ impl<'w> HostView<'w> {
         let whole = assignments.iter().rposition(|(_, one)| !one.value.is_entry());
         let default = match &spec.computed {
             _ if whole.is_some() => None,
+            #[cfg(feature = "controller")]
+            _ if self.variable_for(name).is_some() => {
+                self.read_variable_for(name, (spec.type_name, spec.holds_secrets), &spec.convert)?
+            }
             Some(computer) => Some((computer.0)(self).value?),
             None => spec.default.clone(),
         };

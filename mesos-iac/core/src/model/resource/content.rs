@@ -1,6 +1,7 @@
 use super::shared::Shared;
 use crate::model::{
     AttributeTemplate, DeferredTemplate, Error, FormedSecret, HostView, MOST_BYTES, ReadSystem, Result, Template,
+    TemplateWithValues,
 };
 use crate::words::{Secret, SecretSource};
 
@@ -112,6 +113,14 @@ impl Content {
             Segment::Template(template) => template.is_secret(),
             Segment::Text(_) | Segment::Bytes(_) => false,
         })
+    }
+
+    /// Returns whether the content has a derived secret that is not among `known`.
+    pub(in crate::model) fn has_derived_secret_beyond(&self, known: &std::collections::BTreeSet<SecretSource>) -> bool {
+        let is_new = |source: &SecretSource| matches!(source, SecretSource::Derived { .. }) && !known.contains(source);
+        self.0
+            .iter()
+            .any(|segment| matches!(segment, Segment::Secret(secret) if is_new(secret.source())))
     }
 
     /// Returns the length in bytes. Secrets are not counted, because their values are known only on the host.
@@ -366,6 +375,16 @@ impl IntoContent for FormedSecret {
 impl IntoContent for AttributeTemplate {
     fn into_content(self) -> ContentSource {
         ContentSource::Attributes(self)
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl IntoContent for TemplateWithValues {
+    fn into_content(self) -> ContentSource {
+        match self.values {
+            Ok(values) => ContentSource::Ready(DeferredTemplate::awaiting_host(self.template, &values).into()),
+            Err(error) => ContentSource::Failed(error),
+        }
     }
 }
 

@@ -1,25 +1,31 @@
 //! Renders templates in Ansible's dialect.
 
-use super::cache::render_cached;
-use super::deferred;
-use super::error::{StopReason, convert_render_error};
+use super::cache::{render_cached, unless_endless};
+use super::deferred::{self, serializing_variable};
+use super::error::{StopReason, convert_render_error, describe_cause};
 use super::inventory::{FieldReader, HostVariables};
+use super::marks::{describe_first_secret, to_content, to_node};
 use super::render::is_out_of_fuel;
-use super::secret_guard::{PrintableSecret, RenderGuard};
-use super::source::{SourceKey, absent, is_absent};
+use super::source::{SourceKey, absent, absent_field, is_absent};
 use super::{TemplateError, TemplateSource, custom_filters};
 use crate::model::define::member_data::rejecting_member_data;
+use crate::model::variables::VariableScope;
 use crate::model::{AttributeError, Content, Error, HostView, Result};
-use mesos_iac_jinja::{Answer, Context, LazyVariables, Program, Stop, is_host_variable};
+use mesos_iac_jinja::{Node, Program, Scope as _, Stop, is_built_in_variable, is_host_variable};
 use serde::Serialize;
 use serde_json::Value as Json;
+use std::cell::Cell;
 use std::collections::HashMap;
-use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
-const STACK_BYTES: usize = 16 << 20;
+/// The programs by their source and by the name of the template in it.
+type Programs = HashMap<(SourceKey, &'static str), Arc<Program>>;
 
-static PROGRAMS: LazyLock<Mutex<HashMap<SourceKey, Arc<Program>>>> = LazyLock::new(Mutex::default);
+static PROGRAMS: LazyLock<Mutex<Programs>> = LazyLock::new(Mutex::default);
+
+thread_local! {
+    static IS_READING_FOR_DIALECT: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Converts a field of a template's struct to JSON. An `Option` without a value is undefined.
 ///
@@ -31,155 +37,173 @@ pub fn ansible_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<Js
         .unwrap_or_else(absent))
 }
 
-/// Converts the value of an attribute. An attribute that is not set is undefined, and so is each `None` in a struct.
-pub(super) fn attribute_variable(value: Result<Json>) -> Result<Json> {
-    fn remove_nulls(json: &mut Json) {
-        match json {
-            Json::Object(map) if PrintableSecret::from_json(&Json::Object(map.clone())).is_none() => {
-                map.retain(|_, item| !item.is_null());
-                map.values_mut().for_each(remove_nulls);
-            }
-            Json::Array(items) => items.iter_mut().for_each(remove_nulls),
-            _ => {}
-        }
-    }
-    match value {
-        Ok(Json::Null) => Ok(absent()),
-        Ok(mut json) => {
-            remove_nulls(&mut json);
-            Ok(json)
-        }
-        Err(Error::Attribute(error)) if matches!(*error, AttributeError::Unset { .. }) => Ok(absent()),
-        Err(error) => Err(error),
+/// Converts a value that a role passes to a template or an expression.
+pub(crate) fn serialize_variable<T: Serialize + ?Sized>(name: &str, value: &T) -> Result<Json> {
+    serializing_variable(|| ansible_value(name, value))
+}
+
+/// Runs `read`, in which [`attribute_to_json`] gives the form for this dialect. The signatures between the two are
+/// released, so they cannot get a parameter.
+pub(in crate::model) fn with_dialect_json<T>(read: impl FnOnce() -> T) -> T {
+    let outer = IS_READING_FOR_DIALECT.replace(true);
+    let result = read();
+    IS_READING_FOR_DIALECT.set(outer);
+    result
+}
+
+/// Serializes the value of an attribute. For this dialect, each `None` is undefined, and a free value keeps its order.
+pub(in crate::model) fn attribute_to_json<T: Serialize>(value: &T) -> serde_json::Result<Json> {
+    match IS_READING_FOR_DIALECT.get() {
+        true => mesos_iac_jinja::to_sorted_json(value).map(|json| json.unwrap_or_else(absent)),
+        false => serde_json::to_value(value),
     }
 }
 
-fn translate(source: &TemplateSource) -> std::result::Result<Arc<Program>, TemplateError> {
-    let mut programs = PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(program) = programs.get(&source.key()) {
-        return Ok(Arc::clone(program));
+/// Reads the value of an attribute. An attribute that is not set is undefined.
+pub(super) fn attribute_variable(read: impl FnOnce() -> Result<Json>) -> Result<Json> {
+    match with_dialect_json(read) {
+        Err(Error::Attribute(error)) if matches!(*error, AttributeError::Unset { .. }) => Ok(absent()),
+        result => result,
     }
-    let program =
-        Program::new(&source.templates().collect::<Vec<_>>()).map_err(|(template, error)| TemplateError::Render {
+}
+
+/// Returns the program of one of the templates of `source`, or `None` if there is no such template.
+pub(in crate::model) fn embedded_program(
+    source: &TemplateSource,
+    name: &str,
+) -> Option<std::result::Result<Arc<Program>, TemplateError>> {
+    let find = |wanted: &str| source.templates().find(|(name, _)| *name == wanted);
+    find(name).map(|(name, text)| {
+        let mut programs = PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(program) = programs.get(&(source.key(), name)) {
+            return Ok(Arc::clone(program));
+        }
+        let program = Program::load(name, text, &mut |wanted| find(wanted).map(|(_, text)| text.to_owned()));
+        let program = program.map_err(|(template, error)| TemplateError::Render {
             template,
             line: Some(error.line),
             why: error.reason,
         })?;
-    Ok(Arc::clone(programs.entry(source.key()).or_insert(Arc::new(program))))
+        Ok(Arc::clone(
+            programs.entry((source.key(), name)).or_insert(Arc::new(program)),
+        ))
+    })
 }
 
 /// Returns the variables that a template takes from its host, because `context` lacks them.
-pub(super) fn host_variables(source: &TemplateSource, context: &[(&str, Json)]) -> Result<Vec<String>> {
+pub(super) fn host_variables(source: &TemplateSource, context: &[(&str, Json)]) -> Vec<String> {
     if !source.is_ansible() {
-        return Ok(Vec::new());
+        return Vec::new();
     }
     let is_given = |name: &str| context.iter().any(|(given, value)| *given == name && !is_absent(value));
-    let program = translate(source)?;
-    Ok(program
-        .variables()
-        .filter(|name| is_host_variable(name) && !is_given(name))
-        .map(ToOwned::to_owned)
-        .collect())
-}
-
-/// Replaces each secret in a variable with its placeholder.
-fn with_placeholders(json: &Json, guard: &Arc<RenderGuard>) -> Json {
-    match (PrintableSecret::from_json(json), json) {
-        (Some(secret), _) => guard.wrap_secret(secret).to_string().into(),
-        (None, Json::Object(map)) => map
-            .iter()
-            .map(|(key, item)| (key.clone(), with_placeholders(item, guard)))
-            .collect(),
-        (None, Json::Array(items)) => items.iter().map(|item| with_placeholders(item, guard)).collect(),
-        (None, _) => json.clone(),
+    let mut names = Vec::new();
+    // A lookup renders one of the other templates. Those that are only included may need the options of the first.
+    let programs = source
+        .templates()
+        .filter_map(|(name, _)| embedded_program(source, name)?.ok());
+    for program in programs {
+        names.extend(
+            program
+                .variables()
+                .filter(|name| is_host_variable(name) && !is_given(name))
+                .map(ToOwned::to_owned),
+        );
     }
+    names.sort_unstable();
+    names.dedup();
+    names
 }
 
+fn given_values(context: &[(&'static str, Json)]) -> Vec<(String, Node)> {
+    let given = context.iter().filter(|(_, value)| !is_absent(value));
+    given
+        .map(|(name, value)| ((*name).to_owned(), to_node(value)))
+        .collect()
+}
+
+/// Renders a template that has all its variables in `context`.
 pub(super) fn render(
     source: &TemplateSource,
     context: &[(&'static str, Json)],
-    guard: &Arc<RenderGuard>,
-    lazy: Option<Arc<dyn LazyVariables>>,
 ) -> std::result::Result<Content, TemplateError> {
-    let given = context.iter().filter(|(_, value)| !is_absent(value));
-    let variables = given
-        .map(|(name, value)| ((*name).to_owned(), with_placeholders(value, guard)))
-        .collect();
-    let mut context = Context::default();
-    context.variables = variables;
-    context.lazy = lazy;
-    context.filters = custom_filters::of_template(source);
-    context.on_print = Some(super::derived_secrets::record_printed);
-    let text = mesos_iac_jinja::render(&*translate(source)?, context).map_err(|error| {
-        let first: &(dyn std::error::Error + 'static) = &error;
-        let stop =
-            match std::iter::successors(Some(first), |error| error.source()).find_map(|cause| cause.downcast_ref()) {
-                Some(Stop::Secret { operation, text }) => StopReason::Secret(format!(
-                    "{operation} is applied to {}",
-                    guard.describe_first_secret(text)
-                )),
-                Some(Stop::Limit(reason)) => StopReason::Limit(reason.clone()),
-                None if is_out_of_fuel(&error) => {
-                    StopReason::Limit("the template exceeds the limit of steps: check it for endless loops".to_owned())
-                }
-                None => return convert_render_error(source, &error),
-            };
-        stop.into_error(source, Some(&error))
-    })?;
-    guard
-        .split_at_placeholders(&text)
-        .map(|(content, _)| content)
-        .map_err(|stop| stop.into_error(source, None))
+    render_in(
+        source,
+        &VariableScope::of_fields(None, source, given_values(context), absent_field),
+    )
 }
 
-/// A lookup that the rendering thread asks the thread of the definition to perform.
-type Question = Box<dyn FnOnce(&HostVariables<'_>) + Send>;
-
-#[derive(Debug)]
-struct RemoteVariables {
-    questions: Mutex<Option<Sender<Question>>>,
-    guard: Arc<RenderGuard>,
-}
-
-impl RemoteVariables {
-    fn ask<T: Send + 'static>(
-        &self,
-        path: &[String],
-        look_up: fn(&HostVariables<'_>, &[&str]) -> Result<T>,
-    ) -> std::result::Result<T, String> {
-        let (path, (sender, answer)) = (path.to_vec(), channel());
-        let question: Question = Box::new(move |variables| {
-            let result = look_up(variables, &path.iter().map(String::as_str).collect::<Vec<_>>());
-            sender.send(result.map_err(|error| error.to_string())).ok();
-        });
-        let questions = self.questions.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        questions.and_then(|questions| questions.send(question).ok());
-        answer.recv().map_err(|error| error.to_string())?
-    }
-}
-
-impl LazyVariables for RemoteVariables {
-    #[expect(
-        clippy::redundant_closure_for_method_calls,
-        reason = "the method alone would fix the lifetime"
-    )]
-    fn get(&self, path: &[String]) -> std::result::Result<Answer, String> {
-        Ok(match self.ask(path, |variables, path| variables.get(path))? {
-            Answer::Value(json) => Answer::Value(with_placeholders(&json, &self.guard)),
-            other => other,
+fn render_in(source: &TemplateSource, scope: &VariableScope) -> std::result::Result<Content, TemplateError> {
+    let text = scope.share(source, || {
+        let program = embedded_program(source, source.name).transpose()?;
+        let Some(program) = program else {
+            return Ok(String::new());
+        };
+        let mut context = scope.context();
+        context.filters = custom_filters::of_template(source);
+        context.on_print = Some(super::derived_secrets::record_printed);
+        mesos_iac_jinja::render(&program, context).map_err(|error| match stop_reason(&error) {
+            Some(stop) => stop.into_error(source, Some(&error)),
+            None => with_missing_variables(convert_render_error(source, &error), &error, &program, scope),
         })
-    }
+    })?;
+    to_content(&text).map_err(|reason| StopReason::Secret(reason).into_error(source, None))
+}
 
-    #[expect(
-        clippy::redundant_closure_for_method_calls,
-        reason = "the method alone would fix the lifetime"
-    )]
-    fn keys(&self, path: &[String]) -> std::result::Result<Vec<String>, String> {
-        self.ask(path, |variables, path| variables.keys(path))
+fn stop_reason(error: &minijinja::Error) -> Option<StopReason> {
+    Some(match Stop::of(error) {
+        Some(Stop::Secret { operation, text }) => {
+            StopReason::Secret(format!("{operation} is applied to {}", describe_first_secret(text)))
+        }
+        Some(Stop::Limit(reason)) => StopReason::Limit(reason.clone()),
+        None if is_out_of_fuel(error) => {
+            StopReason::Limit("the template exceeds the limit of steps: check it for endless loops".to_owned())
+        }
+        Some(Stop::Variable(_)) | None => return None,
+    })
+}
+
+/// Returns the value of an expression that has failed. As in Ansible, `default` can replace an undefined one.
+pub(in crate::model) fn describe_failure(error: &minijinja::Error) -> Node {
+    match stop_reason(error) {
+        Some(StopReason::Limit(reason)) => Node::Failed(Stop::Limit(reason)),
+        Some(StopReason::Secret(reason)) => Node::failed(reason),
+        None if error.kind() == minijinja::ErrorKind::UndefinedError => {
+            Node::Undefined(error.detail().unwrap_or("a value is undefined").into())
+        }
+        None => Node::failed(describe_cause(error)),
     }
 }
 
-/// Renders a template that may read the inventory, the attributes of other hosts, and facts.
+/// Adds the other names that the template needs and no variable has, because a rendering stops at the first.
+fn with_missing_variables(
+    error: TemplateError,
+    cause: &minijinja::Error,
+    program: &Program,
+    scope: &VariableScope,
+) -> TemplateError {
+    match error {
+        TemplateError::Render {
+            template,
+            line,
+            mut why,
+        } if cause.kind() == minijinja::ErrorKind::UndefinedError && scope.has_all_variables() => {
+            let required = program.required_variables().iter();
+            let missing = required.filter(|(_, usage)| {
+                !is_built_in_variable(&usage.name) && scope.get(std::slice::from_ref(&usage.name)).is_none()
+            });
+            let missing: Vec<_> = missing
+                .map(|(template, usage)| format!("`{}` ({template}:{})", usage.name, usage.line))
+                .collect();
+            if missing.len() > usize::from(!why.contains("; in ")) {
+                why = format!("{why}; no variable has these names: {}", missing.join(", "));
+            }
+            TemplateError::Render { template, line, why }
+        }
+        error => error,
+    }
+}
+
+/// Renders a template that may read the variables of its host, the inventory, the attributes of other hosts, and facts.
 pub(super) fn render_for_host(
     source: &TemplateSource,
     context: &[(&'static str, Json)],
@@ -195,50 +219,27 @@ fn render_with_lookups(
     host: &HostView<'_>,
     field: FieldReader,
 ) -> Result<Content> {
-    let needed = host_variables(source, context)?;
-    if needed.is_empty() {
-        return Ok(render_cached(source, context)?);
-    }
-    let variables = HostVariables { host: *host, field };
-    if deferred::has_observed_values(context) && !needed.iter().any(|name| name == "hostvars") {
-        // The host may have to render the template, and cannot look up anything then.
-        let mut complete = context.to_vec();
-        for name in needed {
-            complete.push((deferred::intern(&name), variables.complete_value(&[&name])?));
+    let scope = if let Some(role) = source.role_with_variables() {
+        VariableScope::of_host(host, Some(role), Some(source), given_values(context))
+    } else {
+        let needed = host_variables(source, context);
+        if needed.is_empty() {
+            return Ok(render_cached(source, context)?);
         }
-        return Ok(render_cached(source, &complete)?);
-    }
-    // The values of minijinja cannot borrow the cluster, and copying all of `hostvars` for each host would take
-    // quadratic time. So another thread renders, and this one answers its lookups.
-    let guard = Arc::new(RenderGuard::new(true));
-    let (questions, asked) = channel::<Question>();
-    let lazy = Arc::new(RemoteVariables {
-        questions: Mutex::new(Some(questions)),
-        guard: Arc::clone(&guard),
-    });
-    std::thread::scope(|scope| {
-        let renderer = std::thread::Builder::new()
-            .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || {
-                let _open = HangUp(&lazy);
-                render(source, context, &guard, Some(Arc::clone(&lazy) as _))
-            });
-        let renderer = renderer.map_err(|error| Error::message(format!("cannot start a thread: {error}")))?;
-        asked.into_iter().for_each(|question| question(&variables));
-        match renderer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
-            Ok(content) if deferred::needs_values(source, context, &Ok(content.clone())) => {
-                Err(deferred::cannot_defer(source).into())
+        if deferred::has_observed_values(context) && !needed.iter().any(|name| name == "hostvars") {
+            // The host may have to render the template, and cannot look up anything then.
+            let (variables, mut complete) = (HostVariables { host: *host, field }, context.to_vec());
+            for name in needed {
+                complete.push((deferred::intern(&name), variables.complete_value(&[&name])?));
             }
-            rendered => Ok(rendered?),
+            return Ok(render_cached(source, &complete)?);
         }
-    })
-}
-
-/// Ends the questions of a rendering. A value that contains itself may keep the [`RemoteVariables`] alive forever.
-struct HangUp<'a>(&'a RemoteVariables);
-
-impl Drop for HangUp<'_> {
-    fn drop(&mut self) {
-        self.0.questions.lock().unwrap_or_else(PoisonError::into_inner).take();
+        VariableScope::of_fields(Some(host), source, given_values(context), field)
+    };
+    match unless_endless(source, || VariableScope::enter(host, || render_in(source, &scope))) {
+        Ok(content) if deferred::needs_values(source, context, &Ok(content.clone())) => {
+            Err(deferred::cannot_defer(source).into())
+        }
+        rendered => Ok(rendered?),
     }
 }

@@ -54,12 +54,26 @@ pub(super) fn render_cached(
     if let Some(content) = CACHE.with_borrow(|cache| cache.contents.get(&key).cloned()) {
         return Ok(content);
     }
-    if let Some(error) =
-        STOPPED.with_borrow(|stopped| stopped.as_ref()?.get(&key.0)?.get(MAX_ENDLESS_RENDERS - 1).cloned())
-    {
+    let content = unless_endless(source, || render(source, context))?;
+    CACHE.with_borrow_mut(|cache| cache.insert(key, &content));
+    Ok(content)
+}
+
+/// Calls `render`, unless the template has exceeded a limit on several hosts.
+pub(super) fn unless_endless(
+    source: &TemplateSource,
+    render: impl FnOnce() -> Result<Content, TemplateError>,
+) -> Result<Content, TemplateError> {
+    if let Some(error) = STOPPED.with_borrow(|stopped| {
+        stopped
+            .as_ref()?
+            .get(&source.key())?
+            .get(MAX_ENDLESS_RENDERS - 1)
+            .cloned()
+    }) {
         return Err(error);
     }
-    let content = render(source, context).inspect_err(|error| {
+    render().inspect_err(|error| {
         if matches!(error, TemplateError::TooLarge { .. }) {
             STOPPED.with_borrow_mut(|stopped| {
                 if let Some(stopped) = stopped {
@@ -67,14 +81,13 @@ pub(super) fn render_cached(
                 }
             });
         }
-    })?;
-    CACHE.with_borrow_mut(|cache| cache.insert(key, &content));
-    Ok(content)
+    })
 }
 
 /// Runs a compilation. A template that exceeds a limit on three hosts then fails on the later hosts at once, because it
 /// takes seconds to reach the limit.
 pub(crate) fn stopping_endless_templates<T>(compile: impl FnOnce() -> T) -> T {
+    crate::model::variables::forget_results();
     let outer = STOPPED.replace(Some(HashMap::new()));
     let result = compile();
     STOPPED.set(outer);

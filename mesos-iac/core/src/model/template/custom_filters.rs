@@ -20,7 +20,7 @@ pub struct FilterRegistration {
 
 inventory::collect!(FilterRegistration);
 
-pub(super) fn of_template(source: &TemplateSource) -> Vec<(&'static str, CustomFilter)> {
+pub(in crate::model) fn of_template(source: &TemplateSource) -> Vec<(&'static str, CustomFilter)> {
     let filters = inventory::iter::<FilterRegistration>.into_iter();
     let own = filters.filter(|filter| source.includes.contains(&(FILTER_OWNER, filter.owner)));
     own.map(|filter| (filter.name, filter.call)).collect()

@@ -1,11 +1,11 @@
 //! Templates that compute with observed values. The host renders them, because only the host knows these values.
 
-use super::ansible::{host_variables, render_for_host};
+use super::ansible::host_variables;
 use super::derived_secrets::{lines_in, recording_printed_lines};
 use super::render::render;
 use super::secret_guard::{PrintableSecret, without_order};
 use super::source::is_absent;
-use super::{FILTER_OWNER, Template, TemplateError, TemplateSource, absent_field};
+use super::{AttributeTemplate, FILTER_OWNER, Template, TemplateError, TemplateSource, absent_field};
 use crate::model::{Content, Error, HostView, ReadSystem, Result, SecretForm, hex};
 use crate::words::secret::{OBSERVED_VALUE_PREFIX, OWN_FIELDS};
 use crate::words::{SecretSource, SecretText, ValueRef};
@@ -65,13 +65,24 @@ pub(crate) struct DeferredTemplate {
     variables: Vec<(String, Json)>,
     /// The formats for which the result is escaped.
     pub(crate) forms: Vec<SecretForm>,
-    /// Set until the declaration is built, if the template reads variables of its host.
+    /// The template, until the declaration is built, if it reads attributes or variables of its host.
     #[serde(skip)]
-    awaits_host: bool,
+    awaits_host: Option<AwaitingHost>,
 }
 
+#[derive(Debug, Clone)]
+struct AwaitingHost(AttributeTemplate);
+
+impl PartialEq for AwaitingHost {
+    fn eq(&self, other: &Self) -> bool {
+        (self.0.source, self.0.fields) == (other.0.source, other.0.fields)
+    }
+}
+
+impl Eq for AwaitingHost {}
+
 impl DeferredTemplate {
-    fn new(source: &TemplateSource, context: &[(&'static str, Json)], awaits_host: bool) -> Self {
+    fn new(source: &TemplateSource, context: &[(&'static str, Json)]) -> Self {
         let mut variables: Vec<_> = context
             .iter()
             .map(|(name, value)| ((*name).to_owned(), value.clone()))
@@ -92,7 +103,15 @@ impl DeferredTemplate {
                 .collect(),
             variables,
             forms: Vec::new(),
-            awaits_host,
+            awaits_host: None,
+        }
+    }
+
+    /// Keeps a template with the values that it gets, until [`Self::complete`] has its host.
+    pub(crate) fn awaiting_host(template: AttributeTemplate, values: &[(&'static str, Json)]) -> Self {
+        Self {
+            awaits_host: Some(AwaitingHost(template)),
+            ..Self::new(&template.source, values)
         }
     }
 
@@ -100,17 +119,22 @@ impl DeferredTemplate {
     pub(crate) fn render_struct<T: Template>(template: &T) -> Result<Content> {
         if T::SOURCE.is_ansible() {
             let context = serializing_variable(|| template.context())?;
-            if !host_variables(&T::SOURCE, &context)?.is_empty() {
-                return Ok(Self::new(&T::SOURCE, &context, true).into());
+            if !host_variables(&T::SOURCE, &context).is_empty() {
+                let template = AttributeTemplate {
+                    source: T::SOURCE,
+                    fields: &[],
+                    field: absent_field,
+                };
+                return Ok(Self::awaiting_host(template, &context).into());
             }
         }
         template.render()
     }
 
-    /// Renders a result of [`Self::render_struct`] that needs its host.
+    /// Renders a result of [`Self::awaiting_host`].
     pub(crate) fn complete(&self, host: &HostView<'_>) -> Option<Result<Content>> {
-        self.awaits_host
-            .then(|| render_for_host(&self.source(), &self.context(), host, absent_field))
+        let AwaitingHost(template) = self.awaits_host.as_ref()?;
+        Some(template.render_with(host, &self.context()))
     }
 
     fn source(&self) -> TemplateSource {
@@ -346,10 +370,12 @@ pub(super) fn render_or_defer(
         {
             Err(error)
         }
+        // The host gets only the secrets that are known before.
+        Ok(content) if content.has_derived_secret_beyond(&sources_in(context)) => Err(cannot_defer(source)),
         _ if source.includes.iter().any(|(name, _)| *name == FILTER_OWNER) => Err(cannot_defer(source)),
         _ => {
             let given: Variables = context.iter().filter(|(_, value)| !is_absent(value)).cloned().collect();
-            Ok(DeferredTemplate::new(source, &given, false).into())
+            Ok(DeferredTemplate::new(source, &given).into())
         }
     }
 }

@@ -1,5 +1,6 @@
 use super::TemplateSource;
 use crate::words::secret::OBSERVED_VALUE_PREFIX;
+use mesos_iac_jinja::Stop;
 use minijinja::ErrorKind;
 use std::error::Error;
 
@@ -42,8 +43,8 @@ pub enum TemplateError {
 
 fn hint_for_secret_misuse(reason: &str) -> &'static str {
     if reason.contains(OBSERVED_VALUE_PREFIX) {
-        "a template that computes with an observed value is rendered on the host, which lacks `filters(…)` and \
-         `hostvars`; pass their results as fields"
+        "a template that computes with an observed value is rendered on the host, which lacks `filters(…)`, \
+         `hostvars` and the variables of `..`; pass their results as fields"
     } else {
         "templates cannot see the value of a secret; they can only print, concatenate or pass on a secret, or test it \
          with `is none` or `is defined`; for anything else, use a separate secret or attribute"
@@ -83,13 +84,7 @@ impl StopReason {
 /// template and its line.
 pub(super) fn convert_render_error(source: &TemplateSource, error: &minijinja::Error) -> TemplateError {
     let (place, includers) = find_innermost_error(error);
-    let mut message = describe_error(place);
-    let mut cause = place.source();
-    while let Some(error) = cause {
-        message.push_str(": ");
-        message.push_str(&error.downcast_ref().map_or_else(|| error.to_string(), describe_error));
-        cause = error.source();
-    }
+    let mut message = describe_cause(place);
     if !includers.is_empty() {
         message.push_str(" (included by ");
         message.push_str(&includers.join(", by "));
@@ -100,6 +95,21 @@ pub(super) fn convert_render_error(source: &TemplateSource, error: &minijinja::E
         line: place.line(),
         why: message,
     }
+}
+
+/// Describes an error with its sources.
+pub(super) fn describe_cause(error: &minijinja::Error) -> String {
+    if let Some(Stop::Variable(message)) = Stop::of(error) {
+        return message.clone();
+    }
+    let mut message = describe_error(error);
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        message.push_str(": ");
+        message.push_str(&error.downcast_ref().map_or_else(|| error.to_string(), describe_error));
+        cause = error.source();
+    }
+    message
 }
 
 /// Follows an error through nested `include` tags. Returns the innermost error and the locations of those tags,

@@ -6,17 +6,40 @@ use super::source::{absent, is_absent};
 use crate::collect::CollectTree as _;
 use crate::model::define::member_data::MemberData;
 use crate::model::{Cluster, Error, HostView, Result};
-use mesos_iac_jinja::{Answer, is_host_variable};
+use mesos_iac_jinja::is_host_variable;
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::OnceLock;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// The function that reads a field of the attribute structs of a `template!`.
-pub(super) type FieldReader = fn(&HostView<'_>, &str) -> Result<Json>;
+pub(in crate::model) type FieldReader = fn(&HostView<'_>, &str) -> Result<Json>;
 
-/// An index of the hosts of a cluster, which is built on its first use.
-#[derive(Debug, Default)]
-pub(crate) struct Inventory(OnceLock<Index>);
+/// A result of [`HostVariables::get`].
+pub(in crate::model) enum Answer {
+    Undefined,
+    Value(Json),
+    /// A map whose entries are looked up in the same way.
+    Map,
+}
+
+/// An index of the hosts of a cluster, which is built on its first use. A change to the cluster must replace it.
+#[derive(Debug)]
+pub(crate) struct Inventory {
+    /// A number that no other state of any cluster has.
+    pub(in crate::model) id: u64,
+    index: OnceLock<Index>,
+}
+
+impl Default for Inventory {
+    fn default() -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        Self {
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
+            index: OnceLock::new(),
+        }
+    }
+}
 
 impl Clone for Inventory {
     fn clone(&self) -> Self {
@@ -28,10 +51,12 @@ impl Clone for Inventory {
 struct Index {
     hosts: HashMap<String, usize>,
     groups: BTreeMap<String, Vec<usize>>,
+    /// The groups of imported inventories in Ansible's order, followed by the other groups in alphabetical order.
+    group_names: Vec<String>,
 }
 
 fn index_of(cluster: &Cluster) -> &Index {
-    cluster.inventory.0.get_or_init(|| {
+    cluster.inventory.index.get_or_init(|| {
         let mut index = Index::default();
         index.groups.insert("ungrouped".to_owned(), Vec::new());
         // Lookups skip the pools, but their groups exist.
@@ -41,6 +66,32 @@ fn index_of(cluster: &Cluster) -> &Index {
                 index.groups.entry(group.to_owned()).or_default().push(host.index());
             }
         }
+        let (mut seen, mut positions) = (HashSet::new(), HashMap::new());
+        let imported = cluster.hosts().iter().filter_map(|host| host.group_order.as_ref());
+        for (group, members) in imported
+            .filter(|order| seen.insert(Arc::as_ptr(order)))
+            .flat_map(|order| order.iter())
+        {
+            let known = positions.entry(group).or_insert_with(|| {
+                index.group_names.push(group.clone());
+                HashMap::new()
+            });
+            for member in members.iter().filter_map(|name| index.hosts.get(name)) {
+                let next = known.len();
+                known.entry(*member).or_insert(next);
+            }
+        }
+        for (group, known) in &positions {
+            let members = index.groups.entry((*group).clone()).or_default();
+            members.sort_by_key(|member| known.get(member).copied().unwrap_or(usize::MAX));
+        }
+        index.group_names.extend(
+            index
+                .groups
+                .keys()
+                .filter(|group| !positions.contains_key(group))
+                .cloned(),
+        );
         index
     })
 }
@@ -59,14 +110,22 @@ fn group_names<'w>(host: &HostView<'w>) -> BTreeSet<&'w str> {
 }
 
 /// The variables that a template gets from its host.
-pub(super) struct HostVariables<'w> {
-    pub(super) host: HostView<'w>,
-    pub(super) field: FieldReader,
+pub(in crate::model) struct HostVariables<'w> {
+    pub(in crate::model) host: HostView<'w>,
+    pub(in crate::model) field: FieldReader,
 }
 
-impl HostVariables<'_> {
-    pub(super) fn get(&self, path: &[&str]) -> Result<Answer> {
-        let index = index_of(self.host.cluster());
+impl<'w> HostVariables<'w> {
+    /// Returns the host with this name, if this host can see it.
+    pub(in crate::model) fn find_host(&self, name: &str) -> Option<HostView<'w>> {
+        let cluster = self.host.cluster();
+        let other = *index_of(cluster).hosts.get(name)?;
+        cluster
+            .is_visible(self.host.index(), other)
+            .then(|| HostView::new(cluster, other))
+    }
+
+    pub(in crate::model) fn get(&self, path: &[&str]) -> Result<Answer> {
         let is_pool = self.host.host().is_pool();
         let reject = |data: MemberData| {
             data.record_use(None);
@@ -83,22 +142,19 @@ impl HostVariables<'_> {
             ["ansible_host"] if is_pool => return Err(reject(MemberData::Address)),
             ["groups" | "hostvars" | "ansible_facts"] => return Ok(Answer::Map),
             ["hostvars", name, rest @ ..] => {
-                let other = index
-                    .hosts
-                    .get(*name)
-                    .filter(|other| self.host.cluster().is_visible(self.host.index(), **other));
-                return other.map_or(Ok(Answer::Undefined), |other| {
-                    Self {
-                        host: HostView::new(self.host.cluster(), *other),
-                        field: self.field,
-                    }
-                    .get_from_hostvars(rest)
+                let field = self.field;
+                let other = self.find_host(name);
+                return other.map_or(Ok(Answer::Undefined), |host| {
+                    Self { host, field }.get_from_hostvars(rest)
                 });
             }
             ["groups", name] => self.members(name).map(Json::from),
             ["play_hosts" | "ansible_play_hosts" | "ansible_play_hosts_all"] => self.members("all").map(Json::from),
             ["group_names"] => Some(group_names(&self.host).into_iter().collect()),
             ["inventory_hostname"] => Some(self.host.name().as_str().into()),
+            ["inventory_hostname_short"] if self.host.name().as_str().parse::<std::net::IpAddr>().is_ok() => {
+                Some(self.host.name().as_str().into())
+            }
             ["inventory_hostname_short"] => self.host.name().as_str().split('.').next().map(Json::from),
             ["ansible_host"] => {
                 let host = self.host.host();
@@ -111,6 +167,9 @@ impl HostVariables<'_> {
             }
             ["ansible_facts", name] => fact(name)?,
             [name] if is_host_variable(name) => fact(name.trim_start_matches("ansible_"))?,
+            ["ansible_port"] => self.host.ssh_port().map(Json::from),
+            ["ansible_user"] => self.host.login().map(Json::from),
+            [name] if self.host.has_saved_facts() => name.strip_prefix("ansible_").map(fact).transpose()?.flatten(),
             _ => None,
         };
         Ok(json.map_or(Answer::Undefined, Answer::Value))
@@ -125,14 +184,14 @@ impl HostVariables<'_> {
                 self.get(path)
             };
         };
-        let mut json = attribute_variable((self.field)(&self.host, name))?;
+        let mut json = attribute_variable(|| (self.field)(&self.host, name))?;
         if is_absent(&json) {
-            json = attribute_variable(self.host.attribute_by_name(name).map(Json::from))?;
+            json = attribute_variable(|| Ok(self.host.attribute_by_name(name)?.unwrap_or_else(absent)))?;
         }
-        match name.strip_prefix("ansible_") {
-            _ if !is_absent(&json) => Ok(Answer::Value(json)),
-            Some(fact) if !is_host_variable(name) && self.host.has_saved_facts() => self.get(&["ansible_facts", fact]),
-            _ => self.get(path),
+        if is_absent(&json) {
+            self.get(path)
+        } else {
+            Ok(Answer::Value(json))
         }
     }
 
@@ -150,10 +209,10 @@ impl HostVariables<'_> {
         )
     }
 
-    pub(super) fn keys(&self, path: &[&str]) -> Result<Vec<String>> {
+    pub(in crate::model) fn keys(&self, path: &[&str]) -> Result<Vec<String>> {
         match path {
             ["hostvars"] => Ok(self.members("all").unwrap_or_default()),
-            [.., "groups"] => Ok(index_of(self.host.cluster()).groups.keys().cloned().collect()),
+            [.., "groups"] => Ok(index_of(self.host.cluster()).group_names.clone()),
             [.., "ansible_facts"] => {
                 let mut names = Vec::from(mesos_iac_jinja::FACT_NAMES.map(ToOwned::to_owned));
                 if let Answer::Value(Json::Array(interfaces)) = self.get(&[path, &["interfaces"]].concat())? {
@@ -167,7 +226,7 @@ impl HostVariables<'_> {
                 Ok(names)
             }
             _ => Err(Error::message(
-                "cannot list all variables of a host in `hostvars`: name the variable",
+                "cannot list all variables of a host in `hostvars` or `vars`: name the variable",
             )),
         }
     }

@@ -10,8 +10,8 @@
 //! hundred test strings in place of the secret (`y` is one of them in the example). If any other part of the output
 //! changes, the template is rejected. This check can miss a comparison with a computed string.
 //!
-//! Templates in Ansible's dialect need no test renderings, because `mesos-iac-jinja` sees each of their operations. A
-//! template that computes with observed values is rendered on its host instead.
+//! Templates in Ansible's dialect need no test renderings, because `mesos-iac-jinja` sees each of their operations. There,
+//! some filters derive a new secret from a secret. A template that computes with observed values is rendered on its host instead.
 //!
 //! The number of evaluation steps is limited, and a template prints at most 64 MiB. The same size limit applies to each
 //! filter result, and to the text that a loop over a list or range collects in a `namespace()` object. The result of
@@ -28,19 +28,31 @@ mod error;
 mod filters;
 mod inventory;
 mod limits;
+mod marks;
 mod render;
 mod secret_guard;
 mod source;
 mod stand_ins;
 
 pub use ansible::ansible_value;
+pub(crate) use ansible::serialize_variable;
+pub(super) use ansible::{attribute_to_json, describe_failure, embedded_program, with_dialect_json};
 pub(crate) use cache::stopping_endless_templates;
+pub(super) use custom_filters::of_template as custom_filters_of;
 pub use custom_filters::{FilterFunction, FilterRegistration};
 pub(crate) use deferred::{DeferredTemplate, PARSED_FIELD, is_serializing_variable};
 pub use error::TemplateError;
 pub(crate) use inventory::Inventory;
+pub(super) use inventory::{Answer, FieldReader, HostVariables};
+#[cfg(feature = "controller")]
+pub(crate) use marks::scalar_secret_node;
+pub(super) use marks::secret_json_of_text;
+pub(crate) use marks::{secret_node, to_node};
 #[cfg(feature = "testing")]
 pub(crate) use render::render_values;
+pub(crate) use source::is_absent;
 pub(crate) use source::typed_value;
-pub use source::{ANSIBLE_DIALECT, FILTER_OWNER, absent_field};
+pub use source::{
+    ALL_VARIABLES, ANSIBLE_DIALECT, FILTER_OWNER, TemplateWithValues, absent_field, given_value, with_values,
+};
 pub use source::{AttributeTemplate, BUILT_INS, Template, TemplateRegistration, TemplateSource, template_value};

@@ -57,7 +57,7 @@ pub(super) fn render(
     context: &[(&'static str, serde_json::Value)],
 ) -> Result<Content, TemplateError> {
     if source.is_ansible() {
-        return super::ansible::render(source, context, &Arc::new(RenderGuard::new(true)), None);
+        return super::ansible::render(source, context);
     }
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(RenderGuard::new(holds_secrets));

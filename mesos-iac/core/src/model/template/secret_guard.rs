@@ -257,23 +257,11 @@ impl RenderGuard {
         }
     }
 
-    /// Returns a description of the first secret whose placeholder is in `text`.
-    pub(super) fn describe_first_secret(&self, text: &str) -> String {
-        let found = self
-            .split_at_placeholders(text)
-            .ok()
-            .and_then(|(_, found)| found.iter().position(|found| *found));
-        found.map_or_else(
-            || "a secret".to_owned(),
-            |index| lock(&self.marked)[index].source().describe(),
-        )
-    }
-
     /// Returns the content that `text` stands for, and for each placeholder whether `text` contains it.
     ///
     /// # Errors
     /// The template has altered a placeholder.
-    pub(super) fn split_at_placeholders(&self, text: &str) -> Result<(Content, Vec<bool>), StopReason> {
+    fn split_at_placeholders(&self, text: &str) -> Result<(Content, Vec<bool>), StopReason> {
         let marked = lock(&self.marked);
         let marks: Vec<String> = (0..marked.len()).map(|index| self.format_placeholder(index)).collect();
         let mut found = vec![false; marks.len()];

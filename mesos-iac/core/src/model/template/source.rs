@@ -28,6 +28,13 @@ pub const ANSIBLE_DIALECT: (&str, &str) = ("mesos_iac.dialect", "ansible");
 /// The name of the entry of [`TemplateSource::includes`] whose text identifies the filters of the user.
 pub const FILTER_OWNER: &str = "mesos_iac.filters";
 
+/// The name of the entry of [`TemplateSource::includes`] that gives a template all variables of its host. The text is the
+/// name of the role of Ansible that has the template.
+pub const ALL_VARIABLES: &str = "mesos_iac.variables";
+
+/// The start of the name of an entry of [`TemplateSource::includes`] that has a file for `lookup('file', …)`.
+const EMBEDDED_FILE: &str = "mesos_iac.file:";
+
 /// The only key of the value that stands for an undefined variable.
 const ABSENT_FIELD: &str = "mesos_iac.absent";
 
@@ -35,7 +42,7 @@ pub(super) fn absent() -> serde_json::Value {
     serde_json::json!({ ABSENT_FIELD: true })
 }
 
-pub(super) fn is_absent(json: &serde_json::Value) -> bool {
+pub(crate) fn is_absent(json: &serde_json::Value) -> bool {
     json.get(ABSENT_FIELD).is_some()
 }
 
@@ -53,9 +60,24 @@ impl TemplateSource {
     }
 
     /// Returns the names and texts of the main template and of its includes, without the entries that hold options.
-    pub(super) fn templates(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+    pub(in crate::model) fn templates(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let includes = self.includes.iter().filter(|(name, _)| !name.starts_with(OWN_FIELDS));
         std::iter::once((self.name, self.text)).chain(includes.copied())
+    }
+
+    pub(super) fn role_with_variables(&self) -> Option<&'static str> {
+        self.includes
+            .iter()
+            .find(|(name, _)| *name == ALL_VARIABLES)
+            .map(|(_, role)| *role)
+    }
+
+    pub(in crate::model) fn embedded_file(&self, name: &str) -> Option<&'static str> {
+        let found = self
+            .includes
+            .iter()
+            .find(|(known, _)| known.strip_prefix(EMBEDDED_FILE) == Some(name));
+        found.map(|(_, text)| *text)
     }
 
     pub(super) fn key(&self) -> SourceKey {
@@ -90,7 +112,7 @@ pub trait Template {
     /// A variable is undefined, or another error occurs in the template.
     fn render(&self) -> Result<Content> {
         let context = serializing_variable(|| self.context())?;
-        match ansible::host_variables(&Self::SOURCE, &context)?.first() {
+        match ansible::host_variables(&Self::SOURCE, &context).first() {
             Some(name) => Err(Error::message(format!(
                 "cannot render template {} without a host: it uses `{name}`; pass the struct as the content of a resource",
                 Self::SOURCE.name
@@ -121,9 +143,22 @@ impl AttributeTemplate {
     /// # Errors
     /// An attribute is not set, or the template fails.
     pub fn render(&self, host: &HostView<'_>) -> Result<Content> {
+        self.render_with(host, &[])
+    }
+
+    /// Renders the template with values that are no attributes.
+    pub(super) fn render_with(
+        &self,
+        host: &HostView<'_>,
+        values: &[(&'static str, serde_json::Value)],
+    ) -> Result<Content> {
         if self.source.is_ansible() {
-            let read = |name: &&'static str| Ok((*name, ansible::attribute_variable((self.field)(host, name))?));
-            let context = self.fields.iter().map(read).collect::<Result<Vec<_>>>()?;
+            let read = |name: &&'static str| match ansible::attribute_variable(|| (self.field)(host, name))? {
+                json if is_absent(&json) && host.has_null_variable(name) => Ok((*name, serde_json::Value::Null)),
+                json => Ok((*name, json)),
+            };
+            let mut context = self.fields.iter().map(read).collect::<Result<Vec<_>>>()?;
+            context.extend_from_slice(values);
             return ansible::render_for_host(&self.source, &context, host, self.field);
         }
         let mut context = self
@@ -136,6 +171,7 @@ impl AttributeTemplate {
         }
         context.push(("host", host.template_value()));
         context.push(("cluster", serde_json::json!({ "name": host.cluster_name() })));
+        context.extend_from_slice(values);
         render_cached(&self.source, &context).map_err(|error| {
             let message = error.to_string();
             let lacks = |field: &str| {
@@ -166,6 +202,53 @@ impl AttributeTemplate {
             .collect();
         let is_used = |name: &str| named.contains(&None) || named.contains(&Some(name));
         Ok(host.facts()?.to_json(is_used))
+    }
+}
+
+/// A template that gets values besides the attributes, such as the item of a loop. Create one with
+/// `template!("site.j2", Web, item = site)`.
+#[derive(Debug, Clone)]
+pub struct TemplateWithValues {
+    pub(in crate::model) template: AttributeTemplate,
+    pub(in crate::model) values: Result<Vec<(&'static str, serde_json::Value)>>,
+}
+
+impl TemplateWithValues {
+    /// Renders the template for a host.
+    ///
+    /// # Errors
+    /// A value cannot be serialized, an attribute is not set, or the template fails.
+    pub fn render(&self, host: &HostView<'_>) -> Result<Content> {
+        self.template
+            .render_with(host, self.values.as_ref().map_err(Clone::clone)?)
+    }
+}
+
+/// Converts a value of a `template!` call.
+///
+/// # Errors
+/// The value can't be serialized.
+pub fn given_value<T: Serialize + ?Sized>(
+    source: &TemplateSource,
+    name: &'static str,
+    value: &T,
+) -> Result<(&'static str, serde_json::Value)> {
+    match source.is_ansible() {
+        true => ansible::serialize_variable(name, value),
+        false => typed_value(name, value),
+    }
+    .map(|json| (name, json))
+}
+
+/// Joins a template with the results of [`given_value`].
+#[must_use]
+pub fn with_values(
+    template: AttributeTemplate,
+    values: Vec<Result<(&'static str, serde_json::Value)>>,
+) -> TemplateWithValues {
+    TemplateWithValues {
+        template,
+        values: values.into_iter().collect(),
     }
 }
 

@@ -8,7 +8,7 @@ use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::model::{Catalog, Effect, RefreshAction};
-use crate::words::{HostName, ResourceId, fold_names, visible};
+use crate::words::{HostName, ResourceId, SecretSource, fold_names, visible};
 use serde_json::json;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,8 +99,8 @@ fn add_catalog(reaches: &mut Reaches, catalog: &Catalog) -> Result<(), CliError>
         }
     }
     for entry in &catalog.entries {
-        for source in entry.secrets()? {
-            let name = source.innermost().to_string();
+        for source in entry.secrets()?.iter().flat_map(SecretSource::origins) {
+            let name = source.to_string();
             let reach = reaches
                 .entry(name)
                 .or_default()

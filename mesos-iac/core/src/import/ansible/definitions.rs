@@ -1,0 +1,161 @@
+//! Converts the variables of files to the definitions that hosts evaluate.
+
+use super::vault::{self, HIDDEN_TEMPLATE, HiddenValue, HiddenValues};
+use super::{VaultPasswords, yaml};
+use crate::import::secret_sources::has_only_allowed;
+use crate::import::source::Source;
+use crate::import::{Data, Variable};
+use crate::model::variables::{Definition, KeyPath, Rank, Uses};
+use crate::model::{Problems, scalar_secret_node, secret_node, to_node};
+use crate::secret_stores::ansible_vault::is_encrypted;
+use crate::words::secret::OWN_FIELDS;
+use crate::words::{Location, SECRET_FIELD, SecretSource};
+use mesos_iac_jinja::{Expression, MARK, Node};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+pub(super) struct DefinitionReader<'a> {
+    pub(super) hidden_values: HiddenValues,
+    pub(super) passwords: Option<&'a VaultPasswords>,
+    /// The keys in encrypted files whose values are no secrets.
+    pub(super) plain_keys: &'a [glob::Pattern],
+    pub(super) allowed_sources: &'a [glob::Pattern],
+    pub(super) evaluates_command_output: bool,
+    /// The files that were decrypted again for `plain_keys`.
+    pub(super) decrypted: HashMap<String, Option<Data>>,
+}
+
+/// The state of the conversion of one variable.
+struct Walk<'v> {
+    variable: &'v Variable,
+    path: KeyPath,
+    lines: HashMap<KeyPath, u32>,
+}
+
+impl Walk<'_> {
+    fn key(&self) -> String {
+        let keys = self.path.iter().map(String::as_str);
+        [self.variable.name.as_str()]
+            .into_iter()
+            .chain(keys)
+            .collect::<Vec<_>>()
+            .join(".")
+    }
+
+    fn origin(&self, at: &Location) -> String {
+        format!("`{}` at {at}", self.key())
+    }
+}
+
+impl DefinitionReader<'_> {
+    pub(super) fn define(&mut self, variable: &Variable, rank: Rank, layer: usize) -> Arc<Definition> {
+        let mut walk = Walk {
+            variable,
+            path: Vec::new(),
+            lines: HashMap::new(),
+        };
+        Arc::new(Definition {
+            name: variable.name.clone(),
+            value: self.convert(&variable.value, &variable.at, &mut walk),
+            at: variable.at.clone(),
+            rank,
+            layer,
+            lines: walk.lines,
+            is_untrusted: variable.is_from_command,
+            uses: Uses::default(),
+        })
+    }
+
+    fn below(&mut self, key: String, data: &Data, [parent, at]: [&Location; 2], walk: &mut Walk<'_>) -> Node {
+        walk.path.push(key);
+        if at.line != parent.line {
+            walk.lines.insert(walk.path.clone(), at.line);
+        }
+        let node = self.convert(data, at, walk);
+        walk.path.pop();
+        node
+    }
+
+    fn convert(&mut self, data: &Data, at: &Location, walk: &mut Walk<'_>) -> Node {
+        let unsupported = |reason: &str| Node::failed(format!("{reason}; in {}", walk.origin(at)));
+        let is_from_command = walk.variable.is_from_command;
+        match data {
+            Data::Text(text) | Data::Template(text) if text.contains(MARK) => unsupported("invalid character U+10FFFF"),
+            Data::Template(text) if text == HIDDEN_TEMPLATE => self.plain_value(at, walk).unwrap_or_else(|| {
+                let reason = "unsupported expression in an encrypted file: move it to a plain file, and encrypt only its secrets";
+                Node::failed(format!("{reason}; in {}", walk.origin(at)))
+            }),
+            Data::Template(text) if !is_from_command || self.evaluates_command_output => {
+                Node::Expression(Arc::new(Expression::new(text.clone(), walk.origin(at))))
+            }
+            // Python prints a date as YAML writes it.
+            Data::Special { text, kind } if *kind != "a timestamp" || text.len() != "2000-01-01".len() => {
+                unsupported(&format!("unsupported value: Ansible reads it as {kind}; put it in quotes"))
+            }
+            Data::Encrypted => self.encrypted_value(at, walk),
+            Data::List(items) => {
+                let items = items.iter().enumerate();
+                Node::List(items.map(|(index, item)| self.below(index.to_string(), &item.value, [at, &item.at], walk)).collect())
+            }
+            Data::Map(entries) if entries.iter().any(|entry| entry.name.starts_with(OWN_FIELDS)) => {
+                let json = data.to_json();
+                match to_node(&json) {
+                    _ if is_from_command && !has_only_allowed(&json, self.allowed_sources) => unsupported(
+                        "an inventory command chooses the source of a secret: review it, and list it in `.allow_secret_sources(…)`",
+                    ),
+                    secret @ Node::Scalar(_) if data.get(SECRET_FIELD).is_some() => secret,
+                    _ => unsupported(&format!("invalid key that starts with `{OWN_FIELDS}`: expected the source of a secret")),
+                }
+            }
+            Data::Map(entries) => {
+                let entry = |entry: &Variable| {
+                    let key = match entry.typed_key.as_deref().map(Node::from_json) {
+                        Some(Node::Scalar(key)) => key,
+                        _ => entry.name.as_str().into(),
+                    };
+                    (key, self.below(entry.name.clone(), &entry.value, [at, &entry.at], walk))
+                };
+                Node::Map(entries.iter().map(entry).collect())
+            }
+            _ => Node::from_json(&data.to_json()),
+        }
+    }
+
+    fn encrypted_value(&mut self, at: &Location, walk: &mut Walk<'_>) -> Node {
+        let Some(start) = &walk.variable.secret_address else {
+            let reason = "unsupported encrypted value: move it to a file in `group_vars` or `host_vars`";
+            return Node::failed(format!("{reason}; in {}", walk.origin(at)));
+        };
+        let address = walk
+            .path
+            .iter()
+            .fold(start.to_string(), |address, key| format!("{address}.{key}"));
+        self.plain_value(at, walk)
+            .unwrap_or_else(|| match self.hidden_values.get(&address) {
+                Some(HiddenValue::Empty) => Node::Scalar("".into()),
+                Some(HiddenValue::Scalar) => scalar_secret_node(SecretSource::AnsibleVault(address)),
+                None => secret_node(SecretSource::AnsibleVault(address)),
+            })
+    }
+
+    /// Returns a value of an encrypted file that the definition declares to be no secret.
+    fn plain_value(&mut self, at: &Location, walk: &mut Walk<'_>) -> Option<Node> {
+        let key = walk.key();
+        self.plain_keys.iter().find(|pattern| pattern.matches(&key))?;
+        let passwords = self.passwords?;
+        let decrypt = || {
+            let source = Source::read(at.file.as_ref())
+                .ok()
+                .filter(|source| is_encrypted(source.text.as_bytes()))?;
+            Some(
+                yaml::parse(&vault::decrypt(&source, passwords).ok()?, &mut Problems::new())
+                    .ok()?
+                    .value,
+            )
+        };
+        let root = self.decrypted.entry(at.file.clone()).or_insert_with(decrypt).as_ref()?;
+        let value = root.get(&walk.variable.name)?.value.descend(at, &walk.path).0.clone();
+        let is_hidden = value == Data::Encrypted || value == Data::Template(HIDDEN_TEMPLATE.to_owned());
+        (!is_hidden).then(|| self.convert(&value, at, walk))
+    }
+}

@@ -1,0 +1,122 @@
+//! Lints for variables and keys that have no effect.
+
+use crate::lint::{Finding, Level, Lint, LintCx};
+use crate::lint_rule;
+use crate::model::variables::{Definition, Rank, UNUSED_KEY_NAME, unused_key_problem};
+use crate::model::{Cluster, nearest, registry};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+/// Lint for a key within a variable for which the Rust type has no field.
+pub static UNUSED_KEY: Lint = Lint {
+    name: UNUSED_KEY_NAME,
+    level: Level::Warning,
+    summary: "no field takes a nested key of a variable",
+    page: include_str!("../pages/unused-key.md"),
+};
+
+/// Lint for a variable of an inventory that nothing reads.
+pub static UNUSED_VARIABLE: Lint = Lint {
+    name: "unused-variable",
+    level: Level::Warning,
+    summary: "nothing reads a variable of the inventory",
+    page: include_str!("../pages/unused-variable.md"),
+};
+
+lint_rule!(check_variables => [&UNUSED_KEY, &UNUSED_VARIABLE]);
+
+/// Maximum number of findings of each lint. One mistake in a generated file can repeat on thousands of lines.
+const MAX_FINDINGS: usize = 100;
+
+fn all_definitions(cluster: &Cluster) -> Vec<&Definition> {
+    let (mut all, mut seen) = (Vec::new(), HashSet::new());
+    for host in cluster.hosts().iter().filter_map(|host| host.variables.as_ref()) {
+        if seen.insert(Arc::as_ptr(&host.class.set)) {
+            all.extend(host.class.set.definitions.values().flatten().map(Arc::as_ref));
+        }
+        all.extend(host.own.values().flatten().map(Arc::as_ref));
+    }
+    all
+}
+
+fn check_variables(cx: &LintCx<'_>) {
+    let definitions = all_definitions(cx.cluster());
+    let imported = cx
+        .cluster()
+        .import_warnings()
+        .iter()
+        .filter(|problem| problem.code.as_str() == UNUSED_KEY_NAME);
+    let mut problems: Vec<_> = imported.cloned().collect();
+    for definition in &definitions {
+        let keys = definition.uses.unused_keys().into_iter();
+        problems.extend(keys.map(|key| unused_key_problem(&definition.name, &key, &definition.place_of(&key))));
+    }
+    problems.sort_by(|one, two| one.places.cmp(&two.places));
+    let mut findings = BTreeMap::<String, Finding>::new();
+    for problem in problems.into_iter().take(MAX_FINDINGS) {
+        let same = findings.entry(problem.message.clone());
+        let same = same.and_modify(|finding| finding.problem.places.extend_from_slice(&problem.places));
+        same.or_insert(Finding {
+            lint: &UNUSED_KEY,
+            problem,
+        });
+    }
+    findings.into_values().for_each(|finding| cx.report(finding));
+    if !definitions.is_empty() {
+        report_unused_variables(cx, &definitions);
+    }
+}
+
+fn report_unused_variables(cx: &LintCx<'_>, definitions: &[&Definition]) {
+    let words = |text| str::split(text, |c: char| !c.is_alphanumeric() && c != '_');
+    let mut known: BTreeSet<&str> = cx.cluster().attributes().keys().map(String::as_str).collect();
+    let mut unused = BTreeMap::new();
+    for definition in definitions {
+        if definition.uses.is_read() || !matches!(definition.rank, Rank::Group | Rank::Host) {
+            known.insert(&definition.name);
+        } else if !definition.is_untrusted && !definition.name.starts_with("ansible_") {
+            let first = unused.entry(definition.name.as_str()).or_insert(&definition.at);
+            *first = (*first).min(&definition.at);
+        }
+    }
+    // A branch that no host takes, or a variable that no host needs, may still name the variable.
+    let mut named = HashSet::new();
+    for definition in definitions {
+        definition
+            .value
+            .visit_expressions(&mut |expression| named.extend(words(&expression.text)));
+    }
+    for source in registry::templates()
+        .into_iter()
+        .map(|template| &template.source)
+        .filter(|source| source.is_ansible())
+    {
+        named.extend(
+            source
+                .includes
+                .iter()
+                .map(|(_, text)| *text)
+                .chain([source.text])
+                .flat_map(words),
+        );
+    }
+    let sets = cx.cluster().hosts().iter().filter_map(|host| host.variables.as_ref());
+    named.extend(
+        sets.flat_map(|host| &host.class.set.renamed)
+            .map(|(variable, _)| variable.as_str()),
+    );
+    unused.retain(|name, _| !known.contains(name) && !named.contains(name));
+    for (name, at) in unused.into_iter().take(MAX_FINDINGS) {
+        let hint = nearest(
+            name,
+            known.iter().copied(),
+            &format!("use it, or skip it with `.ignore([{name:?}])`"),
+        );
+        cx.report(
+            UNUSED_VARIABLE
+                .finding(format!("nothing reads the variable `{name}`"))
+                .at("found", at.clone())
+                .hint(hint),
+        );
+    }
+}

@@ -1,0 +1,262 @@
+//! Reads variables from Rust.
+
+use super::definitions::{Definition, Viewpoint};
+use super::evaluation::{collecting_reads, lock, record};
+use super::free_value::FreeValue;
+use super::reader::{Conversion, ConversionError, Strictness};
+use super::scope::{Found, VariableScope};
+use crate::model::define::member_data::rejecting_member_data;
+use crate::model::template::{is_absent, serialize_variable, to_node};
+use crate::model::{Code, Error, HostView, Problem, Problems, Result, nearest};
+use crate::words::Location;
+use mesos_iac_jinja::{Expression, Node, Scope as _};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+
+/// The variables of a host, as a template with `..` sees them. Created by [`HostView::variables`].
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
+/// for site in cx.variables().evaluate::<Vec<FreeValue>>("{{ sites | dict2items }}")? {
+///     let variables = cx.variables().role("nginx").with("item", &site);
+///     if variables.is_true("item.value.enabled | default(true)")? {
+///         let path: String = variables.evaluate("/etc/nginx/sites-enabled/{{ item.key }}")?;
+///         cx.add(file(path).content(template!(source = "root {{ www_root }}/{{ item.key }};\n", .., item = site)));
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone)]
+#[must_use = "call `.get(…)`, `.evaluate(…)` or `.is_true(…)`"]
+pub struct Variables<'w> {
+    host: HostView<'w>,
+    role: Option<String>,
+    given: Result<Vec<(String, Node)>>,
+}
+
+/// A value whose expressions are evaluated.
+struct Evaluated {
+    value: FreeValue,
+    strictness: Strictness,
+}
+
+/// A function that converts a value to the type `T`.
+type Convert<'c, T> = &'c dyn Fn(&FreeValue, Strictness) -> std::result::Result<(T, Conversion), ConversionError>;
+
+/// The name of a Rust type, and whether its values can contain secrets.
+type Target = (&'static str, bool);
+
+impl Evaluated {
+    /// Evaluates a value. Returns `None` for `omit`.
+    fn of(host: &HostView<'_>, scope: &VariableScope, find: impl FnOnce() -> Option<Node>) -> Result<Option<Self>> {
+        let evaluate = || {
+            let node = find()?.resolve(scope);
+            (!matches!(node, Node::Omitted)).then(|| FreeValue::from_node(&node, scope))
+        };
+        let (value, reads) = rejecting_member_data(|| Ok(VariableScope::enter(host, || collecting_reads(evaluate))))?;
+        record(reads);
+        let strictness = if reads.is_untrusted {
+            Strictness::Untrusted
+        } else {
+            Strictness::Trusted
+        };
+        Ok(value.map(|value| Self { value, strictness }))
+    }
+
+    fn convert<T>(
+        &self,
+        name: &str,
+        definition: Option<&Definition>,
+        target: Target,
+        convert: Convert<'_, T>,
+    ) -> Result<T> {
+        match convert(&self.value, self.strictness) {
+            Ok((value, conversion)) => {
+                definition.inspect(|definition| definition.uses.record_typed(target.0, conversion.skipped));
+                Ok(value)
+            }
+            Err(error) => {
+                let problem = Problem::new(Code::InvalidValue, error.describe(name, target.1));
+                let place = definition.map(|definition| definition.place_of(&error.path));
+                Err(Problems::from(place.into_iter().fold(problem, |problem, at| problem.at("found", at))).into())
+            }
+        }
+    }
+}
+
+impl<'w> HostView<'w> {
+    /// Returns the variables of the host: those of [Ansible's files](crate::import::ansible::VariableFiles), the
+    /// attributes, the inventory and the facts.
+    pub const fn variables(&self) -> Variables<'w> {
+        Variables {
+            host: *self,
+            role: None,
+            given: Ok(Vec::new()),
+        }
+    }
+
+    /// Returns the definition of the variable that an attribute takes.
+    pub(in crate::model) fn variable_for(&self, attribute: &str) -> Option<&'w Definition> {
+        let definitions = self.host().variables.as_ref()?;
+        definitions
+            .find(definitions.variable_of(attribute), &Viewpoint::Play)
+            .map(Arc::as_ref)
+    }
+
+    /// Returns whether an attribute has no value because its variable is `null`.
+    pub(in crate::model) fn has_null_variable(&self, attribute: &str) -> bool {
+        let is_null = |definition: &Definition| matches!(&definition.value, Node::Scalar(value) if value.is_none());
+        self.variable_for(attribute).is_some_and(is_null)
+            && self.cluster().assignments(self.index(), attribute).is_empty()
+    }
+
+    /// Returns the value of the variable that an attribute takes, or `None` if there is none.
+    pub(in crate::model) fn read_variable_for<T>(
+        &self,
+        attribute: &str,
+        target: Target,
+        convert: Convert<'_, T>,
+    ) -> Result<Option<T>> {
+        let Some(definition) = self.variable_for(attribute) else {
+            return Ok(None);
+        };
+        let scope = VariableScope::of_host(self, None, None, Vec::new());
+        let evaluated = Evaluated::of(self, &scope, || Some(VariableScope::read(definition)))?;
+        evaluated
+            .map(|value| value.convert(&definition.name, Some(definition), target, convert))
+            .transpose()
+    }
+}
+
+impl Variables<'_> {
+    /// Reads the variables as a role of Ansible does, whose `defaults` and `vars` override those of other roles.
+    /// `name` is the name of the role's directory.
+    pub fn role(mut self, name: impl Into<String>) -> Self {
+        self.role = Some(name.into());
+        self
+    }
+
+    /// Adds a value, such as the `item` of a loop. It overrides a variable, and is never evaluated.
+    pub fn with<T: Serialize + ?Sized>(mut self, name: &str, value: &T) -> Self {
+        self.given = self.given.and_then(|mut given| {
+            let json = serialize_variable(name, value)?;
+            given.extend((!is_absent(&json)).then(|| (name.to_owned(), to_node(&json))));
+            Ok(given)
+        });
+        self
+    }
+
+    fn scope(&self) -> Result<VariableScope> {
+        Ok(VariableScope::of_host(
+            &self.host,
+            self.role.as_deref(),
+            None,
+            self.given.clone()?,
+        ))
+    }
+
+    /// Returns the value of a variable. An `Option` is `None` if no file has the variable.
+    ///
+    /// # Errors
+    /// The variable is missing, cannot be evaluated, or does not fit the type.
+    #[track_caller]
+    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
+        let (at, scope, mut definition) = (Location::caller(), self.scope()?, None);
+        let find = || {
+            scope.given(name).or_else(|| match scope.find(&self.host, name)? {
+                Found::Definition(found) => Some(VariableScope::read(definition.insert(found))),
+                Found::Value(value) => Some(value),
+            })
+        };
+        if let Some(value) = Evaluated::of(&self.host, &scope, find)? {
+            return value.convert(
+                name,
+                definition.as_deref(),
+                (std::any::type_name::<T>(), false),
+                &Conversion::run,
+            );
+        }
+        let none = serde::de::value::UnitDeserializer::<serde::de::value::Error>::new();
+        let is_option = std::any::type_name::<T>().starts_with("core::option::Option<");
+        T::deserialize(none)
+            .ok()
+            .filter(|_| is_option)
+            .ok_or_else(|| self.missing(name, at))
+    }
+
+    fn missing(&self, name: &str, at: Location) -> Error {
+        let definitions = self.host.host().variables.iter();
+        let known = definitions.flat_map(|all| all.class.set.definitions.keys().chain(all.own.keys()));
+        let mut known: Vec<&str> = known.map(String::as_str).filter(|known| *known != name).collect();
+        known.sort_unstable();
+        let hint = nearest(
+            name,
+            known.into_iter(),
+            "set it for this host, or read it as an `Option`",
+        );
+        let problem = Problem::new(Code::UnsetAttribute, format!("missing variable `{name}`"));
+        Problems::from(problem.at("used", at).hint(hint)).into()
+    }
+
+    /// Evaluates a text with `{{ … }}`, as if a variable had it. The text is a template, so pass data with
+    /// [`Self::with`] instead of formatting it into the text.
+    ///
+    /// # Errors
+    /// The text cannot be evaluated, or the result does not fit the type.
+    #[track_caller]
+    pub fn evaluate<T: DeserializeOwned>(&self, text: &str) -> Result<T> {
+        self.evaluate_as(text, text)
+    }
+
+    /// Evaluates a condition, as in Ansible's `when`. It has no braces.
+    ///
+    /// # Errors
+    /// The condition cannot be evaluated.
+    #[track_caller]
+    pub fn is_true(&self, condition: &str) -> Result<bool> {
+        self.evaluate_as(condition, &format!("{{{{ true if ({condition}) else false }}}}"))
+    }
+
+    #[track_caller]
+    fn evaluate_as<T: DeserializeOwned>(&self, shown: &str, text: &str) -> Result<T> {
+        let (scope, origin) = (self.scope()?, format!("the expression at {}", Location::caller()));
+        let create = || Arc::new(Expression::new(text.to_owned(), origin.clone()));
+        let expression = scope.0.memos.as_ref().map_or_else(create, |memos| {
+            Arc::clone(
+                lock(&memos.results.expressions)
+                    .entry(format!("{origin} {text}"))
+                    .or_insert_with(create),
+            )
+        });
+        let value = Evaluated::of(&self.host, &scope, || Some(scope.evaluate(&expression)))?.unwrap_or(Evaluated {
+            value: FreeValue::default(),
+            strictness: Strictness::Untrusted,
+        });
+        value.convert(shown, None, ("", false), &Conversion::run)
+    }
+
+    /// Returns a value as `explain` shows it: with its expressions, or evaluated.
+    #[cfg(feature = "controller")]
+    pub(crate) fn show(&self, node: &Node, is_evaluated: bool) -> String {
+        let value = self.scope().and_then(|scope| match is_evaluated {
+            true => Ok(Evaluated::of(&self.host, &scope, || Some(node.clone()))?.map(|evaluated| evaluated.value)),
+            false => Ok(Some(FreeValue::from_node(node, &scope))),
+        });
+        match value.map(|value| value.map(|value| value.show())) {
+            Ok(Some(Ok(text))) => text,
+            Ok(None) => "(omitted)".to_owned(),
+            Ok(Some(Err(reason))) => format!("(cannot be evaluated: {reason})"),
+            Err(error) => format!("(cannot be evaluated: {error})"),
+        }
+    }
+
+    /// Returns a variable before its expressions are evaluated.
+    #[cfg(feature = "controller")]
+    pub(crate) fn find(&self, name: &str) -> Option<Node> {
+        let scope = self.scope().ok()?;
+        VariableScope::enter(&self.host, || scope.get(&[name.to_owned()]))
+    }
+}

@@ -1,0 +1,27 @@
+//! Ansible's variables: their precedence, the evaluation of their expressions, and their conversion to Rust's types.
+//!
+//! An import stores the [definitions](Definition), and evaluates nothing. A [`VariableScope`] evaluates an expression
+//! when a template or a role reads it, and shares the result between the hosts for which it must be equal.
+
+mod access;
+mod definitions;
+mod evaluation;
+mod files;
+mod free_value;
+mod reader;
+mod scope;
+
+pub use access::Variables;
+#[cfg(feature = "controller")]
+pub(crate) use definitions::{AnsibleRole, Class, Uses, VariableSet};
+#[cfg(any(feature = "controller", feature = "lint"))]
+pub(crate) use definitions::{Definition, Rank, UNUSED_KEY_NAME, unused_key_problem};
+pub(crate) use definitions::{GroupOrder, HostDefinitions};
+pub(in crate::model) use evaluation::forget_results;
+pub use free_value::FreeValue;
+#[cfg(feature = "controller")]
+pub(crate) use free_value::Tree;
+pub(crate) use reader::Conversion;
+#[cfg(feature = "controller")]
+pub(crate) use reader::{ConversionError, KeyPath, Strictness, parse_boolean_word, without_zero_fraction};
+pub(in crate::model) use scope::VariableScope;
