@@ -1,163 +1,225 @@
-"""Renders templates with ansible-core, and collects their variables from the roles. `compare.py` imports this."""
+"""Writes the inventory and the data files for a repository, and gets Ansible's values and texts from a real play."""
 import collections.abc
+import json
 import re
-import warnings
 
 import jinja2
-import jinja2.meta
-from ansible.parsing.dataloader import DataLoader
-from ansible.plugins.loader import init_plugin_loader, lookup_loader
-from ansible.template import Templar, trust_as_template
-from ansible.utils.display import Display
+from ansible.inventory.manager import InventoryManager
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
+from ansible.template import Templar
+from ansible.vars.hostvars import HostVars
+from ansible.vars.manager import VariableManager
+from ansible.vars.plugins import get_vars_from_path
 
-# Other lookups would run commands, write files or use the network on behalf of a foreign repository.
-HARMLESS_LOOKUPS = {"dict", "flattened", "items", "list", "vars"}
-UNDEFINED = object()
+import hosts
+import passwords
+from ansible_engine import EVENTS, Loader, Variables, order_sets, render, speed_up
+from ansible_tasks import find_task, task_values, template_tasks
 
-ADDRESS = {"address": "192.0.2.7", "interface": "eth0", "gateway": "192.0.2.1", "netmask": "255.255.255.0",
-           "network": "192.0.2.0", "prefix": "24", "macaddress": "02:00:00:00:00:07"}
-FACTS = {
-    "hostname": "web1", "fqdn": "web1.example.org", "domain": "example.org", "architecture": "x86_64",
-    "distribution": "Debian", "distribution_release": "bookworm", "distribution_version": "12.5",
-    "distribution_major_version": "12", "os_family": "Debian", "system": "Linux", "kernel": "6.1.0-18-amd64",
-    "pkg_mgr": "apt", "service_mgr": "systemd", "memtotal_mb": 7940, "processor_vcpus": 4, "processor_cores": 2,
-    "processor_count": 1, "virtualization_role": "guest", "virtualization_type": "kvm", "local": {}, "mounts": [],
-    "interfaces": ["lo", "eth0"], "default_ipv4": ADDRESS, "default_ipv6": {}, "eth0": {"ipv4": ADDRESS},
-    "all_ipv4_addresses": ["192.0.2.7"], "all_ipv6_addresses": [], "selinux": {"status": "disabled"},
-    "python": {"executable": "/usr/bin/python3", "version": {"major": 3}}, "python_version": "3.11.2",
-}
-HOST = {"inventory_hostname": "web1", "inventory_hostname_short": "web1", "ansible_facts": FACTS,
-        **{f"ansible_{name}": value for name, value in FACTS.items()}}
-INVENTORY = {**HOST, "hostvars": {"web1": HOST}, "groups": {"all": ["web1"]}, "group_names": [], "play_hosts": ["web1"],
-             "ansible_managed": "Ansible managed"}
+GUESSES = ["text", ["text"], {"name": "text", "key": "text", "value": {"name": "text"}}, 1]
+MAX_GUESSED_NAMES = 30
 
-warnings.simplefilter("ignore")
-Display().deprecated = Display().warning = Display().error_as_warning = lambda *_, **__: None
-init_plugin_loader()
-LOADER = DataLoader()
-load_lookup = lookup_loader.get
-lookup_loader.get = lambda name, *rest, **named: (
-    load_lookup(name, *rest, **named) if name.split(".")[-1] in HARMLESS_LOOKUPS else None)
+order_sets()
+speed_up()
 
 
-def render(text, variables, search_path=()):
-    """Renders with the arguments that the module `template` uses."""
-    templar = Templar(LOADER, variables).copy_with_new_env(searchpath=[str(path) for path in search_path])
-    result = templar.template(trust_as_template(text), escape_backslashes=False)
-    return "" if result is None else str(result)
+class Site:
+    """A play that has all roles of a repository on all hosts, after facts have been gathered."""
+
+    def __init__(self, repository, inventory_file):
+        self.repository, self.loader = repository, Loader()
+        self.loader.directory = repository.directory
+        self.loader.set_basedir(str(repository.variables_directory))
+        inventory = InventoryManager(self.loader, [str(inventory_file)])
+        self.manager, self.host = VariableManager(self.loader, inventory), inventory.get_host(hosts.SUBJECT)
+        self.manager.safe_basedir = True
+        HostVars(inventory, self.manager, self.loader)
+        for name in hosts.HOSTS:
+            self.manager.set_host_facts(name, hosts.gathered_facts(name))
+        play = {"hosts": "all", "roles": [str(role) for role in repository.roles]}
+        self.play = Play.load(play, self.manager, self.loader)
+        self.roles, self.views = dict(zip(repository.roles, self.play.roles, strict=True)), {}
+        for role in repository.roles:
+            for path in repository.system_files(role):
+                self.include(self.read(path))
+
+    def read(self, path):
+        return self.loader.load_from_file(str(path), trusted_as_template=True) or {}
+
+    def include(self, variables):
+        """Has the effect of `include_vars` on all hosts."""
+        self.views.clear()
+        for host in hosts.HOSTS:
+            for name, value in variables.items():
+                self.manager.set_host_variable(host, name, value)
+
+    def names_of(self, role):
+        """Returns the names in the files of a role, or in `group_vars` for `None`."""
+        if role:
+            files = [self.roles[role].get_default_vars(), self.roles[role].get_vars(include_params=False)]
+            files += map(self.read, self.repository.system_files(role))
+        else:
+            files = [get_vars_from_path(self.loader, self.loader.get_basedir(), self.host.get_groups(), "task")]
+        return list(dict.fromkeys("".join(name) for file in files for name in file))
+
+    def variables(self, role):
+        """Returns the unevaluated variables of a task in a role, or in the play itself for `None`."""
+        if role not in self.views:
+            task = Task(role=self.roles[role]) if role else None
+            variables = self.manager.get_vars(self.play, self.host, task)
+            variables["ansible_search_path"] = [str(role)] * bool(role) + [str(self.repository.root)]
+            self.views[role] = Variables(variables)
+        return self.views[role]
 
 
-def search_path_of(template):
-    role = next((parent.parent for parent in template.parents if parent.name == "templates"), template.parent)
-    return [role / "templates", role, template.parent / "templates", template.parent]
+class Refused(Exception):
+    """The result depends on a lookup that the comparison does not allow."""
 
 
-def names_in(template, search_path, seen):
-    """Returns all names in a template and in its includes. Raises an error if Jinja cannot parse it."""
-    text = template.read_text()
-    delimiters = dict(re.findall(r"(\w+_string) *: *['\"](.*?)['\"]", text.split("\n")[0])) if text[:8] == "#jinja2:" else {}
-    tree = jinja2.Environment(extensions=["jinja2.ext.do", "jinja2.ext.loopcontrols"], **delimiters).parse(text)
-    names = {node.name for node in tree.find_all(jinja2.nodes.Name) if node.ctx == "load"}
-    for name in set(jinja2.meta.find_referenced_templates(tree)) - seen - {None}:
-        seen.add(name)
-        for path in [directory / name for directory in search_path if (directory / name).is_file()][:1]:
-            names |= names_in(path, search_path, seen)
-    return names
+def checked(function, *arguments):
+    """Calls Ansible. Also fails if an expression has ignored the refusal of a lookup."""
+    EVENTS.clear()
+    result = function(*arguments)
+    if "refused" in EVENTS:
+        raise Refused
+    return result
 
 
-def load_files(directories):
-    for path in sorted(path for directory in directories for path in directory.rglob("*.y*ml")):
-        try:
-            yield LOADER.load_from_file(str(path), trusted_as_template=True)
-        except Exception:
-            continue
-
-
-def variables_in(directories):
-    return {name: value for file in load_files(directories) if isinstance(file, dict) for name, value in file.items()}
-
-
-def evaluate(templar, value):
-    """Returns plain data. Leaves out the parts that Ansible cannot evaluate."""
-    if isinstance(value, str):
-        try:
-            value = templar.template(value)
-        except Exception:
-            return UNDEFINED
-        if isinstance(value, str):
-            return "".join(value)
+def to_json(value):
+    """Converts the types that JSON lacks."""
     if isinstance(value, collections.abc.Mapping):
-        return {str(key): item for key in value if (item := evaluate(templar, value[key])) is not UNDEFINED}
-    if isinstance(value, (list, tuple)):
-        return [item for part in value if (item := evaluate(templar, part)) is not UNDEFINED]
-    return value if value is None or isinstance(value, (bool, int, float)) else str(value)
+        return dict(value)
+    return value.isoformat() if hasattr(value, "isoformat") else list(value)
 
 
-def tasks_in(value):
-    if isinstance(value, list):
-        for item in value:
-            yield from tasks_in(item)
-    elif isinstance(value, dict):
-        yield value
-        yield from tasks_in(value.get("block"))
+def find_passwords(site):
+    """Returns the variables that contain passwords, and replacements for those that Ansible would generate.
+
+    A variable that differs between roles is left out, because one included file overrides it for all of them.
+    """
+    values = collections.defaultdict(list)
+    for role in [None, *site.roles]:
+        for name in site.names_of(role):
+            values[name].append(site.variables(role)[name])
+    values = {name: first for name, (first, *others) in values.items() if all(other == first for other in others)}
+    written = {name: value for name, value in values.items() if passwords.has_password(name, value)}
+    return written, {name: f"s3cret-{name}" for name, value in values.items() if passwords.is_generated(name, value)}
 
 
-def task_variables(tasks, template, known):
-    """Returns the variables and the first loop item of the task that renders a template."""
-    for task in tasks:
-        if template.name not in str(task.get("template") or task.get("ansible.builtin.template")):
-            continue
-        variables = dict(task.get("vars") or {})
-        loop = next((task[key] for key in task if key == "loop" or key.startswith("with_")), [])
-        items = evaluate(Templar(LOADER, known | variables), loop)
-        if isinstance(items, dict):
-            items = [{"key": key, "value": value} for key, value in items.items()]
-        while isinstance(items, list) and items:
-            items = next((item for item in items if item), [])
-        if items and items is not UNDEFINED:
-            variables[(task.get("loop_control") or {}).get("loop_var", "item")] = items
+def evaluate_variables(site, role, skipped):
+    """Yields Ansible's value of each variable in the files of a role, as JSON."""
+    variables = site.variables(role)
+    templar = Templar(site.loader, variables)
+    for name in (name for name in site.names_of(role) if name not in skipped):
+        case = {"role": role and site.repository.role_name(role), "name": name}
+        try:
+            value = json.dumps(checked(templar.template, variables[name]), default=to_json)
+        except Exception:
+            yield case
+        else:
+            has_expression = passwords.has_expression(str(variables[name]).replace("{{'", ""))
+            yield case | {"expected": value, "has_expression": has_expression, "has_set": "set" in EVENTS}
+
+
+def is_template(path):
+    try:
+        text = path.read_text()
+        header = text.split("\n")[0] if text.startswith("#jinja2:") else ""
+        delimiters = dict(re.findall(r"(\w+_string) *: *['\"](.*?)['\"]", header))
+        jinja2.Environment(extensions=["jinja2.ext.do", "jinja2.ext.loopcontrols"], **delimiters).parse(text)
+    except (jinja2.TemplateSyntaxError, UnicodeDecodeError):
+        return False
+    return True
+
+
+class TemplateCase:
+    """A template with the values that its task passes."""
+
+    def __init__(self, site, path, tasks, prefix):
+        self.site, self.path, self.role = site, path, site.repository.role_of(path)
+        self.values, self.helpers = task_values(*find_task(tasks, path, site.variables(self.role)), prefix)
+        self.guesses = {}
+
+    def variables(self):
+        """Evaluates the passed values in order, as render.rs does. Drops those that Ansible cannot evaluate."""
+        variables = Variables(self.site.variables(self.role) | self.helpers | self.guesses)
+        for name, value in list(self.values.items()):
+            try:
+                variables[name] = checked(Templar(self.site.loader, variables).template, value)
+            except Exception:
+                self.values = {key: item for key, item in self.values.items() if key != name}
         return variables
-    return {}
 
+    def render(self):
+        variables = self.variables()
+        variables.setdefault("ansible_managed", "Ansible managed")
+        places = [*variables["ansible_search_path"], str(self.path.parent)]
+        search_path = [directory for place in places for directory in (f"{place}/templates", place)]
+        return checked(render, self.path.read_bytes().decode(), variables, search_path, self.site.loader)
 
-def render_with_guesses(template, names, variables):
-    """Gives undefined variables a value, because a playbook would set them. Returns None if Ansible still fails."""
-    for guess in ("text", ["text"], {"name": "text", "key": "text", "value": {"name": "text"}}, 1):
-        tried = dict(variables)
+    def render_with_guesses(self):
+        """Gives undefined names a value, because a playbook would set them. Returns None if Ansible still fails."""
         while True:
             try:
-                output = render(template.read_bytes().decode(), tried, search_path_of(template))
+                return self.render()
             except Exception as error:
-                undefined = re.search(r"'(\w+)' is undefined", str(error))
-                if not undefined or undefined[1] in tried or undefined[1] not in names:
-                    break
-                tried[undefined[1]] = guess
-            else:
-                variables.update(tried)
-                return output
-        if tried == variables:
-            break
-    return None
+                name = next(iter(re.findall(r"'([A-Za-z_]\w*)' is undefined", str(error))), None)
+            # A guess for a fact would hide that mesos-iac lacks the fact.
+            is_new = name and not name.startswith("ansible_") and name not in self.site.variables(self.role) | self.guesses
+            if is_new and len(self.guesses) < MAX_GUESSED_NAMES:
+                self.guesses[name] = GUESSES[0]
+                continue
+            last = next(reversed(self.guesses), None)
+            if "refused" in EVENTS or last is None or self.guesses[last] == GUESSES[-1]:
+                return None
+            self.guesses[last] = GUESSES[GUESSES.index(self.guesses[last]) + 1]
+
+    def drop_unused_values(self, expected):
+        """Keeps only the values that change the text. A user would not pass the others."""
+        for name in reversed(list(self.values)):
+            before, self.values = self.values, {key: value for key, value in self.values.items() if key != name}
+            try:
+                is_unused = self.render() == expected
+            except Exception:
+                is_unused = False
+            if not is_unused:
+                self.values = before
 
 
-def collect(directory):
-    """Yields the path, the names, the variables and Ansible's output of each template below `directory`."""
-    files = {path.resolve() for path in directory.rglob("*") if path.is_file()}
-    templates = sorted(path for path in files if "templates" in path.relative_to(directory).parts[:-1])
-    shared = variables_in({path.resolve() for path in directory.rglob("defaults")}) | INVENTORY
-    roles = {}
-    for template in templates:
-        role = search_path_of(template)[1]
-        if role not in roles:
-            tasks = [task for file in load_files([role / "tasks"]) for task in tasks_in(file)]
-            roles[role] = shared | variables_in([role / "defaults"]) | variables_in([role / "vars"]), tasks
-        try:
-            names = names_in(template, search_path_of(template), set())
-        except (jinja2.TemplateSyntaxError, UnicodeDecodeError):
-            continue
-        known, tasks = roles[role]
-        known = known | task_variables(tasks, template, known)
-        templar = Templar(LOADER, known)
-        values = {name: evaluate(templar, known[name]) for name in sorted(names & known.keys())}
-        variables = {name: value for name, value in values.items() if value is not UNDEFINED}
-        yield template, names, variables, render_with_guesses(template, names, variables)
+def render_templates(site, secrets, data):
+    """Yields Ansible's text of each template. Adds the values that it is passed to the variables in `data`."""
+    repository = site.repository
+    tasks = {role: template_tasks(site.loader, repository.task_files(role)) for role in repository.roles}
+    for number, path in enumerate(filter(is_template, repository.templates)):
+        prefix = f"template{number}_"
+        template = TemplateCase(site, path, tasks.get(repository.role_of(path), []), prefix)
+        case = {"path": repository.relative(path), "role": template.role and repository.role_name(template.role), "passed": []}
+        if (expected := template.render_with_guesses()) is not None:
+            case |= {"expected": expected, "guessed": len(template.guesses), "has_set": "set" in EVENTS}
+            template.drop_unused_values(expected)
+            passed = template.guesses | template.values
+            case["passed"] = [[name, f"{prefix}value_{name}"] for name in passed]
+            data |= {variable: secrets.hide(name, passed[name]) for name, variable in case["passed"]}
+            data |= secrets.hide("", template.helpers if template.values else {})
+        yield case
+
+
+def collect(repository, workspace):
+    """Writes the files that render.rs reads into `workspace`. Returns the cases with Ansible's results."""
+    (workspace / "inventory.ini").write_text(hosts.inventory(repository.groups()))
+    (workspace / "facts.json").write_text(hosts.facts_file())
+    site, secrets, data = Site(repository, workspace / "inventory.ini"), passwords.Secrets(), {}
+    written, generated = find_passwords(site)
+    site.include(written | generated)
+    variables = [case for role in [None, *site.roles] for case in evaluate_variables(site, role, generated)]
+    templates = list(render_templates(site, secrets, data))
+    passwords.write_variables(workspace / "passwords.yml", secrets.hide("", written | generated))
+    passwords.write_variables(workspace / "tasks.yml", data)
+    return {
+        "root": str(repository.root), "host": hosts.SUBJECT, "variables_directory": repository.relative(repository.variables_directory),
+        "roles": [repository.relative(role) for role in repository.roles],
+        "included_files": [repository.relative(path) for role in repository.roles for path in repository.system_files(role)],
+        "templates": templates, "variables": variables, "secrets": secrets.environment, "generated_passwords": len(generated),
+        "unparsable": len(repository.templates) - len(templates),
+    }
