@@ -3,11 +3,11 @@ import collections
 import copy
 import functools
 import os
-import sys
 import warnings
 
 import ansible.playbook.role
 from ansible._internal._templating import _jinja_bits
+from ansible._internal._templating._engine import TemplateEngine
 from ansible._internal._templating._lazy_containers import _AnsibleLazyTemplateMixin, _LazyValue
 from ansible.parsing.dataloader import DataLoader
 from ansible.parsing.vault import is_encrypted
@@ -52,11 +52,7 @@ def restrict_lookups():
         if name.split(".")[-1] not in HARMLESS_LOOKUPS | (FILE_LOOKUPS if isinstance(loader, Loader) else set()):
             EVENTS.add("refused")
             return None
-        lookup = load(name, *rest, loader=loader, **named)
-        if lookup and name.split(".")[-1] == "template":
-            # A deep copy of all variables is slow, and templates only get copies of the values anyway.
-            sys.modules[type(lookup).__module__].deepcopy = copy.copy
-        return lookup
+        return load(name, *rest, loader=loader, **named)
 
     lookup_loader.get = get
 
@@ -97,6 +93,10 @@ def order_sets():
 class Variables(dict):
     """All variables of a host, which `speed_up` passes to templates as a `VariableView`."""
 
+    def __deepcopy__(self, _):
+        # The lookup `template` calls this. Templates only get copies of the values anyway.
+        return Variables(self)
+
 
 class VariableView(collections.UserDict):
     """The variables of one evaluation. Ansible would copy all of them, and this view copies those that are read."""
@@ -129,6 +129,8 @@ def speed_up():
         return codes[key]
 
     _jinja_bits._flatten_and_lazify_vars, _jinja_bits.AnsibleEnvironment.compile = view, compile_once
+    # The filters of `ansible.utils` copy their arguments, and a list refers to its engine with all variables and files.
+    TemplateEngine.__deepcopy__ = lambda self, _: self
 
 
 def render(text, variables, search_path=(), loader=None):

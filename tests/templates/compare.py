@@ -44,7 +44,7 @@ def enter_environment():
     # An empty configuration and home keep Ansible from loading the plugins of the current directory and of the user.
     (CACHE / "ansible.cfg").write_text("")
     settings = {"ANSIBLE_CONFIG": str(CACHE / "ansible.cfg"), "ANSIBLE_HOME": str(CACHE / "home"), "LC_ALL": "C.UTF-8",
-                "PYTHONPYCACHEPREFIX": str(CACHE / "bytecode")}
+                "ANSIBLE_DEPRECATION_WARNINGS": "0", "PYTHONPYCACHEPREFIX": str(CACHE / "bytecode")}
     return subprocess.run([PYTHON, __file__, *sys.argv[1:]], env=os.environ | settings, stdin=subprocess.DEVNULL).returncode
 
 
