@@ -4,6 +4,7 @@ import json
 import re
 
 import jinja2
+from ansible._internal._templating._template_vars import generate_ansible_template_vars
 from ansible.inventory.manager import InventoryManager
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
@@ -112,13 +113,13 @@ def evaluate_variables(site, role, skipped):
     variables = site.variables(role)
     templar = Templar(site.loader, variables)
     for name in (name for name in site.names_of(role) if name not in skipped):
-        case = {"role": role and site.repository.role_name(role), "name": name}
+        case = {"role": site.repository.role_names.get(role), "name": name}
         try:
             value = json.dumps(checked(templar.template, variables[name]), default=to_json)
         except Exception:
             yield case
         else:
-            has_expression = passwords.has_expression(str(variables[name]).replace("{{'", ""))
+            has_expression = passwords.has_expression(str(variables[name]))
             yield case | {"expected": value, "has_expression": has_expression, "has_set": "set" in EVENTS}
 
 
@@ -153,7 +154,7 @@ class TemplateCase:
 
     def render(self):
         variables = self.variables()
-        variables.setdefault("ansible_managed", "Ansible managed")
+        variables.update(generate_ansible_template_vars(self.path.name, str(self.path), "/out", "ansible_managed" not in variables))
         places = [*variables["ansible_search_path"], str(self.path.parent)]
         search_path = [directory for place in places for directory in (f"{place}/templates", place)]
         return checked(render, self.path.read_bytes().decode(), variables, search_path, self.site.loader)
@@ -194,7 +195,7 @@ def render_templates(site, secrets, data):
     for number, path in enumerate(filter(is_template, repository.templates)):
         prefix = f"template{number}_"
         template = TemplateCase(site, path, tasks.get(repository.role_of(path), []), prefix)
-        case = {"path": repository.relative(path), "role": template.role and repository.role_name(template.role), "passed": []}
+        case = {"path": repository.relative(path), "role": repository.role_names.get(template.role), "passed": []}
         if (expected := template.render_with_guesses()) is not None:
             case |= {"expected": expected, "guessed": len(template.guesses), "has_set": "set" in EVENTS}
             template.drop_unused_values(expected)

@@ -1,4 +1,5 @@
 """Finds the roles, templates, variable files and group names of a repository."""
+import collections
 import os
 import pathlib
 import re
@@ -35,6 +36,7 @@ class Repository:
         self.templates = [path for path in self.files if "templates" in path.relative_to(directory).parts[:-1]]
         parents = {parent for path in self.files for parent in path.parents if parent.is_relative_to(directory)}
         self.roles = [path for path in sorted(parents) if is_role(path)]
+        self.role_names = self.name_roles()
         places = ["group_vars", "inventor*/group_vars", "inventor*/*/group_vars"]
         found = [path.resolve() for place in places for path in sorted(directory.glob(place))]
         self.variables_directory = found[0].parent if found else self.root
@@ -45,10 +47,11 @@ class Repository:
     def role_of(self, path):
         return next((parent for parent in path.parents if parent in self.roles), None)
 
-    def role_name(self, role):
-        """Returns the name that a play uses, such as `kubernetes/node`, or the path if that name is ambiguous."""
-        name = lambda path: re.sub(r"^(.*/)?roles/", "", self.relative(path))
-        return name(role) if [name(other) for other in self.roles].count(name(role)) == 1 else self.relative(role)
+    def name_roles(self):
+        """Returns the name that a play uses for each role, such as `kubernetes/node`, or its path if that is ambiguous."""
+        names = {role: re.sub(r"^(.*/)?roles/", "", self.relative(role)) for role in self.roles}
+        counts = collections.Counter(names.values())
+        return {role: name if counts[name] == 1 else self.relative(role) for role, name in names.items()}
 
     def system_files(self, role):
         files = [path for path in sorted(role.glob("vars/*")) if path.suffix in YAML_SUFFIXES]
