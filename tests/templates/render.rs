@@ -23,7 +23,7 @@ include!("templates.rs");
 #[serde(crate = "serde")]
 struct Job {
     host: String,
-    variables_directory: String,
+    variables_directory: PathBuf,
     roles: Vec<String>,
     included_files: Vec<String>,
     templates: BTreeMap<usize, TemplateCase>,
@@ -123,7 +123,10 @@ impl Declares for Comparison {
 }
 
 fn cluster() -> Result<Cluster> {
-    let inventory = ansible::read(data_file("inventory.ini"))?.with_variables_from(&JOB.variables_directory)?;
+    let mut inventory = ansible::read(data_file("inventory.ini"))?;
+    if JOB.variables_directory.join("group_vars").is_dir() {
+        inventory = inventory.with_variables_from(&JOB.variables_directory)?;
+    }
     let cluster = Cluster::new("comparison")
         .facts_file(data_file("facts.json"))
         .hosts(inventory.group("all"))
