@@ -36,6 +36,7 @@ mod simulated_pull;
 mod storage_profiles_before;
 mod unmanaged;
 mod unplaceable;
+mod variables;
 mod verdicts;
 mod yum;
 mod zookeeper;
@@ -85,6 +86,7 @@ fn selected_cluster() -> Result<Cluster> {
         "storage_profiles_before" => storage_profiles_before::cluster(),
         "unmanaged" => unmanaged::cluster(),
         "unplaceable" => unplaceable::cluster(),
+        "variables" => variables::cluster(),
         "verdicts" => verdicts::cluster(),
         "yum" => yum::cluster(),
         "zookeeper" => zookeeper::cluster(),

@@ -111,7 +111,7 @@ def main():
     if arguments.record:
         return record()
     installed = next(PYTHON.parents[1].glob("lib/*/site-packages/ansible_collections"))
-    directories = arguments.directories or [installed / name for name in DEFAULT_COLLECTIONS]
+    directories = arguments.directories or [HERE.parent / "variables/cases", *(installed / name for name in DEFAULT_COLLECTIONS)]
     return compare([directory.resolve() for directory in directories], arguments.ansible_only)
 
 

@@ -22,4 +22,5 @@ mod sandbox;
 mod secrets;
 mod terminal;
 pub(crate) mod transcript;
+mod variables;
 mod verdicts;

@@ -6,6 +6,7 @@ mod inventories;
 mod marathon;
 mod saved_files;
 mod stacki;
+mod variables;
 
 use crate::support::repository;
 use mesos_iac::import::{self, Conversion, SourceFile, ansible, bde};

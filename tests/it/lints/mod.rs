@@ -46,6 +46,27 @@ fn cluster_with_imported_version(version: &str) -> Cluster {
     mapping.apply_to(one_host_cluster(by_hand()).build().unwrap()).unwrap()
 }
 
+fn cluster_with_imported_limits(limits: &str) -> Cluster {
+    #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Limits {
+        soft: u32,
+    }
+    impl AttributeValue for Limits {}
+    let inventory = ansible::ini("hosts", &format!("a\n[all:vars]\nlimits={limits}")).unwrap();
+    let mapping = inventory
+        .attributes()
+        .named("limits", Key::<Limits>::new("imported_limits"));
+    mapping.apply_to(one_host_cluster(by_hand()).build().unwrap()).unwrap()
+}
+
+fn cluster_with_variable_files(text: &str) -> Cluster {
+    let inventory = ansible::ini("hosts", text).unwrap();
+    inventory
+        .variable_files()
+        .apply_to(one_host_cluster(by_hand()).build().unwrap())
+        .unwrap()
+}
+
 fn cluster_with_imported_hosts(text: &str) -> Cluster {
     Cluster::new("lab")
         .hosts(ansible::ini("hosts", text).unwrap().group("all"))
@@ -87,6 +108,16 @@ fn build_all_cases() -> Vec<BuiltCase> {
             lint: &lint::SUSPICIOUS_IMPORT,
             bad: cluster_with_imported_version("1.10"),
             good: cluster_with_imported_version("'1.10'"),
+        },
+        BuiltCase {
+            lint: &lint::UNUSED_KEY,
+            bad: cluster_with_imported_limits("{'soft': 1, 'hrad': 2}"),
+            good: cluster_with_imported_limits("{'soft': 1}"),
+        },
+        BuiltCase {
+            lint: &lint::UNUSED_VARIABLE,
+            bad: cluster_with_variable_files("a read_by_nothing=1"),
+            good: cluster_with_variable_files("a ansible_user=anna"),
         },
         BuiltCase {
             lint: &lint::UNAPPLIED_IMPORT,

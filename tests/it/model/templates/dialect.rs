@@ -166,23 +166,24 @@ macro_rules! with_secret {
 }
 
 #[test]
-fn secrets_can_only_be_printed() {
+fn secrets_are_printed_or_derived_but_never_inspected() {
     let printed = with_secret!("{% set all = [password | d('')] %}{{ 'p=' ~ all[0] if password is defined }}");
     assert_eq!(printed.unwrap().redacted().unwrap(), "p=«env:PASSWORD»");
+    let derived =
+        with_secret!("{% if password %}{% filter upper %}{{ password | b64encode }}{% endfilter %}{% endif %}");
+    assert_eq!(
+        derived.unwrap().redacted().unwrap(),
+        "«env:PASSWORD | b64encode | upper»"
+    );
     for result in [
-        with_secret!("{{ password | upper }}"),
-        with_secret!("{{ password | b64encode }}"),
-        with_secret!("{{ password | length }}"),
+        with_secret!("{{ password | length > 8 }}"),
         with_secret!("{{ password | times }}"),
         with_secret!("{{ password[1:] }}"),
         with_secret!("{{ password.strip() }}"),
         with_secret!("{{ password == 'a' }}"),
         with_secret!("{{ 'a' in password }}"),
-        with_secret!("{{ {'a': password} | to_json }}"),
         with_secret!("{{ [password] }}"),
         with_secret!("{% for c in password %}{{ c }}{% endfor %}"),
-        with_secret!("{% if password %}a{% endif %}"),
-        with_secret!("{% filter upper %}{{ password }}{% endfilter %}"),
     ] {
         assert_contains(result.unwrap_err(), "PASSWORD");
     }

@@ -1,0 +1,105 @@
+//! `groups` and `hostvars`, and variables from inventory commands.
+
+use super::{Project, assert_contains, probed, x_as_json, x_printed};
+use mesos_iac::import::ansible;
+use mesos_iac::prelude::*;
+
+const HOSTS: &str = "[backup]\ndb-1 ansible_port=2222\n[db]\ndb-2\ndb-1\n[spare]\n\
+                     [site:children]\nlate\ndb\n[late]\n192.0.2.7\n";
+
+#[derive(Attributes)]
+struct NoFields {}
+
+#[test]
+fn groups_have_the_order_of_ansible() {
+    let project = Project::new(&[("hosts", HOSTS)]);
+    // These variables also work without `variable_files`.
+    let cluster = probed(&project.inventory(), |host| {
+        let source = template!(
+            source = "{{ groups }} {{ hostvars['db-1'].ansible_port | default(22) }} {{ inventory_hostname_short }}",
+            NoFields,
+            dialect = "ansible"
+        );
+        source.render(host)
+    });
+    let expected = "{'all': ['db-1', 'db-2', '192.0.2.7'], 'ungrouped': [], 'backup': ['db-1'], 'db': ['db-2', 'db-1'], \
+                    'spare': [], 'site': ['db-2', 'db-1', '192.0.2.7'], 'late': ['192.0.2.7']} 2222 192.0.2.7";
+    assert_eq!(
+        project.results(&cluster.build().unwrap()).rsplit('|').next(),
+        Some(expected)
+    );
+}
+
+#[test]
+fn hostvars_lack_the_defaults_of_roles() {
+    let project = Project::new(&[
+        ("hosts", "a\nb id=2"),
+        (
+            "group_vars/all.yml",
+            "name: 'n{{ id | default(1) }}'\nx: \"{{ [hostvars.b.name, hostvars.b.port is defined] }}\"",
+        ),
+        ("r/defaults/main.yml", "port: 1"),
+    ]);
+    let cluster = project.cluster(x_as_json, |files| files.role(project.path("r")));
+    assert_eq!(project.results(&cluster), r#"["n2",false]|["n2",false]"#);
+}
+
+fn from_command(project: &Project, variables: &str) -> ansible::Inventory {
+    let output = format!(r#"{{"web": ["a"], "_meta": {{"hostvars": {{"a": {variables}}}}}}}"#);
+    ansible::command(["echo", &output])
+        .unwrap()
+        .with_variables_from(project.path(""))
+        .unwrap()
+}
+
+#[test]
+fn command_output_is_no_template_unless_asked() {
+    let project = Project::with_variables("x: '<{{ tag }}>'\nprivate: 42");
+    let inventory = from_command(&project, r#"{"tag": "{{ private }}"}"#);
+    let cluster = || probed(&inventory, x_printed).build().unwrap();
+    assert_eq!(
+        project.results(&inventory.variable_files().apply_to(cluster()).unwrap()),
+        "<{{ private }}>"
+    );
+    let trusted = inventory.variable_files().evaluate_command_output();
+    assert_eq!(project.results(&trusted.apply_to(cluster()).unwrap()), "<42>");
+}
+
+#[test]
+fn command_output_chooses_no_secret_and_no_file() {
+    let as_secret = |host: &HostView<'_>| Ok(Content::secret(host.variables().get::<Secret>("x")?.source().clone()));
+    for (value, tag, expected) in [
+        ("{{ tag }}", r#""command:id""#, "cannot name the source of a secret"),
+        (
+            "file:{{ hostvars.a.tag }}",
+            r#""/etc/shadow""#,
+            "cannot name the source of a secret",
+        ),
+        (
+            "{{ tag }}",
+            r#"{"mesos_iac.secret": {"file": "/etc/shadow"}}"#,
+            "allow_secret_sources",
+        ),
+        (
+            "{{ tag | from_json }}",
+            r#""{\"mesos_iac.secret\": {\"file\": \"a\"}}""#,
+            "a key cannot start with",
+        ),
+        (
+            "{{ lookup('file', tag) }}",
+            r#""Cargo.toml""#,
+            "expected a file in `files` or `templates`",
+        ),
+    ] {
+        let project = Project::with_variables(&format!("x: \"{value}\""));
+        let inventory = from_command(&project, &format!(r#"{{"tag": {tag}}}"#));
+        let cluster = inventory
+            .variable_files()
+            .apply_to(probed(&inventory, as_secret).build().unwrap());
+        assert_contains(&project.results(&cluster.unwrap()), &[expected]);
+    }
+    assert_eq!(
+        Project::with_variables("x: '{{ y }}'\ny: env:TOKEN").run(as_secret),
+        "«env:TOKEN»"
+    );
+}

@@ -1,0 +1,1 @@
+app_root: "/srv/{{ role_name }}"
