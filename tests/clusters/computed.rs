@@ -92,6 +92,26 @@ impl Declares for Client {
                 let route = format!("{:?}", cx.facts()?.default_ipv6());
                 cx.add(file("/srv/route").content(route));
             }
+            ("fqdn", _) => {
+                let text = template!(source = "{{ ansible_fqdn }}\n", Selection, dialect = "ansible");
+                cx.add(file("/srv/fqdn").content(text));
+            }
+            ("source", _) => {
+                let text = template!(
+                    source = "{{ ansible_default_ipv4.address }}",
+                    Selection,
+                    dialect = "ansible"
+                );
+                cx.add(file("/srv/source").content(text));
+            }
+            ("primary", _) => {
+                let text = template!(
+                    source = "{{ ansible_facts.eth0.ipv4.address }}",
+                    Selection,
+                    dialect = "ansible"
+                );
+                cx.add(file("/srv/primary").content(text));
+            }
             ("memory", _) => {
                 let saved = cx.facts()?.memory_mib() / 4;
                 cx.add(file("/srv/saved").content(format!("{saved}\n")));

@@ -4,7 +4,7 @@ use crate::bed::eventually;
 use crate::group::Group;
 use crate::host::{Cases, Host, Test};
 use crate::program::Program;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const CASES: Cases = Cases {
     program: |bed| Program::cluster(bed, "computed").with_env_var("FACTS", &bed.path("facts.json").to_string_lossy()),
@@ -17,6 +17,12 @@ pub(super) fn group() -> Group {
         ("changed_fact_stops_only_its_users", changed_fact_stops_only_its_users),
         ("default_route_agrees_with_ip", default_route_agrees_with_ip),
         ("address_on_loopback_is_no_route", address_on_loopback_is_no_route),
+        ("fqdn_comes_from_dns", fqdn_comes_from_dns),
+        (
+            "default_address_is_the_route_source",
+            default_address_is_the_route_source,
+        ),
+        ("floating_address_stops_nothing", floating_address_stops_nothing),
         ("token_from_json_reaches_other_host", token_from_json_reaches_other_host),
         ("failures_hide_computed_secrets", failures_hide_computed_secrets),
         ("tree_reaches_other_host", tree_reaches_other_host),
@@ -111,4 +117,72 @@ fn default_route_agrees_with_ip(client: &Host<'_>) {
         route["interface"] == "eth0" && route["mtu"] == 1480 && route["mac"] == mac.trim(),
         "{saved}"
     );
+}
+
+/// A name server on the loopback interface that has the same address for every name, and no other records.
+const NAME_SERVER: &str = r#"
+use IO::Socket::INET;
+my $socket = IO::Socket::INET->new(LocalAddr => "127.0.0.2:53", Proto => "udp") or die;
+while ($socket->recv(my $query, 512)) {
+    my ($id, $name, $type) = unpack("n x10 Z* n", $query);
+    my $answer = $type == 1 ? pack("n3 N n C4", 0xc00c, 1, 1, 0, 4, 127, 0, 0, 77) : "";
+    $socket->send(pack("n6 Z* n2", $id, 0x8580, 1, $answer ? 1 : 0, 0, 0, $name, $type, 1) . $answer);
+}"#;
+
+fn fqdn_comes_from_dns(client: &Host<'_>) {
+    client.sh(&format!(
+        r"echo '{NAME_SERVER}' >/srv/dns.pl && systemd-run -q --unit=dns perl /srv/dns.pl &&
+          mkdir /srv/etc && cp -a /etc/hosts /etc/nsswitch.conf /srv/etc &&
+          (test ! -e /etc/resolv.conf -a ! -L /etc/resolv.conf || mv /etc/resolv.conf /srv/etc) &&
+          echo '127.0.0.1 localhost' >/etc/hosts && sed -i 's/^hosts:.*/hosts: files dns/' /etc/nsswitch.conf &&
+          printf 'nameserver 127.0.0.2\nsearch example.org\n' >/etc/resolv.conf"
+    ));
+    eventually("the name server", Duration::from_secs(20), || {
+        client.succeeds("hostname -f | grep example.org")
+    });
+    client.program("fqdn").run(&["facts", "--save"], 0);
+    client.apply("fqdn");
+    assert_eq!(client.sh("cat /srv/fqdn"), client.sh("hostname -f"));
+
+    client.sh("echo 'options timeout:30 attempts:5' >>/etc/resolv.conf && systemctl kill --signal=STOP dns");
+    let start = Instant::now();
+    client
+        .program("fqdn")
+        .run(&["plan"], 4)
+        .assert_output_contains("`fqdn` was");
+    assert!(start.elapsed() < Duration::from_secs(100));
+    client.sh("systemctl kill --signal=KILL dns; rm /etc/resolv.conf && cp -a /srv/etc/* /etc");
+}
+
+fn default_address_is_the_route_source(client: &Host<'_>) {
+    for (device, address) in [("eth0", "192.0.2.11"), ("lo", "192.0.2.12")] {
+        client.sh(&format!(
+            "ip address add {address}/32 dev {device} && ip route add default via 198.18.0.1 src {address}"
+        ));
+        client.program("source").run(&["facts", "--save"], 0);
+        client.apply("source");
+        client.sh(&format!(
+            "ip route del default && ip address del {address}/32 dev {device}"
+        ));
+        assert_eq!(client.sh("cat /srv/source"), address);
+    }
+}
+
+fn floating_address_stops_nothing(client: &Host<'_>) {
+    let program = client.program("primary");
+    client.sh("ip address add 192.0.2.20/32 dev eth0");
+    program.run(&["facts", "--save"], 0);
+    client.apply("primary");
+    client.sh("ip address del 192.0.2.20/32 dev eth0");
+    program.run(&["apply", "--detailed-exitcode"], 0);
+    client.sh("ip address add 192.0.2.21/32 dev eth0 && ip address add 2001:db8::21/128 dev eth0");
+    program.run(&["apply", "--detailed-exitcode"], 0);
+    client.sh("ip address del 192.0.2.21/32 dev eth0 && ip address del 2001:db8::21/128 dev eth0");
+
+    // Another primary address would end the connection, so change the saved one.
+    let (path, primary) = (client.bed.path("facts.json"), client.sh("cat /srv/primary"));
+    let saved = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, saved.replace(&format!("{primary:?}"), r#""192.0.2.22""#)).unwrap();
+    program.run(&["plan"], 4).assert_output_contains("`eth0` was");
+    std::fs::write(&path, saved).unwrap();
 }

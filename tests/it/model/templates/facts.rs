@@ -30,6 +30,12 @@ impl Declares for SizedByFacts {
             3 => out.content(template!(source = "{{ ansible_facts.virtualization_type | d }}", Choice, dialect = "ansible")),
             4 => out.content(template!(source = "{{ ansible_facts.eth1 is defined }}", Choice, dialect = "ansible")),
             5 => out.content(Listener { port: cx.observe(content_of("/port").or(80))? }),
+            6 => out.content(template!(source = "{{ ansible_distribution }}/{{ ansible_os_family }}/{{ ansible_pkg_mgr }}", Choice, dialect = "ansible")),
+            7 => out.content(template!(source = "{{ ansible_facts.eth0.ipv4_secondaries | d }}", Choice, dialect = "ansible")),
+            8 => {
+                cx.add(file("/count").content(cx.facts()?.interfaces().len().to_string()));
+                out.content(template!(source = "{{ ansible_facts.eth0.mtu }}", Choice, dialect = "ansible"))
+            }
             _ => out.content(template!(
                 source = "{{ ansible_default_ipv4.netmask }} {{ ansible_facts.processor_vcpus }} {{ ansible_domain }} {{ hostvars.web.ansible_eth0.ipv4.address }}",
                 Choice, dialect = "ansible"
@@ -77,6 +83,46 @@ fn catalog_holds_only_the_used_facts() {
     assert_contains(with_facts(SAVED, 4, catalog), r#""values":{"interfaces":"#);
     let disks = with_facts(SAVED, 1, catalog);
     assert!(disks.contains("size_bytes") && !disks.contains("memory_mib"), "{disks}");
+}
+
+#[test]
+fn template_uses_only_parts_of_the_interfaces() {
+    let compile = |cluster: &Cluster| cluster.compile().unwrap().hosts.remove(0);
+    let catalog = |cluster: &Cluster| serde_json::to_string(&compile(cluster).catalog).unwrap();
+    assert_contains(
+        with_facts(SAVED, 4, catalog),
+        r#""interface_parts":[{"primary":"eth1"}]"#,
+    );
+    assert_contains(
+        with_facts(SAVED, 7, catalog),
+        r#"{"primary":"eth0"},{"ipv4_secondaries":"eth0"}"#,
+    );
+    assert!(!with_facts(SAVED, 8, catalog).contains("interface_parts"));
+    let snapshot = with_facts(SAVED, 7, |cluster| mesos_iac::testing::snapshot_text(&compile(cluster)));
+    assert!(!snapshot.contains("primary"), "{snapshot}");
+}
+
+#[test]
+fn derived_distributions_have_their_family() {
+    let names = |web: Hosts| {
+        let cluster = Cluster::new("shop").hosts(web.role(SizedByFacts).set(Choice::VARIANT, 6));
+        let host = cluster.build().unwrap().compile().unwrap().hosts.remove(0);
+        mesos_iac::testing::snapshot_text(&host)
+    };
+    for (id, expected) in [
+        ("raspbian", "Debian/Debian/apt"),
+        ("linuxmint", "Linux Mint/Debian/apt"),
+        ("pop", "Pop!_OS/Debian/apt"),
+        ("scientific", "Scientific/RedHat/"),
+        ("opensuse-tumbleweed", "openSUSE Tumbleweed/Suse/zypper"),
+        ("sles_sap", "SLES_SAP/Suse/zypper"),
+    ] {
+        assert_contains(names(hosts("web").os(Os::new(id, "12"))), expected);
+    }
+    assert_contains(
+        names(hosts("web").os_like(Os::new("own", "1"), Family::Debian)),
+        "own/Debian/apt",
+    );
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod used;
 mod values;
 
 pub(crate) use file::FactsFile;
+pub(in crate::model) use used::InterfacePart;
 pub(crate) use used::{UsedFacts, recording_used_facts};
 pub(crate) use values::FactValues;
 pub use values::{DefaultRoute, Disk, HostFacts, InterfaceAddress, MountedFilesystem, NetworkInterface, SelinuxState};

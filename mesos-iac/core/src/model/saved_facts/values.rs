@@ -1,4 +1,4 @@
-use super::used::record_use;
+use super::used::{InterfacePart, record_use, record_use_of_part};
 use crate::model::{Arch, Os};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -41,7 +41,7 @@ pub struct DefaultRoute {
     pub mac: String,
     /// The maximum size of a packet.
     pub mtu: u32,
-    /// The address of the host on the interface.
+    /// The source address of the route. It may belong to another interface, such as `lo`.
     pub address: IpAddr,
     /// The length of the network prefix of `address`.
     pub prefix: u8,
@@ -125,7 +125,7 @@ macro_rules! facts {
 facts! {
     /// Returns the host name that the kernel has.
     hostname: String => &'w str, |value| value;
-    /// Returns the host name with its domain, from `/etc/hosts`. Without a domain, this is the host name.
+    /// Returns the host name with its domain, from `/etc/hosts` or DNS. Without a domain, this is the host name.
     fqdn: String => &'w str, |value| value;
     /// Returns the operating system.
     os: Os => &'w Os, |value| value;
@@ -163,7 +163,7 @@ facts! {
     selinux: SelinuxState => SelinuxState, |value| *value;
 }
 
-impl HostFacts<'_> {
+impl<'w> HostFacts<'w> {
     /// Returns the facts whose names `is_used` accepts.
     pub(in crate::model) fn to_json(self, is_used: impl Fn(&str) -> bool) -> Json {
         let mut all = serde_json::json!(self.values);
@@ -174,11 +174,23 @@ impl HostFacts<'_> {
         used.map(|name| (*name, all[name].take())).collect()
     }
 
-    /// Returns whether an interface has this name in Ansible's spelling. The call does not count as a use.
-    pub(in crate::model) fn has_interface(&self, name: &str) -> bool {
+    /// Finds an interface by its name in Ansible's spelling. The call does not count as a use.
+    pub(in crate::model) fn find_interface(&self, name: &str) -> Option<&'w NetworkInterface> {
+        let mut interfaces = self.values.interfaces.iter();
+        interfaces.find(|interface| interface.name.replace('-', "_") == name)
+    }
+
+    /// Returns the names of the interfaces. Their other properties do not count as used.
+    pub(in crate::model) fn interface_names(&self) -> Vec<&'w str> {
+        self.record_use_of(InterfacePart::Names);
         self.values
             .interfaces
             .iter()
-            .any(|interface| interface.name.replace('-', "_") == name)
+            .map(|interface| interface.name.as_str())
+            .collect()
+    }
+
+    pub(in crate::model) fn record_use_of(&self, part: InterfacePart) {
+        record_use_of_part(self.host, part);
     }
 }

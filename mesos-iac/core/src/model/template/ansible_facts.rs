@@ -1,25 +1,42 @@
 //! The facts of a host under Ansible's names.
 
+use super::TemplateSource;
+use crate::model::saved_facts::InterfacePart;
 use crate::model::{
     DefaultRoute, Error, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
+    registry,
 };
 use ipnet::IpNet;
 use serde_json::{Value as Json, json};
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 /// The ID in `os-release`, and Ansible's names of the distribution and of its family.
-const DISTRIBUTIONS: [(&str, &str, &str); 12] = [
+const DISTRIBUTIONS: &[(&str, &str, &str)] = &[
     ("almalinux", "AlmaLinux", "RedHat"),
     ("amzn", "Amazon", "RedHat"),
+    ("arch", "Archlinux", "Archlinux"),
     ("centos", "CentOS", "RedHat"),
+    ("cloudlinux", "CloudLinux", "RedHat"),
     ("debian", "Debian", "Debian"),
+    ("eurolinux", "EuroLinux", "RedHat"),
     ("fedora", "Fedora", "RedHat"),
+    ("kali", "Kali", "Debian"),
+    ("linuxmint", "Linux Mint", "Debian"),
     ("ol", "OracleLinux", "RedHat"),
+    ("opensuse", "openSUSE Leap", "Suse"),
     ("opensuse-leap", "openSUSE Leap", "Suse"),
+    ("opensuse-microos", "openSUSE MicroOS", "Suse"),
+    ("opensuse-tumbleweed", "openSUSE Tumbleweed", "Suse"),
     ("photon", "VMware Photon OS", "VMware Photon OS"),
+    ("pop", "Pop!_OS", "Debian"),
+    ("raspbian", "Debian", "Debian"),
     ("rhel", "RedHat", "RedHat"),
     ("rocky", "Rocky", "RedHat"),
+    ("scientific", "Scientific", "RedHat"),
+    ("sled", "SLED", "Suse"),
     ("sles", "SLES", "Suse"),
+    ("sles_sap", "SLES_SAP", "Suse"),
     ("ubuntu", "Ubuntu", "Debian"),
 ];
 
@@ -43,11 +60,14 @@ pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
     let names = || {
         let id = os(false)?.id;
         let known = DISTRIBUTIONS.iter().find(|(known, ..)| *known == id);
-        Result::<_>::Ok(
-            known
-                .map_or([id.as_str(); 2], |(_, name, family)| [*name, *family])
-                .map(Json::from),
-        )
+        let family = match host.family() {
+            Some(Family::Debian) => "Debian",
+            Some(Family::RedHat) => "RedHat",
+            Some(Family::Suse) => "Suse",
+            _ => &id,
+        };
+        let names = known.map_or([id.as_str(), family], |(_, name, family)| [*name, *family]);
+        Result::<_>::Ok(names.map(Json::from))
     };
     Ok(Some(match name {
         "system" => "Linux".into(),
@@ -56,7 +76,7 @@ pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
         "os_family" => names()?[1].take(),
         "distribution_major_version" => os(true)?.version.unwrap_or_default().split('.').next().into(),
         "pkg_mgr" => match names()?[1].as_str() {
-            _ if os(false)?.family() == Some(Family::Debian) => "apt",
+            Some("Debian") => "apt",
             Some("Suse") => "zypper",
             Some("RedHat") => "dnf",
             _ => "unknown",
@@ -96,11 +116,7 @@ fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
         "all_ipv6_addresses" => addresses(IpAddr::is_ipv6),
         "default_ipv4" => facts.default_ipv4().map_or_else(|| json!({}), route),
         "default_ipv6" => facts.default_ipv6().map_or_else(|| json!({}), route),
-        "interfaces" => facts
-            .interfaces()
-            .iter()
-            .map(|interface| interface.name.as_str())
-            .collect(),
+        "interfaces" => facts.interface_names().into(),
         "devices" => facts
             .disks()
             .iter()
@@ -121,14 +137,44 @@ fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
             SelinuxState::Disabled => json!({ "status": "disabled" }),
             mode => json!({ "status": "enabled", "mode": mode }),
         },
-        // The absence of `eth1` is a use of the interfaces, but that of a variable such as `ansible_port` is not.
-        _ if !facts.has_interface(name) && !name.contains(|c: char| c.is_ascii_digit()) => return None,
-        _ => interface(
-            facts
-                .interfaces()
-                .iter()
-                .find(|interface| interface.name.replace('-', "_") == name)?,
-        ),
+        _ => return find_interface(facts, name),
+    })
+}
+
+/// Returns an interface, and records its use. A template gets the interface as one value, so only the text of the
+/// templates shows whether the addresses besides the primary one matter.
+fn find_interface(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
+    static NAMES_SECONDARIES: LazyLock<bool> = LazyLock::new(|| is_named_in_a_template("ipv4_secondaries"));
+    static NAMES_IPV6: LazyLock<bool> = LazyLock::new(|| is_named_in_a_template("ipv6"));
+    let found = facts.find_interface(name);
+    // The absence of `eth1` is a use, but that of a variable such as `ansible_port` is not.
+    if found.is_some() || name.contains(|c: char| c.is_ascii_digit()) {
+        facts.record_use_of(InterfacePart::Primary(name.to_owned()));
+    }
+    let found = found?;
+    if *NAMES_SECONDARIES {
+        facts.record_use_of(InterfacePart::Ipv4Secondaries(name.to_owned()));
+    }
+    if *NAMES_IPV6 {
+        facts.record_use_of(InterfacePart::Ipv6(name.to_owned()));
+    }
+    Some(interface(found))
+}
+
+/// Returns whether a template of the program that is in Ansible's dialect names a key.
+fn is_named_in_a_template(key: &str) -> bool {
+    let sources = registry::templates().into_iter().map(|template| &template.source);
+    let mut texts = sources
+        .filter(|source| source.is_ansible())
+        .flat_map(TemplateSource::templates);
+    texts.any(|(_, text)| names_key(text, key))
+}
+
+/// Returns whether a text has a key after a dot or in quotes. A filter of the same name has neither.
+fn names_key(text: &str, key: &str) -> bool {
+    text.match_indices(key).any(|(start, _)| {
+        text[..start].ends_with(['.', '\'', '"'])
+            && !text[start + key.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '_')
     })
 }
 
@@ -169,4 +215,19 @@ fn interface(interface: &NetworkInterface) -> Json {
         json["ipv6"] = ipv6.into_iter().map(address).collect();
     }
     json
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_follows_a_dot_or_a_quote() {
+        for text in ["eth0.ipv6[0]", "eth0['ipv6']", r#"map(attribute="ipv6")"#] {
+            assert!(names_key(text, "ipv6"), "{text}");
+        }
+        for text in ["ansible_default_ipv6.address", "x | ipv6", "site.ipv6_only"] {
+            assert!(!names_key(text, "ipv6"), "{text}");
+        }
+    }
 }

@@ -75,7 +75,7 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     if attempt.is_none_or(|attempt| attempt.reboots == 0)
         && let Some((_, used)) = catalog.all::<UsedFacts>().next()
     {
-        used.verify(&read_all_facts(&facts)?)?;
+        used.verify(&read_all_facts(&facts, used)?)?;
     }
     let state = &client.directory.state;
     let worker = Worker {

@@ -1,9 +1,9 @@
 //! Reads the facts that `facts --save` stores, from `/proc`, `/sys` and `/etc`.
 
 use super::facts::release_field;
-use super::interfaces;
+use super::{interfaces, resolver};
 use crate::collect::CollectTree as _;
-use crate::model::{Disk, FactValues, Facts, MountedFilesystem, SelinuxState, SystemError};
+use crate::model::{Disk, FactValues, Facts, MountedFilesystem, SelinuxState, SystemError, UsedFacts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -41,7 +41,8 @@ fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
+/// Reads the facts. DNS may be slow, so it is asked only if `used` needs the answer.
+pub(crate) fn read_all_facts(basic: &Facts, used: &UsedFacts) -> Result<FactValues, SystemError> {
     let release = Some(read("/etc/os-release"))
         .filter(|text| !text.is_empty())
         .unwrap_or_else(|| read("/usr/lib/os-release"));
@@ -68,12 +69,14 @@ pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
         })
         .collect();
     let count = |length: usize| u32::try_from(length.max(1)).unwrap_or(u32::MAX);
+    let fqdn = find_fqdn(&basic.hostname, &read("/etc/hosts"))
+        .or_else(|| used.needs("fqdn").then(|| resolver::resolve_fqdn(&basic.hostname))?);
     let network = interfaces::read_network()
         .map_err(|error| SystemError::Other(format!("cannot list the addresses: {error}")))?;
     let mounts = parse_mounts(&read("/proc/self/mountinfo"));
     Ok(FactValues {
         hostname: basic.hostname.clone(),
-        fqdn: find_fqdn(&basic.hostname, &read("/etc/hosts")),
+        fqdn: fqdn.unwrap_or_else(|| basic.hostname.clone()),
         os: basic.os.clone(),
         os_release: point_release.or_else(|| basic.os.version.clone()).unwrap_or_default(),
         os_codename: release_field(&release, "VERSION_CODENAME").unwrap_or_default(),
@@ -93,7 +96,7 @@ pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
         addresses: network.addresses(),
         default_ipv4: network.default_ipv4(&read("/proc/net/route")),
         default_ipv6: network.default_ipv6(&read("/proc/net/ipv6_route")),
-        interfaces: network.0,
+        interfaces: network.interfaces,
         disks: read_disks(&mounts),
         mounts: mounts.into_iter().map(|(_, mount)| mount).collect(),
         selinux: match read("/sys/fs/selinux/enforce").as_str() {
@@ -104,7 +107,7 @@ pub(crate) fn read_all_facts(basic: &Facts) -> Result<FactValues, SystemError> {
     })
 }
 
-fn find_fqdn(hostname: &str, hosts: &str) -> String {
+fn find_fqdn(hostname: &str, hosts: &str) -> Option<String> {
     let lines = hosts.lines().map(|line| {
         line.split('#')
             .next()
@@ -114,11 +117,7 @@ fn find_fqdn(hostname: &str, hosts: &str) -> String {
             .collect::<Vec<_>>()
     });
     let names = lines.filter(|names| names.contains(&hostname)).flatten();
-    let mut qualified = [hostname]
-        .into_iter()
-        .chain(names)
-        .filter(|name| name.contains('.') && !name.starts_with("localhost"));
-    qualified.next().unwrap_or(hostname).to_owned()
+    resolver::first_qualified([hostname].into_iter().chain(names))
 }
 
 /// Returns the mounts by path, each with the numbers of its device. A later mount hides an earlier one.
@@ -243,7 +242,7 @@ mod tests {
     #[test]
     fn fqdn_comes_from_the_line_of_the_host() {
         let hosts = "127.0.0.1 localhost.localdomain web\n# 10.0.0.1 old.example.org web\n10.0.0.2 web.example.org web";
-        assert_eq!(find_fqdn("web", hosts), "web.example.org");
-        assert_eq!(find_fqdn("db", hosts), "db");
+        assert_eq!(find_fqdn("web", hosts).unwrap(), "web.example.org");
+        assert_eq!(find_fqdn("db", hosts), None);
     }
 }

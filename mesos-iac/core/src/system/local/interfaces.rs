@@ -16,6 +16,7 @@ const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
 const RTM_GETLINK: u16 = 18;
 const RTM_GETADDR: u16 = 22;
+const RTM_GETROUTE: u16 = 26;
 const NLM_F_REQUEST_DUMP: u16 = 0x301;
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_IFNAME: u16 = 3;
@@ -23,8 +24,25 @@ const IFLA_MTU: u16 = 4;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
 const IFA_F_TEMPORARY: u8 = 1;
+const RTA_OIF: u16 = 4;
+const RTA_PRIORITY: u16 = 6;
+const RTA_PREFSRC: u16 = 7;
+const RT_TABLE_MAIN: u8 = 254;
 
-pub(super) struct Network(pub(super) Vec<NetworkInterface>);
+pub(super) struct Network {
+    pub(super) interfaces: Vec<NetworkInterface>,
+    /// The addresses of all interfaces, in the order of the kernel.
+    all_addresses: Vec<InterfaceAddress>,
+    sources: Vec<RouteSource>,
+}
+
+/// The `src` of a default route, which `/proc` does not show.
+struct RouteSource {
+    metric: u32,
+    /// `None` for a route with several next hops.
+    interface: Option<String>,
+    address: IpAddr,
+}
 
 pub(super) fn read_network() -> io::Result<Network> {
     let addresses = dump(RTM_GETADDR, 8, parse_address)?;
@@ -36,6 +54,14 @@ pub(super) fn read_network() -> io::Result<Network> {
     };
     let mut links = dump(RTM_GETLINK, 16, parse_link)?;
     links.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
+    let name_of = |index| Some(links.iter().find(|(own, _)| *own == index)?.1.name.clone());
+    let sources = dump(RTM_GETROUTE, 12, parse_route_source)?.into_iter();
+    let sources = sources.map(|(metric, index, address)| RouteSource {
+        metric,
+        interface: index.and_then(name_of),
+        address,
+    });
+    let sources = sources.collect();
     let interfaces = links
         .into_iter()
         .filter(|(_, link)| !is_transient(&link.name))
@@ -49,7 +75,11 @@ pub(super) fn read_network() -> io::Result<Network> {
             own.sort_by_key(|own| own.address.is_ipv6().then_some(own.address));
             NetworkInterface { addresses: own, ..link }
         });
-    Ok(Network(interfaces.collect()))
+    Ok(Network {
+        interfaces: interfaces.collect(),
+        all_addresses: addresses.into_iter().map(|(_, own)| own).collect(),
+        sources,
+    })
 }
 
 fn is_routable(address: &IpAddr) -> bool {
@@ -62,7 +92,7 @@ fn is_routable(address: &IpAddr) -> bool {
 
 impl Network {
     pub(super) fn addresses(&self) -> Vec<IpAddr> {
-        self.0
+        self.interfaces
             .iter()
             .flat_map(|interface| &interface.addresses)
             .map(|own| own.address)
@@ -106,15 +136,9 @@ impl Network {
             .filter_map(|line| parse(&line.split_whitespace().collect::<Vec<_>>()))
             .collect();
         routes.sort_unstable();
-        routes.into_iter().find_map(|(_, name, gateway)| {
-            let interface = self.0.iter().find(|interface| interface.name == name)?;
-            let own = interface
-                .addresses
-                .iter()
-                .filter(|own| own.address.is_ipv4() == gateway.is_ipv4() && is_routable(&own.address));
-            let own = own.min_by_key(|own| {
-                !ipnet::IpNet::new(own.address, own.prefix).is_ok_and(|network| network.contains(&gateway))
-            })?;
+        routes.into_iter().find_map(|(metric, name, gateway)| {
+            let interface = self.interfaces.iter().find(|interface| interface.name == name)?;
+            let own = self.source_address(metric, interface, gateway)?;
             Some(DefaultRoute {
                 interface: name.to_owned(),
                 mac: interface.mac.clone(),
@@ -124,6 +148,30 @@ impl Network {
                 gateway: Some(gateway).filter(|gateway| !gateway.is_unspecified()),
             })
         })
+    }
+
+    /// Returns the address from which the kernel sends on a default route.
+    fn source_address<'n>(
+        &'n self,
+        metric: u32,
+        interface: &'n NetworkInterface,
+        gateway: IpAddr,
+    ) -> Option<&'n InterfaceAddress> {
+        let declared = self.sources.iter().find(|source| {
+            source.metric == metric
+                && source.address.is_ipv4() == gateway.is_ipv4()
+                && source.interface.as_ref().is_none_or(|name| *name == interface.name)
+        });
+        let is_usable =
+            |own: &&InterfaceAddress| own.address.is_ipv4() == gateway.is_ipv4() && is_routable(&own.address);
+        let is_remote = |own: &&InterfaceAddress| {
+            !ipnet::IpNet::new(own.address, own.prefix).is_ok_and(|network| network.contains(&gateway))
+        };
+        declared
+            .and_then(|source| self.all_addresses.iter().find(|own| own.address == source.address))
+            .or_else(|| interface.addresses.iter().filter(is_usable).min_by_key(is_remote))
+            // For IPv4, an interface without an address borrows the first one of the host.
+            .or_else(|| self.all_addresses.iter().find(is_usable).filter(|_| gateway.is_ipv4()))
     }
 }
 
@@ -191,10 +239,21 @@ fn parse_address(message: &[u8]) -> Option<(u32, InterfaceAddress)> {
     let (&[_, prefix, flags, _, index @ ..], rest) = message.split_first_chunk::<8>()?;
     // On a point-to-point link, `IFA_ADDRESS` is the address of the peer.
     let bytes = find_attribute(rest, IFA_LOCAL).or_else(|| find_attribute(rest, IFA_ADDRESS))?;
-    let address = <[u8; 4]>::try_from(bytes)
-        .map(IpAddr::from)
-        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
-        .ok();
-    let address = address.filter(|address| address.is_ipv4() || flags & IFA_F_TEMPORARY == 0)?;
+    let address = to_address(bytes).filter(|address| address.is_ipv4() || flags & IFA_F_TEMPORARY == 0)?;
     Some((u32::from_ne_bytes(index), InterfaceAddress { address, prefix }))
+}
+
+/// Returns the metric, the index of the interface and the `src` of a default route that has one.
+fn parse_route_source(message: &[u8]) -> Option<(u32, Option<u32>, IpAddr)> {
+    let (&[_, 0, _, _, RT_TABLE_MAIN, ..], rest) = message.split_first_chunk::<12>()? else {
+        return None;
+    };
+    let number = |kind| Some(u32::from_ne_bytes(*find_attribute(rest, kind)?.first_chunk()?));
+    let address = to_address(find_attribute(rest, RTA_PREFSRC)?)?;
+    Some((number(RTA_PRIORITY).unwrap_or(0), number(RTA_OIF), address))
+}
+
+fn to_address(bytes: &[u8]) -> Option<IpAddr> {
+    let ipv4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    ipv4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }

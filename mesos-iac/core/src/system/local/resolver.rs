@@ -60,3 +60,55 @@ fn ask_getent(name: &str) -> std::result::Result<Vec<IpAddr>, SystemError> {
     }
     Ok(addresses)
 }
+
+/// Returns the name of this host with its domain, or `None` if the resolver does not know it in time.
+///
+/// `getent` asks the resolver, because a lookup in this process could neither load the host's modules nor be stopped.
+pub(super) fn resolve_fqdn(hostname: &str) -> Option<String> {
+    /// Time limit of one lookup. The C library tries the second name server after five seconds.
+    const TIME_LIMIT: Duration = Duration::from_secs(7);
+    look_up_fqdn(hostname, |database, key| {
+        let lookup = command(["getent", "--", database, key]).ok()?;
+        let output = Call::new(&lookup, TIME_LIMIT).run_checked().ok()?;
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
+    })
+}
+
+/// Prefers the name of the host's address, as Ansible does, to the canonical name that `hostname -f` prints.
+fn look_up_fqdn(hostname: &str, getent: impl Fn(&str, &str) -> Option<String>) -> Option<String> {
+    let forward = getent("ahosts", hostname)?;
+    let mut words = forward.lines().next()?.split_whitespace();
+    let (address, canonical) = (words.next()?, words.nth(1));
+    let reverse = getent("hosts", address).unwrap_or_default();
+    let names = reverse.lines().flat_map(|line| line.split_whitespace().skip(1));
+    first_qualified(names.chain(canonical))
+}
+
+/// Returns the first name that has a domain, and that is no name of the loopback address.
+pub(super) fn first_qualified<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<String> {
+    let name = names.find(|name| name.contains('.') && !name.starts_with("localhost"));
+    name.map(ToOwned::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fqdn_is_the_reverse_or_else_the_canonical_name() {
+        let fqdn = |canonical: &str, reverse: Option<&str>| {
+            look_up_fqdn("shop1", |database, key| match (database, key) {
+                ("ahosts", "shop1") => Some(format!("192.0.2.7       STREAM {canonical}\n192.0.2.7       DGRAM  \n")),
+                ("hosts", "192.0.2.7") => reverse.map(|names| format!("192.0.2.7       {names}\n")),
+                _ => None,
+            })
+        };
+        assert_eq!(fqdn("shop1.example.org", None).unwrap(), "shop1.example.org");
+        assert_eq!(
+            fqdn("shop1.example.org", Some("a a.example.net")).unwrap(),
+            "a.example.net"
+        );
+        assert_eq!(fqdn("shop1", Some("localhost.localdomain shop1")), None);
+        assert_eq!(look_up_fqdn("shop1", |_, _| None), None);
+    }
+}
