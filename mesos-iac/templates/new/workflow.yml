@@ -1,4 +1,4 @@
-# These steps need neither hosts nor secrets.
+# These steps need neither hosts nor secrets. If the definition calls `read_encrypted`, set ANSIBLE_VAULT_PASSWORD_FILE.
 name: CI
 
 on:

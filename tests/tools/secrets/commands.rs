@@ -129,6 +129,29 @@ fn generate_adds_to_a_map_whose_name_has_dots() {
 }
 
 #[test]
+fn pointer_keeps_names_with_dots_in_one_piece() {
+    let project = project_with("a: {b: canary1}\na.b: canary2\n/a/b: canary3\nlist: [{x/y: canary4}]\n");
+    project.sh("shop secrets generate ansible-vault:s.yml#/sites/blog.example.org/password");
+    project.sh("cp s.yml before; shop secrets generate ansible-vault:s.yml#/a.b; cmp s.yml before");
+    project.fails("shop secrets generate ansible-vault:s.yml#/sites//x", "invalid key");
+    project.rejects(
+        "",
+        "ansible-vault:s.yml#/sites/blog/example/org/password",
+        "missing key",
+    );
+    let keys = [
+        "/a.b",
+        "/a/b",
+        "/list/0/x~1y",
+        "/sites/blog.example.org/password",
+        "sites.blog.example.org.password",
+    ];
+    let values = project.values("ansible-vault:s.yml#", &keys);
+    assert_eq!(values[..3], ["canary2", "canary3", "canary4"]);
+    assert_eq!((values[3].len(), &values[3]), (32, &values[4]));
+}
+
+#[test]
 fn invalid_files_are_rejected() {
     let project = Project::new();
     project.rejects("echo 'a: canary' >plain;", "ansible-vault:plain#a", "not encrypted");

@@ -3,7 +3,7 @@
 use super::{Address, EncryptedFile, Result, Store, Variables, parse_for_keys, random_bytes, sops, vault};
 use crate::import::Data;
 use crate::import::ansible::document::Document;
-use crate::kinds::DocumentFormat;
+use crate::kinds::{DocumentFormat, split_key};
 
 /// Stores a random value. Returns `false` if the secret has a value, and `replaces` is not set.
 pub(crate) fn generate(address: Address<'_>, length: usize, replaces: bool, variables: Variables<'_>) -> Result<bool> {
@@ -51,10 +51,11 @@ fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> 
                 "YAML reads an existing key as this one; spell the key as the file does, or use `secrets edit`".into(),
             );
         }
+        None if key.starts_with('/') => split_key(key),
         None => split_new_key(&document, key)?,
     };
     if keys.len() > 32 || keys.iter().any(String::is_empty) {
-        return Err("invalid key: expected at most 32 names with dots between them".into());
+        return Err("invalid key: expected at most 32 names with dots between them, or each after a slash".into());
     }
     let old = String::from_utf8_lossy(&file.text);
     let old = old.trim_start_matches('\u{feff}');

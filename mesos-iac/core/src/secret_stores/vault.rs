@@ -4,6 +4,7 @@ use super::input::{one_line, run_tool};
 use super::vault_settings::Settings;
 use super::{Result, Variables, cached};
 use crate::import::ansible::document::{Document, Leaf};
+use crate::kinds::split_key;
 use crate::model::curl_words;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -56,6 +57,11 @@ impl Client {
         let (location, true) = self.locate(path)? else {
             return Err("unsupported KV version 1, in which a write can lose other changes; use `vault kv put`".into());
         };
+        // An entry is flat, so only a pointer with a single name differs from the name of a field.
+        let mut field = match &split_key(key)[..] {
+            [name] => name.clone(),
+            _ => key.to_owned(),
+        };
         let (method, version) = match self.request(&location, None)? {
             None => ("POST", json!(0)),
             Some(answer) => {
@@ -67,11 +73,12 @@ impl Client {
                     } else if keys.len() > 1 {
                         return Err("cannot replace a nested value; use `vault kv patch`".into());
                     }
+                    field = keys.concat();
                 }
                 ("PATCH", parse(&answer)["data"]["metadata"]["version"].clone())
             }
         };
-        let body = json!({ "options": { "cas": version }, "data": { key: value } });
+        let body = json!({ "options": { "cas": version }, "data": { field: value } });
         self.request(&location, Some((method, &body)))?
             .ok_or("another program has deleted the entry")?;
         Ok(true)

@@ -3,6 +3,7 @@
 use super::yaml;
 use crate::import::source::{Origin, Source};
 use crate::import::{Data, Variable};
+use crate::kinds::split_key;
 use crate::model::{BASE64_ANY_PADDING, Problem, Problems};
 use base64::Engine as _;
 use std::collections::BTreeMap;
@@ -92,7 +93,8 @@ impl Document {
         matches!(self.root, Data::Map(_))
     }
 
-    /// Finds a key such as `users.0.password`. Names may contain dots themselves, as host names do.
+    /// Finds a key such as `users.0.password`. Names may contain dots themselves, as host names do. The JSON
+    /// pointer `/users/0/password` finds the same value, unless a name is spelled like the pointer.
     pub(crate) fn find(&self, key: &str) -> Result<Option<Found<'_>>, String> {
         self.find_by(key, |entry| &entry.name)
     }
@@ -105,9 +107,10 @@ impl Document {
     fn find_by(&self, key: &str, name_of: fn(&Variable) -> &str) -> Result<Option<Found<'_>>, String> {
         let mut found = find_all(&self.root, key, name_of);
         match found.len() {
+            0 if key.starts_with('/') => Ok(follow(&self.root, split_key(key), name_of)),
             0 | 1 => Ok(found.pop()),
             _ => Err(format!(
-                "ambiguous key `{key}`; rename the entry whose name contains a dot"
+                "ambiguous key `{key}`; write it as a JSON pointer, as in `#/sites/example.org/password`"
             )),
         }
     }
@@ -175,6 +178,21 @@ impl Document {
             .filter(|(keys, (_, value))| own.get(*keys).is_none_or(|(_, own)| own != value));
         lost.map(|(_, (line, _))| *line).min()
     }
+}
+
+fn follow<'d>(root: &'d Data, keys: Vec<String>, name_of: fn(&Variable) -> &str) -> Option<Found<'d>> {
+    let value = keys.iter().try_fold(root, |data, key| match data {
+        Data::Map(entries) => entries
+            .iter()
+            .find(|entry| name_of(entry) == key)
+            .map(|entry| &entry.value),
+        Data::List(items) => {
+            let index = key.parse().ok().filter(|index: &usize| index.to_string() == *key)?;
+            items.get(index).map(|item| &item.value)
+        }
+        _ => None,
+    })?;
+    Some((keys, value))
 }
 
 fn find_all<'d>(data: &'d Data, key: &str, name_of: fn(&Variable) -> &str) -> Vec<Found<'d>> {

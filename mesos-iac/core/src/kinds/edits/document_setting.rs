@@ -43,7 +43,8 @@ pub fn yaml_setting<D>(path: impl Into<String>, key: impl Text<D>) -> DocumentSe
     DocumentSettingBuilder::new(Format::Yaml, path.into(), split_key(key.as_text()))
 }
 
-fn split_key(key: &str) -> Vec<String> {
+/// Splits a JSON pointer, or else names with dots between them.
+pub(crate) fn split_key(key: &str) -> Vec<String> {
     match key.strip_prefix('/') {
         Some(pointer) => pointer
             .split('/')

@@ -15,6 +15,8 @@ mod yaml_data;
 pub use block::{BlockBuilder, block};
 #[cfg(feature = "controller")]
 pub(crate) use document::Format as DocumentFormat;
+#[cfg(feature = "controller")]
+pub(crate) use document_setting::split_key;
 pub use document_setting::{DocumentSettingBuilder, json_setting, yaml_setting};
 pub use edit::Edit;
 pub use hosts_entry::{HostsEntryBuilder, hosts_entry};
