@@ -25,6 +25,34 @@ struct AttributeSpec<'a> {
     is_shared: bool,
 }
 
+impl AttributeSpec<'_> {
+    /// Returns whether the attribute is an `Option` without a default. Its key has the default `None`.
+    fn is_optional(&self) -> bool {
+        self.default.is_none() && is_option(self.ty)
+    }
+
+    /// Generates the key for templates and the registry, which distinguish an unset attribute from `None`. `owner` is
+    /// the struct.
+    fn declared_key(&self, owner: &Ident) -> TokenStream {
+        let Self { name, key, ty, .. } = self;
+        match self.is_optional() {
+            true => quote!(::mesos_iac::Key::new(#name)),
+            false => quote_spanned!(ty.span()=> #owner::#key),
+        }
+    }
+}
+
+fn is_option(ty: &Type) -> bool {
+    match ty {
+        Type::Path(path) => {
+            let last = path.path.segments.last();
+            last.is_some_and(|last| last.ident == "Option" && !last.arguments.is_none())
+        }
+        Type::Group(group) => is_option(&group.elem),
+        _ => false,
+    }
+}
+
 /// Expression for the default of an attribute.
 enum DefaultValue {
     /// An expression of the attribute's type.
@@ -328,6 +356,10 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             DefaultValue::Fallible(value) => quote_spanned!(value.span()=> .try_default(#bars #value)),
             DefaultValue::Computed(function) => quote_spanned!(function.span()=> .default_with(#function)),
         });
+        let default = default.or_else(|| {
+            spec.is_optional()
+                .then(|| quote!(.default(|| ::core::option::Option::None)))
+        });
         let alias = (key != *ident).then(|| {
             quote! {
                 #[doc(hidden)]
@@ -361,10 +393,11 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
         quote_spanned!(ty.span()=> #ident: ::mesos_iac::HostView::get::<#checked_type>(#host, #this::#key)?)
     });
     let arms = specs.iter().map(|spec| {
-        let AttributeSpec { field, key, ty, .. } = spec;
+        let AttributeSpec { field, ty, .. } = spec;
         let checked_type = generate_checked_type(ty);
         let (host, this) = (create_ident_at("host", ty.span()), create_ident_at("Self", ty.span()));
-        let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #this::#key));
+        let key = spec.declared_key(&this);
+        let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #key));
         quote!(#field => #value,)
     });
     let helper_trait = generate_helper_trait();
@@ -447,7 +480,8 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
     let location = quote_spanned!(spec.ident.span()=> (::core::file!(), ::core::line!()));
     let checked_type = generate_checked_type(ty);
     let new = quote_spanned!(ty.span()=> ::mesos_iac::AttributeRegistration::new::<#checked_type>);
-    let default = quote_spanned!(ty.span()=> || ::mesos_iac::__private::default_of::<#checked_type>(#ident::#key));
+    let declared = spec.declared_key(ident);
+    let default = quote_spanned!(ty.span()=> || ::mesos_iac::__private::default_of::<#checked_type>(#declared));
     let computed = matches!(spec.default, Some(DefaultValue::Computed(_)))
         .then(|| quote_spanned!(ty.span()=> .computed(|host| ::mesos_iac::__private::Computation::of::<#checked_type>(#ident::#key, host))));
     let shared = spec.is_shared.then(|| quote!(.shared()));

@@ -178,3 +178,28 @@ fn builders_accept_every_form_of_text() {
         3
     );
 }
+
+#[derive(Attributes)]
+#[attributes(prefix = "optional")]
+struct Limits {
+    soft: Option<u16>,
+    #[attr(default = Some(9))]
+    hard: Option<u16>,
+}
+
+#[test]
+fn unset_option_is_none() {
+    let cluster = || Cluster::new("x").hosts(host("a"));
+    assert_eq!(values_of(Limits::SOFT, cluster(), &[]), ["None"]);
+    assert_eq!(
+        values_of(Limits::SOFT, cluster(), &[("optional.soft", "3")]),
+        ["Some(3)"]
+    );
+    assert_eq!(values_of(Limits::HARD, cluster(), &[]), ["Some(9)"]);
+    let reader = part("reader", |cx| {
+        assert_eq!(cx.attributes::<Limits>().unwrap().soft, None);
+        cx.add(file("/out").content(template!(source = "{{ soft is defined }}", Limits, dialect = "ansible")))
+    });
+    let compiled = cluster().role(reader).build().unwrap().compile().unwrap();
+    assert!(mesos_iac::testing::snapshot_text(&compiled.hosts[0]).contains("| False"));
+}
