@@ -54,7 +54,7 @@ impl CallingCrate {
                 dirs.push(dir);
             }
         };
-        if let Some(dir) = source_dir(call) {
+        if let Some(dir) = source_file(call).as_deref().and_then(Path::parent) {
             push(dir.join("templates"));
         }
         if let Some(dir) = &self.manifest_dir {
@@ -66,13 +66,9 @@ impl CallingCrate {
     }
 }
 
-/// Returns the directory of the source file that contains `span`. The result may be `None` if a language server expands
-/// the macro.
-fn source_dir(span: Span) -> Option<PathBuf> {
-    if !proc_macro::is_available() {
-        return None;
-    }
-    Some(span.unwrap().local_file()?.parent()?.to_owned())
+/// Returns the source file that contains `span`. The result may be `None` if a language server expands the macro.
+pub(crate) fn source_file(span: Span) -> Option<PathBuf> {
+    proc_macro::is_available().then(|| span.unwrap().local_file())?
 }
 
 /// Formats a path for a message, relative to the working directory of the compiler if possible.

@@ -8,6 +8,7 @@ mod attributes;
 mod builder;
 mod calling_crate;
 mod condition;
+mod declared;
 mod derive_input;
 mod errors;
 #[cfg(test)]

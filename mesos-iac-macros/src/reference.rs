@@ -1,5 +1,6 @@
 //! Registers the documentation of builders, which the command `list kinds` prints.
 
+use crate::declared::repeat_options;
 use crate::derive_input::{attributes_named, doc_text};
 use crate::errors::Errors;
 use proc_macro2::TokenStream;
@@ -44,7 +45,8 @@ pub(crate) fn expand(arguments: &TokenStream, input: &TokenStream) -> (TokenStre
         let message = "`#[reference]` needs the `impl` block of a builder, or a function that returns a builder";
         errors.add_at(proc_macro2::Span::call_site(), message);
     }
-    (quote!(#input #registration), errors)
+    let repeated = repeat_options(input);
+    (quote!(#input #registration #repeated), errors)
 }
 
 fn register_item(item: &Item) -> Option<TokenStream> {

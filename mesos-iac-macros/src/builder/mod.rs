@@ -3,6 +3,7 @@
 mod field;
 mod setter;
 
+use crate::declared::repeat_options;
 use crate::derive_input::{attributes_named, doc_text, named_fields, reject_generics};
 use crate::errors::Errors;
 use crate::names::unknown_name_hint;
@@ -160,11 +161,14 @@ impl Builder<'_> {
         let reference = register(&name, Some((self.function, &doc)), &methods);
         let function = self.generate_function();
         let builder = self.key.map(|key| self.generate_builder(key));
+        let setters = quote!(impl #name { #(#setters)* });
+        let repeated = repeat_options(&setters);
         quote! {
             #function
             #builder
             #[allow(dead_code)]
-            impl #name { #(#setters)* }
+            #setters
+            #repeated
             #reference
         }
     }

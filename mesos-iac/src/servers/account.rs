@@ -64,6 +64,16 @@ impl Account {
         self
     }
 
+    /// Calls [`Account::key`] for each item.
+    pub fn keys(self, keys: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        keys.into_iter().fold(self, Self::key)
+    }
+
+    /// Calls [`Account::member_of`] for each item.
+    pub fn groups(self, groups: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        groups.into_iter().fold(self, Self::member_of)
+    }
+
     /// Adds the user to an existing group. After this call is removed, `apply --prune` ends the membership.
     pub fn member_of(mut self, group: impl Into<String>) -> Self {
         self.groups.push(group.into());

@@ -2,6 +2,7 @@
 //! conflicts, cycles, resource order and determinism.
 
 use mesos_iac::prelude::*;
+use mesos_iac::testing::snapshot_text;
 use mesos_iac::{Compiled, Edge, Reason, ResourceId};
 use std::sync::Arc;
 
@@ -605,4 +606,41 @@ fn canonical_json_has_sorted_keys() {
         }
     }
     assert!(refreshes > 10);
+}
+
+#[test]
+fn option_may_follow_a_dependency() {
+    let usual = compile(|cx| {
+        let installed = cx.add(package("nginx"));
+        let config = cx.add(file("/etc/a").content("a").mode(0o600).after(installed));
+        cx.add(service("nginx").enabled().running().restart_on(config));
+        cx.add(command(["true"]).refresh_only().user("www-data").rerun_on(config));
+    });
+    let late = compile(|cx| {
+        let installed = cx.add(package("nginx"));
+        let config = cx.add(file("/etc/a").after(installed).content("a").mode(0o600));
+        cx.add(service("nginx").restart_on(config).enabled().running());
+        cx.add(command(["true"]).refresh_only().rerun_on(config).user("www-data"));
+    });
+    assert_eq!(snapshot_text(&late.hosts[0]), snapshot_text(&usual.hosts[0]));
+}
+
+#[test]
+fn list_holds_handles_of_several_kinds() {
+    let compiled = compile(|cx| {
+        let mut inputs: Vec<Handle> = vec![cx.add(packages(["a", "b"])).into()];
+        inputs.push(cx.add(file("/etc/a")).into());
+        cx.add(file("/srv/last").after(inputs));
+    });
+    let found = direct_dependencies_of(&compiled, "file[/srv/last]");
+    for id in ["package[a]", "package[b]", "file[/etc/a]"] {
+        assert!(found.iter().any(|(on, _)| on == id), "{found:?}");
+    }
+}
+
+#[test]
+fn content_takes_text_and_secrets() {
+    let secret: Secret = Secret::from_env("WORD");
+    let content = Content::text("a").and("=").and(&secret).and(String::from("\n"));
+    assert_eq!(content.to_string(), "a=«env:WORD»\n");
 }

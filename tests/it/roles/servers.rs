@@ -291,3 +291,10 @@ fn lockout_of_the_login_is_found() {
     assert!(is_locked_out(both_families().role(account())));
     assert!(!is_locked_out(both_families().role(account().sudo())));
 }
+
+#[test]
+fn account_takes_lists_of_keys_and_groups() {
+    let single = Account::new("anna").key("a").key("b").member_of("adm");
+    let lists = Account::new("anna").keys(["a", "b"]).groups(["adm"]);
+    assert_eq!(format!("{lists:?}"), format!("{single:?}"));
+}

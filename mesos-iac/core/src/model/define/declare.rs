@@ -10,7 +10,18 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 /// A reference to a declared resource. It can be used only on the host that the resource was declared for.
-pub struct Handle<R> {
+///
+/// A `Handle` without a type refers to a resource of any kind, so that one list can hold several kinds:
+///
+/// ```
+/// # use mesos_iac::prelude::*;
+/// # fn declare(cx: &mut Cx<'_>) {
+/// let mut inputs: Vec<Handle> = vec![cx.add(package("nginx")).into()];
+/// inputs.push(cx.add(file("/etc/nginx/conf.d/shop.conf").content("")).into());
+/// cx.add(service("nginx").running().restart_on(inputs));
+/// # }
+/// ```
+pub struct Handle<R = ()> {
     host: usize,
     draft: Option<usize>,
     /// Number of drafts, starting at `draft`. It differs from 1 only for a list of packages.
@@ -25,6 +36,17 @@ impl<R> Clone for Handle<R> {
 }
 
 impl<R> Copy for Handle<R> {}
+
+impl<R: Resource> From<Handle<R>> for Handle {
+    fn from(handle: Handle<R>) -> Self {
+        Self {
+            host: handle.host,
+            draft: handle.draft,
+            count: handle.count,
+            resource: PhantomData,
+        }
+    }
+}
 
 impl<R> fmt::Debug for Handle<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -192,8 +214,8 @@ pub struct Trigger {
 
 /// A resource or a builder for one.
 ///
-/// Call the builder's own methods before any method of this trait, such as `.after(…)`. The trait's methods return a
-/// [`Declared`], which no longer offers the builder's methods.
+/// The methods of this trait, such as `.after(…)`, return a [`Declared`]. It still has the options of a built-in kind.
+/// For a custom kind, call the builder's own methods first.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a resource",
     label = "expected a resource or a complete builder",
@@ -294,11 +316,11 @@ impl<R: Resource + Clone> Declare for R {
     }
 }
 
-/// A declaration with its dependencies and refreshes.
+/// A declaration with its dependencies and refreshes. For a built-in kind, it also has the options of the builder `B`.
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct Declared<B> {
-    inner: B,
+    pub(crate) inner: B,
     after: Vec<Dependency>,
     before: Vec<Dependency>,
     triggers: Vec<Trigger>,

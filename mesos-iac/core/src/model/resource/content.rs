@@ -77,7 +77,7 @@ impl Content {
         self.0.push(Segment::Formed(secret));
     }
 
-    /// Appends `other`, which is either more content or a [`FormedSecret`] (a secret with its output format).
+    /// Appends text, more content, a secret, an observed value or a [`FormedSecret`] (a secret with its output format).
     #[must_use]
     pub fn and(mut self, other: impl Into<Self>) -> Self {
         self.0.extend(other.into().0);
@@ -355,6 +355,36 @@ impl<const N: usize> IntoContent for &[u8; N] {
 impl<T> IntoContent for Secret<T> {
     fn into_content(self) -> ContentSource {
         ContentSource::Ready(Content::secret(self.source().clone()))
+    }
+}
+
+impl From<&str> for Content {
+    fn from(text: &str) -> Self {
+        Self::text(text)
+    }
+}
+
+impl From<&String> for Content {
+    fn from(text: &String) -> Self {
+        Self::text(text)
+    }
+}
+
+impl From<String> for Content {
+    fn from(text: String) -> Self {
+        Self::text(text)
+    }
+}
+
+impl<T> From<&Secret<T>> for Content {
+    fn from(secret: &Secret<T>) -> Self {
+        Self::secret(secret.source().clone())
+    }
+}
+
+impl<T> From<Secret<T>> for Content {
+    fn from(secret: Secret<T>) -> Self {
+        Self::from(&secret)
     }
 }
 
