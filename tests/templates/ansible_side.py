@@ -70,6 +70,9 @@ class Site:
             task = Task(role=self.roles[role]) if role else None
             variables = self.manager.get_vars(self.play, self.host, task)
             variables["ansible_search_path"] = [str(role)] * bool(role) + [str(self.repository.root)]
+            if role:
+                # The play above has paths, where a user's play has names.
+                variables["role_name"] = variables["ansible_role_name"] = self.repository.role_names[role]
             self.views[role] = Variables(variables)
         return self.views[role]
 

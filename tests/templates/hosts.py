@@ -11,7 +11,6 @@ MEMBERS = [["node2", "node3", "node1"], ["node2", "node1"], ["node3", "node2"]]
 ANSIBLE_ONLY_FACTS = {
     "local": {}, "virtualization_role": "guest", "virtualization_type": "kvm", "userspace_architecture": "x86_64",
     "userspace_bits": "64", "user_id": "root", "user_dir": "/root", "env": {"HOME": "/root", "USER": "root"},
-    "python": {"executable": "/usr/bin/python3", "version": {"major": 3, "minor": 11}}, "python_version": "3.11.2",
     "lsb": {"id": "Debian", "codename": "bookworm", "release": "12", "major_release": "12"},
     "dns": {"nameservers": ["192.0.2.1"]}, "apparmor": {"status": "enabled"}, "fips": False,
     "date_time": {"date": "2025-01-01", "year": "2025", "epoch": "1735689600", "iso8601": "2025-01-01T00:00:00Z"},
@@ -37,6 +36,7 @@ def saved_facts(name):
         "default_ipv4": {"interface": "eth0", **link, **address, "gateway": "192.0.2.1"}, "default_ipv6": None,
         "disks": [{"name": "sda", "path": "/dev/sda", "size_bytes": 2**34, "is_rotational": False, "is_system": True}],
         "mounts": [{"path": "/", "device": "/dev/sda1", "filesystem": "ext4"}], "selinux": "disabled",
+        "python": "/usr/bin/python3.11", "python_version": "3.11.2",
     }
 
 
@@ -54,6 +54,8 @@ def gathered_facts(name):
         "hostname": name, "nodename": name, "fqdn": f"{name}.example.org", "domain": "example.org",
         "architecture": "x86_64", "machine": "x86_64", "distribution": "Debian", "distribution_release": "bookworm",
         "distribution_version": "12.5", "distribution_major_version": "12", "os_family": "Debian", "system": "Linux",
+        "python": {"version": {"major": 3, "minor": 11, "micro": 2}, "executable": "/usr/bin/python3.11"},
+        "python_version": "3.11.2",
         "kernel": "6.1.0-18-amd64", "pkg_mgr": "apt", "service_mgr": "systemd", "memtotal_mb": 7940, "swaptotal_mb": 0,
         "processor_vcpus": 4, "processor_nproc": 4, "processor_cores": 2, "processor_count": 1,
         "processor_threads_per_core": 2, "all_ipv4_addresses": [HOSTS[name]], "all_ipv6_addresses": [],

@@ -17,8 +17,10 @@ pub struct Program {
     pub(crate) name: String,
     variables: BTreeSet<String>,
     required: Vec<(String, Usage)>,
-    /// Set if the main template has neither text nor tags.
+    /// Set if the main template has at most comments.
     pub(crate) is_empty: bool,
+    /// Set if the main template has only line breaks.
+    pub(crate) is_blank: bool,
     /// Number of line breaks at the end of the main template.
     pub(crate) final_line_breaks: usize,
 }
@@ -62,6 +64,7 @@ impl Program {
             variables: BTreeSet::new(),
             required: Vec::new(),
             is_empty: false,
+            is_blank: count_final_line_breaks(body) == body.len(),
             final_line_breaks: count_final_line_breaks(body),
         };
         let (mut open, mut seen) = (vec![(name.to_owned(), body.to_owned(), first_line)], BTreeSet::new());

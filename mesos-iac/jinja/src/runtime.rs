@@ -263,7 +263,7 @@ pub fn evaluate(program: &Program, context: Context) -> Result<Node> {
             values: 1,
         } if text == HELD => return Node::from_value(&value),
         Output { held: Some(value), .. } => text.replacen(HELD, &runtime.print(&value)?, 1),
-        Output { values: 0, .. } if text.is_empty() && !program.is_empty => return Ok(Node::Scalar(values::none())),
+        Output { values: 0, .. } if text.is_empty() && !program.is_blank => return Ok(Node::Scalar(values::none())),
         Output { .. } => text,
     };
     Ok(Node::Scalar(with_final_line_breaks(text, program).into()))

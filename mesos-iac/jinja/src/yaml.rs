@@ -116,6 +116,35 @@ fn build_map(keys_and_values: &[Value]) -> Result<Value> {
     Ok(dict([merged, own].concat()))
 }
 
+/// Two characters that the emitter escapes, in as many columns as the escape of a character beyond 16 bits takes.
+const STAND_IN: &str = "\u{1}\u{fffe}";
+
+/// Replaces the characters beyond 16 bits, such as emoji, and returns them. The C library escapes them, but its port
+/// does not.
+fn hide_wide_characters(events: &mut [Event]) -> Vec<char> {
+    let mut hidden = Vec::new();
+    for event in events {
+        if let EventData::Scalar { value, .. } = &mut event.data {
+            let is_wide = |c: char| c > '\u{ffff}' || c == '\u{1}';
+            hidden.extend(value.chars().filter(|c| is_wide(*c)));
+            *value = value.replace(is_wide, STAND_IN);
+        }
+    }
+    hidden
+}
+
+fn with_escapes(text: &str, hidden: Vec<char>) -> String {
+    let mut escapes = hidden.into_iter().map(|c| match c {
+        '\u{1}' => r"\x01".to_owned(),
+        _ => format!(r"\U{:08X}", u32::from(c)),
+    });
+    let mut parts = text.split(r"\x01\uFFFE");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        text + escapes.next().as_deref().unwrap_or(r"\x01\uFFFE") + part
+    })
+}
+
 /// The options of `yaml.dump`.
 pub(crate) struct YamlStyle {
     /// `None` selects the flow style for collections that contain no other collection.
@@ -136,6 +165,7 @@ impl YamlStyle {
         ];
         self.add_events(value, &mut events)?;
         events.extend([Event::document_end(!self.markers[1]), Event::stream_end()]);
+        let escaped = hide_wide_characters(&mut events);
         let mut output = Vec::new();
         let mut emitter = Emitter::new();
         emitter.set_output_string(&mut output);
@@ -148,7 +178,8 @@ impl YamlStyle {
             .map_err(invalid)?;
         drop(emitter);
         check_text_size(output.len())?;
-        String::from_utf8(output).map_err(invalid)
+        let text = String::from_utf8(output).map_err(invalid)?;
+        Ok(with_escapes(&text, escaped))
     }
 
     fn add_events(&self, value: &Value, events: &mut Vec<Event>) -> Result<()> {

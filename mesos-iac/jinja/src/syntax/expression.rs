@@ -299,9 +299,8 @@ impl Translator {
             return Ok(name.to_lowercase());
         }
         if ["varargs", "kwargs"].contains(&name) && !self.is_defined(name) && self.is_in_macro() {
-            return Err(self.error(format!(
-                "unsupported variable `{name}`: declare the parameters of the macro"
-            )));
+            // minijinja rejects a call with further arguments, so there are none.
+            return Ok(if name == "kwargs" { "[]|_dict" } else { "[]|_tuple" }.to_owned());
         }
         // minijinja recognizes a call of a block only in its plain form.
         if name == "self" && self.accept(".") {

@@ -32,6 +32,8 @@ impl Declares for SizedByFacts {
             5 => out.content(Listener { port: cx.observe(content_of("/port").or(80))? }),
             6 => out.content(template!(source = "{{ ansible_distribution }}/{{ ansible_os_family }}/{{ ansible_pkg_mgr }}", Choice, dialect = "ansible")),
             7 => out.content(template!(source = "{{ ansible_facts.eth0.ipv4_secondaries | d }}", Choice, dialect = "ansible")),
+            9 => out.content(template!(source = "{{ ansible_facts.eth0 | to_json }}", Choice, dialect = "ansible")),
+            10 => out.content(template!(source = "#!{{ ansible_facts['python']['executable'] }} {{ ansible_python.version.minor }}", ..)),
             8 => {
                 cx.add(file("/count").content(cx.facts()?.interfaces().len().to_string()));
                 out.content(template!(source = "{{ ansible_facts.eth0.mtu }}", Choice, dialect = "ansible"))
@@ -97,9 +99,27 @@ fn template_uses_only_parts_of_the_interfaces() {
         with_facts(SAVED, 7, catalog),
         r#"{"primary":"eth0"},{"ipv4_secondaries":"eth0"}"#,
     );
+    assert_contains(
+        with_facts(SAVED, 9, catalog),
+        r#"{"ipv4_secondaries":"eth0"},{"ipv6":"eth0"}"#,
+    );
     assert!(!with_facts(SAVED, 8, catalog).contains("interface_parts"));
     let snapshot = with_facts(SAVED, 7, |cluster| mesos_iac::testing::snapshot_text(&compile(cluster)));
     assert!(!snapshot.contains("primary"), "{snapshot}");
+}
+
+#[test]
+fn python_is_a_fact_that_older_files_lack() {
+    let render = |cluster: &Cluster| match cluster.compile() {
+        Ok(compiled) => mesos_iac::testing::snapshot_text(&compiled.hosts[0]),
+        Err(problems) => problems.to_string(),
+    };
+    assert_contains(with_facts(SAVED, 10, render), "missing fact `python`");
+    let saved = SAVED.replace(
+        r#""kernel":"#,
+        r#""python": "/usr/bin/python3.11", "python_version": "3.11.2", "kernel":"#,
+    );
+    assert_contains(with_facts(&saved, 10, render), "#!/usr/bin/python3.11 11");
 }
 
 #[test]

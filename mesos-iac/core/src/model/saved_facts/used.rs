@@ -103,7 +103,7 @@ pub(crate) fn recording_used_facts<T>(
             uses.interface_parts.clear();
         }
         let host = HostView::new(cluster, index);
-        let values = serde_json::from_value(host.facts().ok()?.to_json(|name| uses.names.contains(name))).ok()?;
+        let values = host.facts().ok()?.select(&uses.names);
         let used = UsedFacts {
             interface_parts: uses.interface_parts.into_iter().collect(),
             ..UsedFacts::new(values)

@@ -1,7 +1,9 @@
 use super::used::{InterfacePart, record_use, record_use_of_part};
+use crate::collect::CollectTree as _;
 use crate::model::{Arch, Os};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// An address of a network interface.
@@ -106,6 +108,11 @@ macro_rules! facts {
         #[serde(deny_unknown_fields)]
         pub(crate) struct FactValues {
             $(pub(crate) $name: $type,)*
+            /// The path of the interpreter that Ansible would use. Only templates in its dialect read this fact and the next.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub(crate) python: Option<String>,
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub(crate) python_version: Option<String>,
         }
 
         const NAMES: &[&str] = &[$(stringify!($name)),*];
@@ -172,6 +179,25 @@ impl<'w> HostFacts<'w> {
             .filter(|name| is_used(name))
             .inspect(|name| record_use(self.host, name));
         used.map(|name| (*name, all[name].take())).collect()
+    }
+
+    /// Returns the facts with these names. The call does not count as a use.
+    pub(super) fn select(self, names: &BTreeSet<&'static str>) -> BTreeMap<String, Json> {
+        let mut all = serde_json::json!(self.values);
+        names
+            .iter()
+            .map(|name| ((*name).to_owned(), all[name].take()))
+            .collect_tree()
+    }
+
+    pub(in crate::model) fn python(&self) -> Option<&'w str> {
+        record_use(self.host, "python");
+        self.values.python.as_deref()
+    }
+
+    pub(in crate::model) fn python_version(&self) -> Option<&'w str> {
+        record_use(self.host, "python_version");
+        self.values.python_version.as_deref()
     }
 
     /// Finds an interface by its name in Ansible's spelling. The call does not count as a use.

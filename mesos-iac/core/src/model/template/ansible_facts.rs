@@ -1,15 +1,12 @@
 //! The facts of a host under Ansible's names.
 
-use super::TemplateSource;
 use crate::model::saved_facts::InterfacePart;
 use crate::model::{
     DefaultRoute, Error, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
-    registry,
 };
 use ipnet::IpNet;
 use serde_json::{Value as Json, json};
 use std::net::IpAddr;
-use std::sync::LazyLock;
 
 /// The ID in `os-release`, and Ansible's names of the distribution and of its family.
 const DISTRIBUTIONS: &[(&str, &str, &str)] = &[
@@ -44,6 +41,9 @@ const DISTRIBUTIONS: &[(&str, &str, &str)] = &[
 const UNSUPPORTED: &str = "apparmor bios board chassis cmdline date device distribution dns effective env fips form is \
     kernel loadavg lsb lvm machine memfree memory proc processor product python real swapfree system uptime user \
     userspace virtualization";
+
+const INTERFACE_KEYS: [&str; 6] = ["device", "ipv4", "ipv4_secondaries", "ipv6", "macaddress", "mtu"];
+const PYTHON_KEYS: [&str; 2] = ["version", "executable"];
 
 /// Returns whether Ansible has a fact of this name, given that mesos-iac lacks it.
 fn is_unsupported(name: &str) -> bool {
@@ -86,11 +86,8 @@ pub(super) fn get(host: &HostView<'_>, name: &str) -> Result<Option<Json>> {
             Some(arch) => arch.to_string().into(),
             None => host.facts()?.arch().to_string().into(),
         },
-        _ if !mesos_iac_jinja::FACT_NAMES.contains(&name) && is_unsupported(name) => {
-            return Err(Error::message(format!(
-                "unsupported fact `{name}`: pass an attribute or an observed value as a field"
-            )));
-        }
+        "python_version" => host.facts()?.python_version().ok_or_else(missing_python)?.into(),
+        _ if !mesos_iac_jinja::FACT_NAMES.contains(&name) && is_unsupported(name) => return Err(unsupported(name)),
         _ => return Ok(saved(&host.facts()?, name)),
     }))
 }
@@ -137,45 +134,92 @@ fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
             SelinuxState::Disabled => json!({ "status": "disabled" }),
             mode => json!({ "status": "enabled", "mode": mode }),
         },
-        _ => return find_interface(facts, name),
+        _ => return None,
     })
 }
 
-/// Returns an interface, and records its use. A template gets the interface as one value, so only the text of the
-/// templates shows whether the addresses besides the primary one matter.
-fn find_interface(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
-    static NAMES_SECONDARIES: LazyLock<bool> = LazyLock::new(|| is_named_in_a_template("ipv4_secondaries"));
-    static NAMES_IPV6: LazyLock<bool> = LazyLock::new(|| is_named_in_a_template("ipv6"));
-    let found = facts.find_interface(name);
-    // The absence of `eth1` is a use, but that of a variable such as `ansible_port` is not.
-    if found.is_some() || name.contains(|c: char| c.is_ascii_digit()) {
-        facts.record_use_of(InterfacePart::Primary(name.to_owned()));
-    }
-    let found = found?;
-    if *NAMES_SECONDARIES {
-        facts.record_use_of(InterfacePart::Ipv4Secondaries(name.to_owned()));
-    }
-    if *NAMES_IPV6 {
-        facts.record_use_of(InterfacePart::Ipv6(name.to_owned()));
-    }
-    Some(interface(found))
+/// Returns the keys of a fact whose entries count as used one by one, or `None` for another fact. Floating addresses
+/// come and go, and Python gets updates, so a template that reads other entries must not depend on these.
+pub(super) fn keys_of(host: &HostView<'_>, name: &str) -> Result<Option<Vec<String>>> {
+    let keys = match name {
+        "python" => PYTHON_KEYS.map(ToOwned::to_owned).into(),
+        _ if !has_entries(host, name) => return Ok(None),
+        _ => INTERFACE_KEYS.map(ToOwned::to_owned).into(),
+    };
+    let present = |key: String| entry_of(host, name, &key).map(|entry| entry.map(|_| key)).transpose();
+    Vec::into_iter(keys)
+        .filter_map(present)
+        .collect::<Result<_>>()
+        .map(Some)
 }
 
-/// Returns whether a template of the program that is in Ansible's dialect names a key.
-fn is_named_in_a_template(key: &str) -> bool {
-    let sources = registry::templates().into_iter().map(|template| &template.source);
-    let mut texts = sources
-        .filter(|source| source.is_ansible())
-        .flat_map(TemplateSource::templates);
-    texts.any(|(_, text)| names_key(text, key))
+/// Returns whether [`entry_of`] has the entries of a fact.
+pub(super) fn has_entries(host: &HostView<'_>, name: &str) -> bool {
+    let is_interface = |facts: HostFacts<'_>| {
+        let exists = facts.find_interface(name).is_some();
+        // The absence of `eth1` is a use, but that of a variable such as `ansible_port` is not.
+        if exists || name.contains(|c: char| c.is_ascii_digit()) {
+            facts.record_use_of(InterfacePart::Primary(name.to_owned()));
+        }
+        exists
+    };
+    name == "python" || !mesos_iac_jinja::FACT_NAMES.contains(&name) && host.facts().is_ok_and(is_interface)
 }
 
-/// Returns whether a text has a key after a dot or in quotes. A filter of the same name has neither.
-fn names_key(text: &str, key: &str) -> bool {
-    text.match_indices(key).any(|(start, _)| {
-        text[..start].ends_with(['.', '\'', '"'])
-            && !text[start + key.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '_')
-    })
+pub(super) fn entry_of(host: &HostView<'_>, name: &str, key: &str) -> Result<Option<Json>> {
+    if name == "python" {
+        return python(host, key);
+    }
+    let facts = host.facts()?;
+    match key {
+        "ipv4_secondaries" => facts.record_use_of(InterfacePart::Ipv4Secondaries(name.to_owned())),
+        "ipv6" => facts.record_use_of(InterfacePart::Ipv6(name.to_owned())),
+        _ => {}
+    }
+    Ok(facts
+        .find_interface(name)
+        .and_then(|found| interface(found).get_mut(key).map(Json::take)))
+}
+
+/// Returns an entry of the fact `python`, which is about the interpreter that Ansible would use.
+fn python(host: &HostView<'_>, key: &str) -> Result<Option<Json>> {
+    let chosen = host
+        .variable_for("ansible_python_interpreter")
+        .and_then(|definition| match &definition.value {
+            mesos_iac_jinja::Node::Scalar(path) => path.as_str().filter(|path| path.starts_with('/')),
+            _ => None,
+        });
+    Ok(Some(match key {
+        "executable" => chosen
+            .map_or_else(|| host.facts()?.python().ok_or_else(missing_python), Ok)?
+            .into(),
+        "version" => {
+            let version = host.facts()?.python_version().ok_or_else(missing_python)?;
+            let numbers = version.split('.').map(|number| number.parse::<u32>().ok());
+            let mut parts: serde_json::Map<_, _> = ["major", "minor", "micro"]
+                .into_iter()
+                .zip(numbers)
+                .map(|(name, number)| (name.to_owned(), json!(number)))
+                .collect();
+            parts.insert(
+                mesos_iac_jinja::ORDER_FIELD.to_owned(),
+                json!(["major", "minor", "micro"]),
+            );
+            parts.into()
+        }
+        "version_info" | "type" | "has_sslcontext" => return Err(unsupported(&format!("python.{key}"))),
+        _ => return Ok(None),
+    }))
+}
+
+fn missing_python() -> Error {
+    Error::message("missing fact `python`: install Python 3 on the host, and run `facts --save`")
+}
+
+fn unsupported(name: &str) -> Error {
+    Error::message(format!(
+        "unsupported fact `{name}`: set it as a variable, or pass an attribute or an observed value"
+    ))
 }
 
 fn address(own: &InterfaceAddress) -> Json {
@@ -215,19 +259,4 @@ fn interface(interface: &NetworkInterface) -> Json {
         json["ipv6"] = ipv6.into_iter().map(address).collect();
     }
     json
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn key_follows_a_dot_or_a_quote() {
-        for text in ["eth0.ipv6[0]", "eth0['ipv6']", r#"map(attribute="ipv6")"#] {
-            assert!(names_key(text, "ipv6"), "{text}");
-        }
-        for text in ["ansible_default_ipv6.address", "x | ipv6", "site.ipv6_only"] {
-            assert!(!names_key(text, "ipv6"), "{text}");
-        }
-    }
 }

@@ -109,6 +109,15 @@ fn group_names<'w>(host: &HostView<'w>) -> BTreeSet<&'w str> {
     }
 }
 
+/// Returns the fact that a path starts with, and the keys below it.
+fn fact_at<'p>(path: &'p [&'p str]) -> Option<(&'p str, &'p [&'p str])> {
+    match path {
+        ["ansible_facts", rest @ ..] => rest.split_first().map(|(name, keys)| (*name, keys)),
+        [name, keys @ ..] => Some((name.strip_prefix("ansible_")?, keys)),
+        [] => None,
+    }
+}
+
 /// The variables that a template gets from its host.
 pub(in crate::model) struct HostVariables<'w> {
     pub(in crate::model) host: HostView<'w>,
@@ -131,12 +140,19 @@ impl<'w> HostVariables<'w> {
             data.record_use(None);
             data.to_error(None)
         };
-        let fact = |name: &str| {
-            ansible_facts::get(&self.host, name).map_err(|error| match error {
-                Error::Problems(_) if is_pool => reject(MemberData::Facts),
-                error => error,
-            })
+        let rejected = |error| match error {
+            Error::Problems(_) if is_pool => reject(MemberData::Facts),
+            error => error,
         };
+        let fact = |name: &str| ansible_facts::get(&self.host, name).map_err(rejected);
+        match fact_at(path) {
+            Some((name, [])) if ansible_facts::has_entries(&self.host, name) => return Ok(Answer::Map),
+            Some((name, [key])) => {
+                let entry = ansible_facts::entry_of(&self.host, name, key).map_err(rejected)?;
+                return Ok(entry.map_or(Answer::Undefined, Answer::Value));
+            }
+            _ => {}
+        }
         let json = match path {
             ["inventory_hostname" | "inventory_hostname_short"] if is_pool => return Err(reject(MemberData::Name)),
             ["ansible_host"] if is_pool => return Err(reject(MemberData::Address)),
@@ -210,6 +226,20 @@ impl<'w> HostVariables<'w> {
     }
 
     pub(in crate::model) fn keys(&self, path: &[&str]) -> Result<Vec<String>> {
+        if let ["hostvars", name, rest @ ..] = path
+            && let Some(host) = self.find_host(name)
+        {
+            return Self {
+                host,
+                field: self.field,
+            }
+            .keys(rest);
+        }
+        if let Some((name, [])) = fact_at(path)
+            && let Some(keys) = ansible_facts::keys_of(&self.host, name)?
+        {
+            return Ok(keys);
+        }
         match path {
             ["hostvars"] => Ok(self.members("all").unwrap_or_default()),
             [.., "groups"] => Ok(index_of(self.host.cluster()).group_names.clone()),

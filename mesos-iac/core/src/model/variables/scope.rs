@@ -217,6 +217,7 @@ impl VariableScope {
         let text = |path: &std::path::Path| path.display().to_string().into();
         Some(Node::Scalar(match name {
             "vars" => return Some(Node::Lazy(Arc::default())),
+            "ansible_local" => return Some(Node::Map(Arc::default())),
             "ansible_check_mode" | "ansible_diff_mode" => false.into(),
             "ansible_managed" => "Ansible managed".into(),
             "role_name" | "ansible_role_name" => role()?.name.as_str().into(),
@@ -246,7 +247,7 @@ impl VariableScope {
             Err(error) => Some(Node::failed(error.to_string())),
         };
         let ["hostvars", other, name] = path else {
-            return from_inventory();
+            return self.get_missing_fact(host, path).or_else(from_inventory);
         };
         let other = inventory
             .find_host(other)
@@ -262,6 +263,21 @@ impl VariableScope {
             ..reads
         });
         node
+    }
+
+    /// Returns the variable that stands in for a fact that only Ansible gathers, such as `ansible_virtualization_type`.
+    fn get_missing_fact(&self, host: &HostView<'_>, path: &[&str]) -> Option<Node> {
+        let ["ansible_facts", fact] = path else { return None };
+        let name = format!("ansible_{fact}");
+        let definitions = host
+            .host()
+            .variables
+            .as_ref()
+            .filter(|_| self.has_all_variables() && !is_host_variable(&name))?;
+        let definition = definitions
+            .find(&name, &self.0.viewpoint)
+            .map(|found| Found::Definition(Arc::clone(found)).read_untyped());
+        definition.or_else(|| self.get_setting(None, &name).filter(|_| *fact == "local"))
     }
 
     fn get_from_other_host(other: &HostView<'_>, name: &str) -> Option<Node> {
@@ -318,7 +334,7 @@ fn answer(value: Result<Option<Json>>) -> Option<Node> {
 /// Makes the facts in the value of another host refer to that host.
 fn relocate(node: &Node, other: &HostView<'_>) -> Node {
     match node {
-        Node::Lazy(path) if path.first().is_none_or(|first| first == "ansible_facts") => {
+        Node::Lazy(path) if path.first().is_none_or(|first| first.starts_with("ansible_")) => {
             let host = ["hostvars".to_owned(), other.label().to_string()];
             Node::Lazy(host.into_iter().chain(path.iter().cloned()).collect())
         }

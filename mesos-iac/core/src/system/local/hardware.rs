@@ -74,7 +74,13 @@ pub(crate) fn read_all_facts(basic: &Facts, used: &UsedFacts) -> Result<FactValu
     let network = interfaces::read_network()
         .map_err(|error| SystemError::Other(format!("cannot list the addresses: {error}")))?;
     let mounts = parse_mounts(&read("/proc/self/mountinfo"));
+    let python = find_python();
     Ok(FactValues {
+        python_version: python
+            .as_deref()
+            .filter(|_| used.needs("python_version"))
+            .and_then(python_version),
+        python: python.map(|path| path.display().to_string()),
         hostname: basic.hostname.clone(),
         fqdn: fqdn.unwrap_or_else(|| basic.hostname.clone()),
         os: basic.os.clone(),
@@ -105,6 +111,28 @@ pub(crate) fn read_all_facts(basic: &Facts, used: &UsedFacts) -> Result<FactValu
             _ => SelinuxState::Disabled,
         },
     })
+}
+
+/// Finds the interpreter that ansible-core 2.19 would choose.
+fn find_python() -> Option<PathBuf> {
+    let names = (8..=13)
+        .rev()
+        .map(|minor| format!("python3.{minor}"))
+        .chain(["/usr/bin/python3".to_owned(), "python3".to_owned()]);
+    let mut paths =
+        names.flat_map(|name| ["/usr/local/bin", "/usr/bin"].map(|directory| Path::new(directory).join(&name)));
+    paths.find(|path| path.is_file())
+}
+
+fn python_version(python: &Path) -> Option<String> {
+    let output = std::process::Command::new(python).arg("--version").output().ok()?;
+    Some(
+        String::from_utf8(output.stdout)
+            .ok()?
+            .trim()
+            .strip_prefix("Python ")?
+            .to_owned(),
+    )
 }
 
 fn find_fqdn(hostname: &str, hosts: &str) -> Option<String> {
