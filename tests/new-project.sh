@@ -95,7 +95,7 @@ try_projects() {
         actionlint .github/workflows/ci.yml
         cargo fmt --check
         without_warnings cargo test --quiet
-        grep -q 'ok. 2 passed' "$place/output"
+        grep -q 'ok. 3 passed' "$place/output"
         # All dependencies must have the tested versions.
         untested=$(comm -23 <(checksums Cargo.lock) <(checksums "$repository/Cargo.lock") | wc -l)
         [ "$untested" = "$(grep -A3 '^name = "mesos-iac' Cargo.lock | grep -c '^checksum' || true)" ]
@@ -110,6 +110,7 @@ try_projects() {
     sed -i 's/\.role(WebServer)/&.role(mail_roles::Server)/' src/main.rs
     without_warnings cargo run --quiet -- apply --sandbox target/sandbox
     grep -qx 'greeting = hello' target/sandbox/web-1/etc/mail-roles.conf
+    INSTA_UPDATE=always cargo test --quiet
     commit .
 }
 
@@ -117,6 +118,21 @@ from_packages() {
     # With the features of a new project, that project can reuse the build.
     install_program --features testing --bin mesos-iac mesos-iac
     try_projects packages 'version = '
+}
+
+# Imports an Ansible project, and writes its first template task as the comment in the role shows it.
+imported_ansible_project() {
+    [[ $(mesos-iac import ansible source/tests/imported/ansible-project --into shop || echo "status $?") == *'status 3' ]]
+    cd shop
+    cargo fmt --check
+    without_warnings cargo test --quiet
+    grep -q 'ok. 2 passed' "$place/output"
+    for inventory in staging production; do
+        INVENTORY=$inventory without_warnings cargo run --quiet -- check --deny-warnings
+    done
+    sed -i 's/_cx:/cx:/; s|// *write: \(file("/etc/nginx/nginx.conf").*\)|cx.add(\1);|' src/roles/nginx.rs
+    INVENTORY=production cargo run --quiet -- render web-1 | tee "$place/output"
+    grep -q 'server_name www.production.example.org:8080;' "$place/output"
 }
 
 from_git() {
@@ -164,8 +180,6 @@ snapshots_and_agents() {
     mkdir src/bin
     block 'use third_party_exporters' guide/custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
     sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
-    # Without `@1`, Cargo would select the newest release and rebuild everything.
-    cargo add --quiet serde@1 --features derive
     block 'cargo install' guide/custom-kinds | sed 's/^cargo install/& --quiet --debug/' | without_warnings bash -e
     grep -q '"site.hosts-entry":1' "$place/output"
     without_warnings target/installed/bin/lab check
@@ -199,10 +213,11 @@ composed_roles() {
 newest_dependencies() {
     cd newest
     block 'use mesos_iac::prelude::*;' start/getting-started >src/main.rs
+    cp -r ../packages/lab/templates .
     without_warnings cargo check --quiet
 }
 
-for step in publish from_packages own_commands composed_roles from_git snapshots_and_agents newest_dependencies review_step; do
+for step in publish from_packages imported_ansible_project own_commands composed_roles from_git snapshots_and_agents newest_dependencies review_step; do
     echo "== $step (after $SECONDS s)"
     cd "$place"
     "$step"

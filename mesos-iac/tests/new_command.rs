@@ -131,6 +131,16 @@ fn empty_repository_gets_the_program_of_the_manual() {
 }
 
 #[test]
+fn snapshot_has_the_names_of_the_project() {
+    let root = Root::new();
+    root.run(0, "new my-lab; new mail_roles --role");
+    let cluster = root.read("my-lab/src/snapshots/my_lab__tests__cluster.snap");
+    assert!(cluster.contains("\ncluster my-lab\n") && root.path("my-lab/templates/site.conf.j2").exists());
+    let role = root.read("mail_roles/src/snapshots/mail_roles__tests__cluster.snap");
+    assert!(role.contains("role mail-roles\n\nfile[/etc/mail_roles.conf]"), "{role}");
+}
+
+#[test]
 fn cargo_accepts_projects_below_a_workspace() {
     let root = Root::new();
     fs::write(

@@ -1,5 +1,6 @@
 //! Implements the `import` command, which converts running servers or another tool's files to Rust.
 
+use super::ansible_project::{ProjectArguments, import_project};
 use super::hosts::{HostsArguments, import_hosts};
 use super::stacki::Release;
 use super::{Conversion, ConvertError, SourceFile, ansible, bde, marathon, stacki};
@@ -14,7 +15,7 @@ const MAX_FILE_MIB: u64 = 64;
 
 const EXIT_CODES_HELP: &str = "Exit codes:
   0  everything was converted
-  3  the program was printed, but its first comment lists leftovers or errors
+  3  the program or project was written, but items are left over or contain errors
   1  invalid file or command line
   4  the server could not be read";
 
@@ -53,10 +54,13 @@ enum FileImport {
         #[arg(required = true)]
         files: Vec<String>,
     },
-    /// Convert an Ansible inventory with its group and host variables
+    /// Convert an Ansible inventory, or with `--into` a whole Ansible project
     Ansible {
-        /// Inventory file or directory
+        /// Inventory file or directory; with `--into`, the directory of the Ansible project
+        #[arg(value_name = "PATH")]
         inventory: PathBuf,
+        #[command(flatten)]
+        project: Box<ProjectArguments>,
     },
     /// Convert Marathon apps from JSON files or from a running server
     Marathon {
@@ -79,6 +83,9 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
         ImportCommand::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
     let import = match import {
         ImportCommand::Hosts(arguments) => return import_hosts(*arguments, cx.wants_json()),
+        ImportCommand::Files(FileImport::Ansible { inventory, project }) if project.is_requested() => {
+            return import_project(&inventory, *project, cx.wants_json());
+        }
         ImportCommand::Files(import) => import,
     };
     let mut remarks = String::new();
@@ -102,7 +109,7 @@ fn convert(import: FileImport, cx: &CommandCx<'_>, remarks: &mut String) -> Resu
     Ok(match import {
         FileImport::Stacki { files, release } => stacki::convert(&read_source_files(&files, remarks)?, release)?,
         FileImport::Bde { files } => bde::convert(&read_source_files(&files, remarks)?)?,
-        FileImport::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
+        FileImport::Ansible { inventory, .. } => ansible::convert(&ansible::read(inventory)?),
         FileImport::Marathon {
             sources,
             marathon_version,

@@ -5,11 +5,13 @@
 //! [`stacki`] read hosts and attributes from them on every run; see `docs/start/inventories.md`.
 
 pub mod ansible;
+mod ansible_project;
 pub mod bde;
 mod command;
 mod hosts;
 mod json;
 pub mod marathon;
+mod new_project;
 mod program;
 mod site;
 pub mod stacki;

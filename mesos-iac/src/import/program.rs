@@ -220,7 +220,7 @@ pub(super) fn find_build_error(cluster: ClusterBuilder) -> Option<String> {
     problems.iter().next().map(|problem| problem.message.clone())
 }
 
-fn error_to_problems(error: Error) -> Problems {
+pub(super) fn error_to_problems(error: Error) -> Problems {
     match error {
         Error::Problems(problems) => problems,
         other => Problem::new(Code::InvalidValue, other.to_string()).into(),

@@ -1,4 +1,4 @@
-//! Writes the files of a new project, for the commands `new` and `import hosts`. Programs must not use this module.
+//! Writes the files of a new project, for the commands `new` and `import`. Programs must not use this module.
 
 #![expect(clippy::must_use_candidate, reason = "only the commands use this module")]
 
@@ -14,11 +14,12 @@ use std::path::{Path, PathBuf};
 
 const MAX_NAME_LENGTH: usize = 64;
 
-/// Rust's keywords and libraries, the directories in `target/debug`, and the crates of mesos-iac.
-const RESERVED_NAMES: &str = "abstract as async await become box break const continue crate do dyn else enum extern \
+pub(crate) const RUST_KEYWORDS: &str = "abstract as async await become box break const continue crate do dyn else enum extern \
     false final fn for gen if impl in let loop macro match mod move mut override priv pub ref return self static \
-    struct super trait true try type typeof unsafe unsized use virtual where while yield \
-    alloc core proc_macro std test build deps examples incremental \
+    struct super trait true try type typeof unsafe unsized use virtual where while yield";
+
+/// Rust's libraries, the directories in `target/debug`, and the crates of mesos-iac.
+const RESERVED_NAMES: &str = "alloc core proc_macro std test build deps examples incremental \
     mesos_iac mesos_iac_agent mesos_iac_core mesos_iac_jinja mesos_iac_macros";
 
 macro_rules! template {
@@ -47,6 +48,25 @@ impl ProjectError {
 
     fn hint(self, hint: &'static str) -> Self {
         Self { hint, ..self }
+    }
+}
+
+/// A file of a new project.
+#[derive(Debug)]
+pub struct ProjectFile {
+    pub path: String,
+    pub content: Vec<u8>,
+    /// Permissions, which the umask reduces.
+    pub mode: u32,
+}
+
+impl ProjectFile {
+    pub(crate) fn text(path: impl Into<String>, text: impl Into<String>) -> Self {
+        Self {
+            path: path.into(),
+            content: text.into().into_bytes(),
+            mode: 0o666,
+        }
     }
 }
 
@@ -101,19 +121,33 @@ impl NewProject {
             .replace("@SOURCE@", &self.source())
     }
 
-    /// Returns the path and the text of each source file of an example.
-    pub fn example_files(&self, is_role: bool) -> Vec<(&'static str, String)> {
+    /// Returns the source files of an example.
+    pub fn example_files(&self, is_role: bool) -> Vec<ProjectFile> {
         match is_role {
             true => vec![
-                ("src/lib.rs", self.fill(template!("role.rs"))),
-                ("templates/config.j2", self.fill(template!("config.j2"))),
+                ProjectFile::text("src/lib.rs", self.fill(template!("role.rs"))),
+                ProjectFile::text("templates/config.j2", template!("config.j2")),
+                self.snapshot_file("src/lib.rs", "cluster", &self.fill(template!("role.snapshot"))),
             ],
-            false => vec![("src/main.rs", self.fill(template!("cluster.rs")))],
+            false => vec![
+                ProjectFile::text("src/main.rs", self.fill(template!("cluster.rs"))),
+                // The manual shows this program, and its doc test finds the template only there.
+                ProjectFile::text("templates/site.conf.j2", template!("../site.conf.j2")),
+                self.snapshot_file("src/main.rs", "cluster", &self.fill(template!("cluster.snapshot"))),
+            ],
         }
     }
 
+    /// Returns the file that `assert_grouped_snapshot!(name, …)` expects in the module `tests` of `source`.
+    pub(crate) fn snapshot_file(&self, source: &str, name: &str, text: &str) -> ProjectFile {
+        ProjectFile::text(
+            format!("src/snapshots/{}__tests__{name}.snap", self.name.replace('-', "_")),
+            format!("---\nsource: {source}\nexpression: the resources of all hosts\n---\n{text}"),
+        )
+    }
+
     /// Returns the files for Cargo, Git and CI. `Cargo.toml` is the last, so that Cargo rejects an unfinished project.
-    pub fn cargo_files(&self, is_role: bool, lock_file: Option<&str>) -> Vec<(&'static str, String)> {
+    pub fn cargo_files(&self, is_role: bool, lock_file: Option<&str>) -> Vec<ProjectFile> {
         let (mut files, workspace) = (Vec::new(), find_workspace(&self.directory));
         let (mut manifest, steps) = match is_role {
             true => (self.fill(template!("role.toml")), ""),
@@ -134,15 +168,34 @@ impl NewProject {
         }
         files.push(("Cargo.toml", manifest));
         files
+            .into_iter()
+            .map(|(path, text)| ProjectFile::text(path, text))
+            .collect::<Vec<_>>()
     }
 
-    /// Writes files, each with its path, its content, and whether it is executable.
-    pub fn write(&self, files: &[(String, Vec<u8>, bool)]) -> Result<(), ProjectError> {
-        write_files(&self.directory, files).map_err(|error| ProjectError {
-            is_usage: false,
-            message: format!("cannot write the project to {}: {error}", self.shown),
-            hint: "check the permissions and the free space",
-        })
+    pub fn write(&self, files: &[ProjectFile]) -> Result<(), ProjectError> {
+        self.write_in_steps(|write| write(files))
+    }
+
+    /// Calls `steps` with a function that writes files. After an error, removes the files of all steps.
+    pub(crate) fn write_in_steps<T, E>(
+        &self,
+        steps: impl FnOnce(&mut dyn FnMut(&[ProjectFile]) -> Result<(), ProjectError>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let mut created = Vec::new();
+        let result = steps(&mut |files| {
+            write_files(&self.directory, files, &mut created).map_err(|error| ProjectError {
+                is_usage: false,
+                message: format!("cannot write the project to {}: {error}", self.shown),
+                hint: "check the permissions and the free space",
+            })
+        });
+        if result.is_err() {
+            for path in created.iter().rev() {
+                let _first_error_counts = fs::remove_file(path).or_else(|_| fs::remove_dir(path));
+            }
+        }
+        result
     }
 }
 
@@ -174,7 +227,11 @@ fn check_name(name: &str) -> Result<(), ProjectError> {
         "expected a lower-case letter, followed by lower-case letters, digits, `-` and `_`"
     } else if name.len() > MAX_NAME_LENGTH {
         &format!("expected at most {MAX_NAME_LENGTH} characters")
-    } else if RESERVED_NAMES.split(' ').any(|word| word == name.replace('-', "_")) {
+    } else if RUST_KEYWORDS
+        .split(' ')
+        .chain(RESERVED_NAMES.split(' '))
+        .any(|word| word == name.replace('-', "_"))
+    {
         "Rust, Cargo or mesos-iac reserves it"
     } else {
         return Ok(());
@@ -225,28 +282,21 @@ fn render_lock_file(text: &str, origin: &Origin) -> String {
     entries.join("\n\n") + "\n"
 }
 
-/// Writes new files. After an error, removes the files and directories that it created.
-fn write_files(directory: &Path, files: &[(String, Vec<u8>, bool)]) -> io::Result<()> {
-    let mut created = Vec::new();
-    let result = files.iter().try_for_each(|(name, content, is_executable)| {
-        let path = directory.join(name);
+/// Writes new files, and adds each file and directory that it creates to `created`.
+fn write_files(directory: &Path, files: &[ProjectFile], created: &mut Vec<PathBuf>) -> io::Result<()> {
+    files.iter().try_for_each(|file| {
+        let path = directory.join(&file.path);
         let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|parent| !parent.exists()).collect();
         for parent in missing.into_iter().rev() {
             fs::create_dir(parent)?;
             created.push(parent.to_owned());
         }
-        let mut file = fs::File::options()
+        let mut opened = fs::File::options()
             .write(true)
             .create_new(true)
-            .mode(if *is_executable { 0o777 } else { 0o666 })
+            .mode(file.mode)
             .open(&path)?;
         created.push(path);
-        file.write_all(content)
-    });
-    if result.is_err() {
-        for path in created.iter().rev() {
-            let _first_error_counts = fs::remove_file(path).or_else(|_| fs::remove_dir(path));
-        }
-    }
-    result
+        opened.write_all(&file.content)
+    })
 }

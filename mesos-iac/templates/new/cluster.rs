@@ -14,7 +14,7 @@ struct Web {
 #[role(name = "web-server", attributes = Web)]
 #[resource(package("nginx"))]
 #[resource(site = file("/etc/nginx/conf.d/site.conf")
-    .content(template!(source = "server { listen {{ port }}; }\n", Web)))]
+    .content(template!("site.conf.j2", Web)))]
 #[resource(service("nginx").enabled().running().restart_on(site))]
 struct WebServer;
 
@@ -41,6 +41,12 @@ mod tests {
         let host = FakeHost::converged(compiled.host("web-2").unwrap());
         let site = host.system().text("/etc/nginx/conf.d/site.conf").unwrap();
         assert_eq!(site, "server { listen 80; }\n");
+    }
+
+    /// After an intended change, run `INSTA_UPDATE=always cargo test`, and review `src/snapshots`.
+    #[test]
+    fn hosts_match_the_snapshot() {
+        mesos_iac::assert_grouped_snapshot!("cluster", cluster());
     }
 
     #[test]

@@ -38,6 +38,12 @@ mod tests {
         assert_eq!(host.system().text(CONFIG).unwrap(), "greeting = welcome\n");
     }
 
+    /// After an intended change, run `INSTA_UPDATE=always cargo test`, and review `src/snapshots`.
+    #[test]
+    fn hosts_match_the_snapshot() {
+        mesos_iac::assert_grouped_snapshot!("cluster", cluster());
+    }
+
     #[test]
     fn second_run_changes_nothing() {
         mesos_iac::assert_idempotent!(cluster());

@@ -22,7 +22,8 @@ print_seconds() {
 project() {
     local source="git = \"file://$REPOSITORY\", rev = \"$1\""
     template() { git -C "$REPOSITORY" show "$1:mesos-iac/templates/new/$2" | sed "s|@NAME@|lab|; s|@SOURCE@|$source|"; }
-    mkdir src
+    mkdir src templates
+    git -C "$REPOSITORY" show HEAD:mesos-iac/templates/site.conf.j2 >templates/site.conf.j2
     template "$1" cluster.rs >src/main.rs
     { template "$1" cluster.toml && template "$1" profile.toml; } >Cargo.toml
     git -C "$REPOSITORY" show "$1:Cargo.lock" >Cargo.lock

@@ -41,15 +41,9 @@ pub(crate) fn run(arguments: &clap::ArgMatches, wants_json: bool) -> Result<Comm
         make(error.message).hint(error.hint)
     };
     let project = NewProject::prepare(&command.directory, command.name, command.origin).map_err(convert)?;
-    let files = [
-        project.example_files(command.role),
-        project.cargo_files(command.role, Some(LOCK_FILE)),
-    ]
-    .concat();
-    let contents = files
-        .iter()
-        .map(|(path, text)| ((*path).to_owned(), text.clone().into_bytes(), false));
-    project.write(&contents.collect::<Vec<_>>()).map_err(convert)?;
+    let mut files = project.example_files(command.role);
+    files.extend(project.cargo_files(command.role, Some(LOCK_FILE)));
+    project.write(&files).map_err(convert)?;
     let NewProject { name, directory, .. } = &project;
     let (noun, next) = match command.role {
         true => ("crate of roles", ""),
@@ -57,7 +51,7 @@ pub(crate) fn run(arguments: &clap::ArgMatches, wants_json: bool) -> Result<Comm
     };
     let mut output = CommandOutput::new(match wants_json {
         true => {
-            let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
+            let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
             format!(
                 "{}\n",
                 serde_json::json!({ "name": name, "directory": directory.to_string_lossy(), "files": paths })

@@ -13,6 +13,7 @@
 //! # Ok::<(), mesos_iac::Error>(())
 //! ```
 
+pub(crate) mod any_file;
 mod builder;
 mod connection;
 mod definitions;

@@ -1,0 +1,288 @@
+//! Writes the Rust files of the new project. Text from the Ansible project appears only in literals and comments.
+
+use super::definition::{Assignment, Reading};
+use super::plays::{Plays, Role};
+use super::trial::Definition;
+use super::yaml::is_template;
+use crate::import::code::{format_as_comment, indent, to_identifier};
+use crate::project::ProjectFile;
+use std::collections::BTreeSet;
+
+macro_rules! template {
+    ($name:literal) => {
+        include_str!(concat!("../../../templates/new/ansible/", $name))
+    };
+}
+
+/// Maximum number of calls in a statement, because a long chain overflows the compiler's stack.
+const MAX_CALLS: usize = 50;
+
+/// Replaces the text between each pair of `@` by the next value. The values are not searched for markers.
+fn fill(template: &str, values: &[&str]) -> String {
+    let texts = template.split('@').step_by(2);
+    texts
+        .zip(values.iter().chain([&""]))
+        .flat_map(|(text, value)| [text, value])
+        .collect()
+}
+
+pub(super) fn role_files(roles: &[Role], assigned: &BTreeSet<usize>) -> Vec<ProjectFile> {
+    let modules: BTreeSet<String> = roles.iter().map(|role| format!("pub mod {};\n", role.module)).collect();
+    let index = format!("//! One module for each role.\n\n{}", String::from_iter(modules));
+    let mut files = vec![ProjectFile::text("src/roles/mod.rs", index)];
+    for (role, index) in roles.iter().zip(0..) {
+        let mut header = vec![format!("Imported from {} of the Ansible project.", role.origin)];
+        header.extend(
+            role.users
+                .iter()
+                .collect::<BTreeSet<_>>()
+                .iter()
+                .map(|user| format!("Used at {user}")),
+        );
+        let mut tasks = vec![match role.listing.lines.is_empty() {
+            true => "The role has no tasks.".to_owned(),
+            false => "TODO: declare a resource for each task with `cx.add(…)`, and rename `_cx` to `cx`.".to_owned(),
+        }];
+        tasks.extend(role.listing.lines.iter().cloned());
+        let unused = "#[allow(dead_code, reason = \"no play assigns this role\")]\n";
+        let text = fill(
+            template!("role.rs.in"),
+            &[
+                &format_as_comment(&header.join("\n")),
+                if assigned.contains(&index) { "" } else { unused },
+                &role.name(),
+                &role.type_name(),
+                &role.type_name(),
+                &indent(&indent(&format_as_comment(&tasks.join("\n")))),
+            ],
+        );
+        files.push(ProjectFile::text(format!("src/roles/{}.rs", role.module), text));
+    }
+    files
+}
+
+pub(super) struct Program<'a> {
+    pub(super) name: &'a str,
+    pub(super) plays: &'a Plays,
+    pub(super) definitions: &'a [Definition],
+    pub(super) has_encrypted_files: bool,
+}
+
+impl Program<'_> {
+    const fn has_several(&self) -> bool {
+        self.definitions.len() > 1
+    }
+
+    pub(super) fn snapshot_name<'d>(&self, definition: &'d Definition) -> &'d str {
+        if self.has_several() {
+            &definition.environment.name
+        } else {
+            "cluster"
+        }
+    }
+
+    pub(super) fn main_file(&self) -> ProjectFile {
+        let body = self.function_body();
+        let mut imports = vec!["use mesos_iac::import::ansible;"];
+        imports.extend(
+            self.definitions
+                .iter()
+                .any(|one| !one.allowed.is_empty())
+                .then_some("use mesos_iac::lint;"),
+        );
+        let mut functions = match self.has_several() {
+            true => fill(
+                template!("several.rs.in"),
+                &[&format!("{:?}", self.definitions[0].environment.name), &indent(&body)],
+            ),
+            false => format!("fn cluster() -> Result<Cluster> {{\n{}\n}}\n", indent(&body)),
+        };
+        if self.has_encrypted_files {
+            functions += template!("vault.rs.in");
+        }
+        let tests = self.definitions.iter().map(|definition| {
+            let name = self.snapshot_name(definition);
+            let call = if self.has_several() {
+                format!("cluster_of({name:?})")
+            } else {
+                "cluster()".to_owned()
+            };
+            fill(
+                template!("test.rs.in"),
+                &[&to_identifier(name, "_"), &format!("{name:?}"), &call],
+            )
+        });
+        let tests = tests.collect::<Vec<_>>().join("\n");
+        ProjectFile::text(
+            "src/main.rs",
+            fill(template!("main.rs.in"), &[&imports.join("\n"), &functions, &tests]),
+        )
+    }
+
+    fn function_body(&self) -> String {
+        let mut sections = Vec::new();
+        let mut options = self.for_each(|definition| {
+            let ignored = Some(&definition.ignored).filter(|names| !names.is_empty());
+            let ignored = ignored.map(|names| format!("ignore({:?})", Vec::from_iter(names)));
+            let extra = definition
+                .extra
+                .iter()
+                .map(|(name, value)| match *value == definition.environment.name {
+                    true if self.has_several() => format!("extra({name:?}, name)"),
+                    _ => format!("extra({name:?}, {value:?})"),
+                });
+            assign("variables", &extra.chain(ignored).collect::<Vec<_>>())
+        });
+        if self.has_encrypted_files {
+            options.push(template!("skip.rs.in").trim_end().to_owned());
+        }
+        options.extend(self.for_each(|definition| {
+            let calls = definition
+                .allowed
+                .iter()
+                .map(|(lint, reason)| format!("allow(&lint::{lint}, {reason:?})"));
+            assign("cluster", &calls.collect::<Vec<_>>())
+        }));
+        sections.extend(Some(options.join("\n")).filter(|code| !code.is_empty()));
+        for (play, index) in self.plays.plays.iter().zip(0..) {
+            let blocks = self.for_each(|definition| {
+                let assignment = definition
+                    .assignments
+                    .iter()
+                    .find(|assignment| assignment.play == index);
+                assignment
+                    .map(|assignment| self.play_code(assignment, definition))
+                    .unwrap_or_default()
+            });
+            if !blocks.is_empty() {
+                let place = if play.at.line == 0 {
+                    play.at.file.clone()
+                } else {
+                    play.at.to_string()
+                };
+                let comment = format_as_comment(format!("{place}: {}", play.name).trim_end_matches([':', ' ']));
+                sections.push(format!("{comment}\n{}", blocks.join("\n")));
+            }
+        }
+        let mutable = |name: &str| {
+            let mut lines = sections.iter().flat_map(|section| section.lines());
+            if lines.any(|line| line.trim_start().starts_with(&format!("{name} = "))) {
+                "mut "
+            } else {
+                ""
+            }
+        };
+        let name = match self.has_several() {
+            true => format!("format!(\"{}-{{name}}\")", self.name),
+            false => format!("{:?}", self.name),
+        };
+        let start = format!(
+            "let inventory = {};\nlet {}cluster = Cluster::new({name}).hosts(inventory.group(\"all\"));\n\
+             let {}variables = inventory.variable_files();",
+            self.inventory_code(),
+            mutable("cluster"),
+            mutable("variables"),
+        );
+        sections.insert(0, start);
+        sections.push("variables.apply_to(cluster.build()?)".to_owned());
+        sections.join("\n\n")
+    }
+
+    fn inventory_code(&self) -> String {
+        let read = |definition: &Definition| {
+            let function = if self.has_encrypted_files {
+                "read_inventory"
+            } else {
+                "ansible::read"
+            };
+            let mut code = vec![format!("{function}({:?})?", definition.environment.path)];
+            for directory in &definition.environment.variable_directories {
+                let directory = if directory.is_empty() { "." } else { directory };
+                code.push(format!(".with_variables_from({directory:?})?"));
+            }
+            code.extend(definition.removed.iter().map(|name| format!(".without({name:?})")));
+            code.concat()
+        };
+        if let [only] = self.definitions {
+            return read(only);
+        }
+        let names = self
+            .definitions
+            .iter()
+            .map(|one| &*one.environment.name)
+            .collect::<Vec<_>>();
+        let arms = self
+            .definitions
+            .iter()
+            .map(|one| format!("{:?} => {},", one.environment.name, read(one)));
+        format!(
+            "match name {{\n{}\n    _ => return Err(Error::message(format!(\"unknown INVENTORY {{name:?}}: expected {}\"))),\n}}",
+            indent(&arms.collect::<Vec<_>>().join("\n")),
+            names.join(", ")
+        )
+    }
+
+    /// Returns the code of each environment. Code that only some environments have gets a condition.
+    fn for_each(&self, code_of: impl Fn(&Definition) -> String) -> Vec<String> {
+        let mut variants = Vec::<(String, Vec<String>)>::new();
+        for definition in self.definitions {
+            let (code, name) = (code_of(definition), format!("{:?}", definition.environment.name));
+            match variants.iter_mut().find(|(known, _)| *known == code) {
+                Some((_, names)) => names.push(name),
+                None => variants.push((code, vec![name])),
+            }
+        }
+        variants.retain(|(code, _)| !code.is_empty());
+        let with_condition = |(code, names): (String, Vec<String>)| match &names[..] {
+            _ if names.len() == self.definitions.len() => code,
+            [name] => format!("if name == {name} {{\n{}\n}}", indent(&code)),
+            _ => format!("if matches!(name, {}) {{\n{}\n}}", names.join(" | "), indent(&code)),
+        };
+        variants.into_iter().map(with_condition).collect()
+    }
+
+    fn play_code(&self, assignment: &Assignment, definition: &Definition) -> String {
+        if assignment.roles.is_empty() && assignment.readings.is_empty() {
+            return String::new();
+        }
+        let name = &definition.environment.name;
+        let is_computed = self.has_several() && is_template(&self.plays.plays[assignment.play].pattern);
+        let terms = assignment.pattern.split(':').map(|term| match term.strip_suffix(name) {
+            Some(operator @ ("" | "&" | "!")) => format!("{operator}{{name}}"),
+            _ => term.to_owned(),
+        });
+        let general = terms.collect::<Vec<_>>().join(":");
+        let mut lines = vec![match is_computed
+            && general != assignment.pattern
+            && !assignment.pattern.contains(['{', '}'])
+        {
+            true => format!("let hosts = &format!({general:?});"),
+            false => format!("let hosts = {:?};", assignment.pattern),
+        }];
+        for roles in assignment.roles.chunks(MAX_CALLS) {
+            let roles = roles.iter().map(|role| &self.plays.roles[*role]);
+            let calls = roles
+                .map(|role| format!(".role(roles::{}::{})", role.module, role.type_name()))
+                .collect::<Vec<_>>();
+            lines.push(format!(
+                "cluster = cluster.hosts_in(inventory.group(hosts), |host| host{});",
+                calls.concat()
+            ));
+        }
+        let calls = assignment.readings.iter().map(|(reading, path)| match reading {
+            Reading::Role => format!("role_for(hosts, {path:?})"),
+            Reading::File => format!("file_for(hosts, {path:?})"),
+            Reading::IncludedFile => format!("included_file_for(hosts, {path:?})"),
+        });
+        lines.push(assign("variables", &calls.collect::<Vec<_>>()));
+        lines.join("\n").trim_end().to_owned()
+    }
+}
+
+/// Returns statements such as `variables = variables.a().b();`.
+fn assign(variable: &str, calls: &[String]) -> String {
+    let statements = calls
+        .chunks(MAX_CALLS)
+        .map(|calls| format!("{variable} = {variable}.{};", calls.join(".")));
+    statements.collect::<Vec<_>>().join("\n")
+}

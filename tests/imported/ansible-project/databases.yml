@@ -1,0 +1,6 @@
+- name: Databases
+  hosts: db
+  serial: 1
+  roles:
+    - common
+    - acme.postgresql
