@@ -9,8 +9,9 @@ use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check
 use super::site::{AttributeType, SiteFields, append_set_calls, list_expression};
 use super::{Conversion, Data, Outcome, Variable, without_zero_fraction};
 use crate::model::{Cluster, Hosts, appliance, host};
-use crate::words::Location;
+use crate::words::{HostName, Location};
 use mesos_iac_core::__private::CollectTree as _;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Names of Ansible's connection variables, as pairs of synonyms. If a host sets both names of a pair, the first
@@ -24,8 +25,8 @@ const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
 
 /// Converts an Ansible inventory to a Rust program that defines the same hosts.
 ///
-/// The most specific group of a host becomes the host's appliance (its host type). Membership in any other group
-/// becomes a boolean attribute, such as `group.web`. Each host gets the same variable values as in Ansible.
+/// Hosts keep their groups. The most specific group of a host also becomes the host's appliance (its host type), and
+/// any other group a boolean attribute, such as `group.web`. Each host gets the same variable values as in Ansible.
 #[must_use]
 pub fn convert(inventory: &Inventory) -> Conversion {
     let mut importer = Importer {
@@ -72,10 +73,10 @@ pub fn convert(inventory: &Inventory) -> Conversion {
         .finish(DEFAULT_CLUSTER_NAME, &find_check_errors(cluster))
 }
 
-/// An inventory variable, or one entry of a map variable. A map entry has a dotted name, such as `mesos.port`.
+/// An inventory variable.
 #[derive(Clone)]
 struct Setting<'a> {
-    name: String,
+    name: &'a str,
     variable: &'a Variable,
 }
 
@@ -84,24 +85,15 @@ struct Setting<'a> {
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
-    fn flatten(variable: &'a Variable, prefix: &str) -> Vec<Self> {
-        let name = format!("{prefix}{}", variable.name);
-        match &variable.value {
-            Data::Map(entries) if !entries.is_empty() => entries
-                .iter()
-                .flat_map(|entry| Self::flatten(entry, &format!("{name}.")))
-                .collect(),
-            _ => vec![Self { name, variable }],
+    const fn new(variable: &'a Variable) -> Self {
+        Self {
+            name: variable.name.as_str(),
+            variable,
         }
     }
 
     fn is_secret(&self) -> bool {
-        let value = &self.variable.value;
-        *value == Data::Encrypted
-            || is_secret(
-                &self.name,
-                &value.text().map_or_else(|| value.to_json().to_string(), Into::into),
-            )
+        has_secret(self.name, &self.variable.value)
     }
 
     fn id(&self) -> SettingId {
@@ -134,11 +126,10 @@ impl<'a> Setting<'a> {
             _ if self.name.starts_with("ansible_") => Err(
                 "this setting of Ansible has no counterpart in a definition; see `apply --help` for logins and sudo",
             ),
-            Data::Template(_) => Err("Jinja templates are not evaluated"),
+            value if count_values(value) > MAX_VALUES => Err("the value is too large for a program"),
+            value if has_template(value) => Err("Jinja templates are not evaluated; `--into` keeps them"),
             Data::List(_) if self.list_items_as_text().is_some() && !self.is_secret() => Ok(AttributeType::List),
-            Data::List(_) | Data::Map(_) | Data::Null => {
-                Err("unsupported value: expected text, a number, a boolean, or a list of these without secrets")
-            }
+            Data::List(_) | Data::Map(_) | Data::Null => Ok(AttributeType::Free),
             _ if self.is_secret() => Ok(AttributeType::Secret),
             Data::Scalar { value, .. } if value.is_boolean() => Ok(AttributeType::Bool),
             Data::Scalar { text, .. } if text.parse::<u32>().is_ok_and(|number| number.to_string() == *text) => {
@@ -154,7 +145,7 @@ struct ImportedHost<'a> {
     entry: &'a InventoryHost,
     host: Built<Hosts>,
     appliance: Option<&'a str>,
-    settings: BTreeMap<String, Setting<'a>>,
+    settings: BTreeMap<&'a str, Setting<'a>>,
 }
 
 struct Importer<'a> {
@@ -162,8 +153,8 @@ struct Importer<'a> {
     program: Program,
     site: SiteFields,
     outcomes: BTreeMap<SettingId, Outcome>,
-    /// Rust code that reads each secret from an environment variable. The code is generated once per setting, so that
-    /// all hosts with that setting use the same variable.
+    /// Rust code of each value that may read secrets from the environment. The code is generated once per setting, so
+    /// that all hosts with that setting use the same environment variable.
     secrets: BTreeMap<SettingId, String>,
 }
 
@@ -188,12 +179,8 @@ impl<'a> Importer<'a> {
         if error.is_some() {
             return None;
         }
-        let settings = self
-            .inventory
-            .variables(entry)
-            .into_values()
-            .flat_map(|variable| Setting::flatten(variable, ""));
-        let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name.clone(), setting)).collect_tree();
+        let settings = self.inventory.variables(entry).into_values().map(Setting::new);
+        let mut settings: BTreeMap<_, _> = settings.map(|setting| (setting.name, setting)).collect_tree();
         for names in CONNECTION_VARIABLES {
             let [preferred, other] = names.map(|name| settings.remove(name));
             let Some(setting) = preferred.or(other) else { continue };
@@ -207,8 +194,8 @@ impl<'a> Importer<'a> {
                 };
             self.outcomes.insert(setting.id(), outcome);
         }
-        settings.retain(|name, setting| {
-            let is_built_in = *name == setting.variable.name && setting.variable.is_built_in_setting();
+        settings.retain(|_, setting| {
+            let is_built_in = setting.variable.is_built_in_setting();
             self.outcomes
                 .extend(is_built_in.then(|| (setting.id(), Outcome::Carried)));
             !is_built_in
@@ -217,6 +204,19 @@ impl<'a> Importer<'a> {
         let appliance = group.filter(|name| *name != "ungrouped");
         if let Some(name) = appliance {
             host = call!(host, appliance(name));
+        }
+        for group in self
+            .inventory
+            .groups_of(entry)
+            .filter(|group| group.name != "ungrouped")
+        {
+            match HostName::new(&group.name) {
+                Ok(_) => host = call!(host, in_group(group.name.as_str())),
+                Err(_) => self.program.add_todo(format!(
+                    "rename the group {:?}, and add its hosts with `.in_group(…)`",
+                    group.name
+                )),
+            }
         }
         Some(ImportedHost {
             entry,
@@ -229,20 +229,19 @@ impl<'a> Importer<'a> {
     /// Declares an attribute for each setting name, with a type that fits the values on all hosts. If a host's value
     /// fits no such type, removes the setting from that host and reports it as not converted.
     fn declare_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
-        let mut types = BTreeMap::<String, AttributeType>::new();
+        let mut types = BTreeMap::<&str, AttributeType>::new();
         for member in members {
             member.settings.retain(|name, setting| {
                 let common = setting
                     .narrowest_type()
-                    .and_then(|new| match (*types.get(name).unwrap_or(&new), new) {
-                        (old, new) if old == new => Ok(new),
-                        (AttributeType::List, _) | (_, AttributeType::List) => {
-                            Err("the variable is a list on only some hosts")
-                        }
-                        (AttributeType::Secret, _) | (_, AttributeType::Secret) => Ok(AttributeType::Secret),
-                        _ => Ok(AttributeType::Text),
+                    .map(|new| match (*types.get(name).unwrap_or(&new), new) {
+                        (old, new) if old == new => new,
+                        (AttributeType::List | AttributeType::Free, _)
+                        | (_, AttributeType::List | AttributeType::Free) => AttributeType::Free,
+                        (AttributeType::Secret, _) | (_, AttributeType::Secret) => AttributeType::Secret,
+                        _ => AttributeType::Text,
                     });
-                types.extend(common.map(|common| (name.clone(), common)));
+                types.extend(common.map(|common| (*name, common)));
                 self.outcomes.insert(
                     setting.id(),
                     common.map_or_else(|reason| Outcome::LeftOver(reason.into()), |_| Outcome::Carried),
@@ -258,6 +257,8 @@ impl<'a> Importer<'a> {
     /// Declares a boolean attribute `group.NAME` for each group, and sets it on the group's hosts. Skips a group if it
     /// has hosts and all of them use it as their appliance, because the appliance already identifies these hosts.
     fn add_group_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
+        let hosts = self.inventory.hosts().iter().map(|host| host.name.as_str());
+        let positions: BTreeMap<&str, usize> = hosts.zip(0..).collect_tree();
         for group in self
             .inventory
             .groups()
@@ -266,6 +267,18 @@ impl<'a> Importer<'a> {
         {
             self.program
                 .record_item_at(&group.at, format!("group {}", group.name), Outcome::Carried);
+            let position = |name: &String| positions.get(name.as_str());
+            if !self
+                .inventory
+                .members(group)
+                .map(|host| position(&host.name))
+                .is_sorted()
+            {
+                self.program.add_todo(format!(
+                    "review the order of the hosts: `groups` lists those of {} in the order of this program",
+                    group.name
+                ));
+            }
             let names: BTreeSet<&String> = self.inventory.members(group).map(|host| &host.name).collect_tree();
             let in_group: Vec<_> = members
                 .iter_mut()
@@ -318,7 +331,7 @@ impl<'a> Importer<'a> {
             .values()
             .map(|setting| {
                 [
-                    self.site.attribute_key_expression(&setting.name),
+                    self.site.attribute_key_expression(setting.name),
                     self.generate_value_code(setting),
                 ]
             })
@@ -328,16 +341,26 @@ impl<'a> Importer<'a> {
     fn generate_value_code(&mut self, setting: &Setting<'_>) -> String {
         let Variable { value, at, .. } = setting.variable;
         let origin = format!("{} at {}:{}", setting.name, at.file, at.line);
-        let code = match self.site.type_of(&setting.name) {
+        let code = match self.site.type_of(setting.name) {
             Some(AttributeType::Bool | AttributeType::Number) => return value.to_json().to_string(),
             Some(AttributeType::Secret) => {
                 let create = || {
                     self.program
-                        .add_secret(&setting.name, &format!("the value of {origin}"))
+                        .add_secret(setting.name, &format!("the value of {origin}"))
                         .code
                         .to_string()
                 };
                 return self.secrets.entry(setting.id()).or_insert_with(create).clone();
+            }
+            Some(AttributeType::Free) => {
+                let (id, program) = (setting.id(), &mut self.program);
+                let create = || {
+                    format!(
+                        "FreeValue::from_json({})?",
+                        raw_string(&to_json(setting.name, value, at, program))
+                    )
+                };
+                return self.secrets.entry(id).or_insert_with(create).clone();
             }
             Some(AttributeType::List) => list_expression(&setting.list_items_as_text().unwrap_or_default()),
             _ => format!("{:?}", value.text().unwrap_or_default()),
@@ -356,10 +379,7 @@ impl<'a> Importer<'a> {
             .groups()
             .iter()
             .flat_map(|group| inventory.group_variables(group));
-        for setting in host_variables
-            .chain(group_variables)
-            .flat_map(|variable| Setting::flatten(variable, ""))
-        {
+        for setting in host_variables.chain(group_variables).map(Setting::new) {
             self.outcomes
                 .entry(setting.id())
                 .or_insert_with(|| Outcome::LeftOver("the value is overridden, or applies to no imported host".into()));
@@ -403,6 +423,70 @@ fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option
     }
 }
 
+fn has_template(data: &Data) -> bool {
+    match data {
+        Data::List(items) => items.iter().any(|item| has_template(&item.value)),
+        Data::Map(entries) => entries.iter().any(|entry| has_template(&entry.value)),
+        other => matches!(other, Data::Template(_)),
+    }
+}
+
+/// Returns the name by which an entry of a map may be a password. In `{name: DB_PASSWORD, value: …}`, that is the
+/// value of `name`.
+fn entry_name(map_name: &str, entries: &[Variable], entry: &Variable) -> String {
+    let label = entries
+        .iter()
+        .find(|other| entry.name == "value" && matches!(&*other.name, "name" | "key"));
+    format!(
+        "{map_name}.{}",
+        label.and_then(|label| label.value.text()).unwrap_or(&entry.name)
+    )
+}
+
+fn has_secret(name: &str, data: &Data) -> bool {
+    match data {
+        Data::List(items) => items.iter().any(|item| has_secret(name, &item.value)),
+        Data::Map(entries) => (entries.iter()).any(|entry| has_secret(&entry_name(name, entries, entry), &entry.value)),
+        Data::Encrypted => true,
+        Data::Template(text) => is_secret(name, text),
+        other => is_secret(name, other.text().unwrap_or_default()),
+    }
+}
+
+/// Writes a value as JSON that keeps the order of keys. Each password becomes a secret from the environment.
+fn to_json(name: &str, data: &Data, at: &Location, program: &mut Program) -> String {
+    match data {
+        Data::List(items) => {
+            let items = items.iter().map(|item| to_json(name, &item.value, &item.at, program));
+            format!("[{}]", items.collect::<Vec<_>>().join(", "))
+        }
+        Data::Map(entries) => {
+            if !entries.iter().all(Variable::has_text_key) {
+                program.add_todo(format!("review {name} at {at}, whose keys are all text now"));
+            }
+            let pairs = entries.iter().map(|entry| {
+                let value = to_json(&entry_name(name, entries, entry), &entry.value, &entry.at, program);
+                format!("{}: {value}", json!(entry.name))
+            });
+            format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
+        }
+        _ if has_secret(name, data) => {
+            json!(program.add_secret(name, &format!("the value of {name} at {at}")).value).to_string()
+        }
+        _ => data.to_json().to_string(),
+    }
+}
+
+/// Returns a literal for JSON. A raw one is easier to read, but cannot hold every text.
+fn raw_string(json: &str) -> String {
+    match json.contains("\"#") || !json.chars().all(|c| c.is_ascii_graphic() || c == ' ') {
+        true => format!("{json:?}"),
+        false => format!("r#\"{json}\"#"),
+    }
+}
+
+/// Maximum number of values in a variable that becomes code.
+const MAX_VALUES: usize = 100_000;
 /// Maximum number of values of a list that the first comment of the program repeats.
 const MAX_SHOWN_VALUES: usize = 1000;
 

@@ -23,6 +23,8 @@ pub(super) enum AttributeType {
     Text,
     List,
     Secret,
+    /// Any value, such as a map.
+    Free,
 }
 
 impl AttributeType {
@@ -34,6 +36,7 @@ impl AttributeType {
             Self::Text => "String",
             Self::List => "Vec<String>",
             Self::Secret => "Secret",
+            Self::Free => "FreeValue",
         }
     }
 }

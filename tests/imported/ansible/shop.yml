@@ -11,7 +11,7 @@ all:
         web:
           vars:
             shop_size: 2
-            shop_db: { name: shop, password: hunter2 }
+            shop_db: { name: shop, password: hunter2, tls: false, replicas: [{ port: 5433, zone: null }] }
           hosts:
             web-1: { ansible_host: 203.0.113.1, ansible_port: 2222, shop_disks: [sda, sdb] }
             web-2: { shop_size: large, shop_disks: [], loop: yes }

@@ -251,6 +251,34 @@ fn ansible_values_keep_spelling_and_precedence() {
 }
 
 #[test]
+fn imported_hosts_keep_their_groups_and_maps() {
+    let cluster = (ansible_shop::PROGRAM.cluster)().unwrap();
+    let web = &cluster.hosts()[cluster.host_index("web-1").unwrap()];
+    assert_eq!(web.groups().collect::<Vec<_>>(), ["production", "web"]);
+    assert_eq!(
+        ansible_shop::PROGRAM.attribute_value("web-1", "shop_db"),
+        json!({
+            "name": "shop", "password": Secret::from_env("SHOP_DB_PASSWORD"), "tls": false,
+            "replicas": [{ "port": 5433, "zone": null }],
+        })
+    );
+}
+
+#[test]
+fn passwords_in_maps_become_secrets() {
+    for value in [
+        "[{ name: DB_PASSWORD, value: hunter2 }]",
+        "{ users: [{ name: anna, password: hunter2 }] }",
+        "{ tokens_by_host: { a: 1 }, url: 'https://anna:hunter2@db' }",
+        "{ password: hunter2, url: '{{ other }}' }",
+    ] {
+        let inventory = ansible::yaml("hosts", &format!("all: {{ hosts: {{ a: {{ shop: {value} }} }} }}")).unwrap();
+        let conversion = json!(ansible::convert(&inventory)).to_string();
+        assert!(!conversion.contains("hunter2"), "{conversion}");
+    }
+}
+
+#[test]
 fn malformed_files_are_rejected_with_their_line() {
     for (text, expected) in [
         ("", "x:1: invalid JSON in column 1"),

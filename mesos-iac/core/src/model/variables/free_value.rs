@@ -48,6 +48,14 @@ pub(crate) enum Tree {
 impl AttributeValue for FreeValue {}
 
 impl FreeValue {
+    /// Parses JSON. A secret has the form `{"mesos_iac.secret": {"environment": "NAME"}}`.
+    ///
+    /// # Errors
+    /// The text is not valid JSON.
+    pub fn from_json(text: &str) -> Result<Self> {
+        serde_json::from_str(text).map_err(|error| Error::message(format!("invalid JSON: {error}")))
+    }
+
     /// Returns the entry of a map.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Self> {
