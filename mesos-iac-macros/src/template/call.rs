@@ -26,7 +26,8 @@ impl Parse for CallArgs {
     fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
         let template: TemplateArg = input.parse()?;
         let missing_struct = || {
-            let message = "missing attribute struct: add it after the template, as in `template!(\"file.j2\", Lab)`, or add `..` for all variables of the host";
+            let message = "missing attribute struct: add it after the template, as in `template!(\"file.j2\", Lab)`, \
+                           or add `..` for all variables of the host";
             syn::Error::new(template.span(), message)
         };
         if input.is_empty() {

@@ -29,7 +29,7 @@ const DERIVING_FILTERS: [(Knowledge, &str); 3] = [
     (Knowledge::Scalar, "bool float int"),
 ];
 
-/// What a template may know about the value of a mark.
+/// The known properties of the value of a mark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Knowledge {
     /// Text that is not empty. A run refuses an empty secret.
@@ -56,7 +56,7 @@ pub enum Part {
 /// A secret, or a value that is derived from secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// What a template may know about the value.
+    /// The known properties of the value.
     pub knowledge: Knowledge,
     /// The expression, to which a further `| filter` can be appended.
     pub parts: Vec<Part>,
@@ -152,7 +152,7 @@ pub(crate) fn compare_with_nothing(one: &Value, operator: &str, two: &Value) -> 
             other => other,
         });
         let is_swapped = !operator.ends_with("in") && knowledge_of(two).is_some();
-        return is_swapped.then(|| compare_with_nothing(two, &String::from_iter(mirrored), one))?;
+        return is_swapped.then(|| compare_with_nothing(two, &mirrored.collect::<String>(), one))?;
     };
     let is_nothing = |value: &Value| value.as_str() == Some("") || value.is_none() || *value == Value::from(false);
     match (knowledge, operator, two.as_i64().filter(|_| two.is_integer())) {

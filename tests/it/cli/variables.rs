@@ -76,7 +76,7 @@ fn explain_shows_the_chain_of_references() {
         "variables_explained",
         ["app_url", "domain", "database"].map(explain).join("\n"),
     );
-    assert!(explain("app_workers").contains("roles/app/defaults/main.yml:5\n    from groups"));
+    assert!(explain("app_workers").contains("roles/app/defaults/main.yml:5 (role default)\n    from groups"));
     let json = run(&lab, &["explain", "web-1", "app_url", "--format", "json"])
         .expect(0)
         .stdout;

@@ -628,12 +628,12 @@ fn option_may_follow_a_dependency() {
 #[test]
 fn list_holds_handles_of_several_kinds() {
     let compiled = compile(|cx| {
-        let mut inputs: Vec<Handle> = vec![cx.add(packages(["a", "b"])).into()];
+        let mut inputs: Vec<Handle> = vec![cx.add(packages(["acl", "bc"])).into()];
         inputs.push(cx.add(file("/etc/a")).into());
         cx.add(file("/srv/last").after(inputs));
     });
     let found = direct_dependencies_of(&compiled, "file[/srv/last]");
-    for id in ["package[a]", "package[b]", "file[/etc/a]"] {
+    for id in ["package[acl]", "package[bc]", "file[/etc/a]"] {
         assert!(found.iter().any(|(on, _)| on == id), "{found:?}");
     }
 }

@@ -3,9 +3,9 @@
 use super::ansible::vault;
 use super::source::error_at;
 use super::{Data, Variable};
-use crate::model::variables::{KeyPath, Strictness, Tree};
+use crate::model::variables::{KeyPath, TextOrigin, Tree};
 use crate::model::{AttributeSpec, Code, FreeValue, Problem, Value};
-use crate::words::SECRET_FIELD;
+use crate::words::{Mode, SECRET_FIELD};
 
 /// An imported value after conversion to the type of its attribute.
 #[derive(Clone)]
@@ -39,7 +39,16 @@ pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpe
             spec.name
         )));
     }
-    let (value, conversion) = (spec.convert)(&to_free_value(data), Strictness::Cell).map_err(|error| {
+    // `420` may mean the octal mode 0420. But Ansible also prints the octal mode 0644 as `420`.
+    let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
+    if spec.type_name.contains(std::any::type_name::<Mode>()) && data.find_leaf(&is_decimal).is_some() {
+        return Err(error_at(
+            at,
+            format!("ambiguous file mode in variable `{name}`: Ansible reads the number as decimal"),
+        )
+        .hint("write the mode as octal text, such as \"0644\""));
+    }
+    let (value, conversion) = (spec.convert)(&to_free_value(data), TextOrigin::Cell).map_err(|error| {
         let message = format!(
             "invalid value of variable `{}` for attribute `{}` of type {}: {}",
             error.key(name),

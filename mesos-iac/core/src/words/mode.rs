@@ -196,11 +196,23 @@ pub(crate) const MODE_STRUCT: &str = "mesos_iac.mode";
 
 impl<'de> Deserialize<'de> for Mode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        #[serde(rename = "mesos_iac.mode")]
-        struct Octal(String);
-        let Octal(text) = Octal::deserialize(deserializer)?;
-        text.parse().map_err(de::Error::custom)
+        struct Visitor;
+        impl<'de> de::Visitor<'de> for Visitor {
+            type Value = Mode;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a string")
+            }
+
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<Mode, E> {
+                text.parse().map_err(E::custom)
+            }
+
+            fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Mode, D::Error> {
+                deserializer.deserialize_string(self)
+            }
+        }
+        deserializer.deserialize_newtype_struct(MODE_STRUCT, Visitor)
     }
 }
 

@@ -98,6 +98,11 @@ fn command_output_chooses_no_secret_and_no_file() {
             .apply_to(probed(&inventory, as_secret).build().unwrap());
         assert_contains(&project.results(&cluster.unwrap()), &[expected]);
     }
+    let through_item = Project::new(&[]).run(|host| {
+        let secret: Secret = host.variables().with("item", "command:id").evaluate("{{ item }}")?;
+        Ok(Content::secret(secret.source().clone()))
+    });
+    assert_contains(&through_item, &["cannot name the source of a secret"]);
     assert_eq!(
         Project::with_variables("x: '{{ y }}'\ny: env:TOKEN").run(as_secret),
         "«env:TOKEN»"

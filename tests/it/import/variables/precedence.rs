@@ -55,6 +55,9 @@ fn own_role_overrides_later_roles() {
             .role_for("web", project.path("roles/two"))
     });
     assert_eq!(project.results(&cluster), "[1, 1]|[2, 1]");
+    assert_contains(&project.run(both), &["missing variable `x`"]);
+    let other = project.cluster(both, |files| files.role(project.path("roles/two")).extra("x", 1));
+    assert_contains(&project.results(&other), &["no variables of the role `one`"]);
 }
 
 #[test]

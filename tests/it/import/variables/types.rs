@@ -67,15 +67,35 @@ fn each_field_reads_its_own_value() {
 
 #[test]
 fn invalid_value_is_named_with_its_key_and_line() {
-    for (entry, key) in [
-        ("enabled: maybe", "enabled"),
-        ("port: 70000", "port"),
-        ("mode: 644", "mode"),
-    ] {
+    for (entry, key) in [("enabled: maybe", "enabled"), ("port: 70000", "port")] {
         for errors in results(&format!("typed_sites:\n  shop:\n    version: a\n    {entry}"), shop) {
             assert_contains(&errors, &[&format!("`typed_sites.shop.{key}`"), "group_vars/all.yml:4"]);
         }
     }
+}
+
+#[test]
+fn decimal_mode_is_an_error() {
+    let errors = Project::with_variables("typed_sites: {shop: {enabled: true, mode: 644}}").run(shop);
+    assert_contains(&errors, &["`typed_sites.shop.mode`: ambiguous file mode"]);
+}
+
+#[test]
+fn flattened_struct_takes_numbers_for_booleans() {
+    #[derive(Deserialize)]
+    struct Flat {
+        #[serde(flatten)]
+        site: Site,
+    }
+    let parse = |text: &str| {
+        serde_json::from_str::<FreeValue>(text)
+            .unwrap()
+            .parse::<Flat>()
+            .unwrap()
+            .site
+    };
+    assert!(parse(r#"{"enabled": 1}"#).enabled);
+    assert_eq!(parse(r#"{"enabled": "yes", "port": 8080.0}"#).port, Some(8080));
 }
 
 #[test]

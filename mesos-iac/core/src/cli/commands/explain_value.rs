@@ -37,7 +37,9 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
         if one.state == "active" {
             explain_reads(cluster, host, &one.reads, "    ", &mut BTreeSet::new(), &mut lines);
             let variable = variables_for(cluster, host, spec).into_iter().next();
-            if let Some(definition) = variable.filter(|definition| definition.at.to_string() == one.origin) {
+            if let Some(definition) =
+                variable.filter(|definition| one.origin.starts_with(&format!("{} (", definition.at)))
+            {
                 references = Some(explain_references(cluster, host, &definition.value, &mut lines));
             }
         }
@@ -151,10 +153,14 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
         } else {
             Scope::Host
         };
+        let text = match index {
+            0 => variables.show_evaluated(&definition.value),
+            _ => variables.show_written(&definition.value),
+        };
         add(
             scope,
-            variables.show(&definition.value, index == 0),
-            definition.at.to_string(),
+            text,
+            format!("{} ({})", definition.at, definition.rank),
             false,
             Vec::new(),
         );

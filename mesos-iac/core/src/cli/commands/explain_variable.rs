@@ -29,13 +29,13 @@ pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Ex
     );
     let value = variables
         .find(name)
-        .map(|node| variables.show(&node, true))
+        .map(|node| variables.show_evaluated(&node))
         .unwrap_or_default();
     let (mut lines, mut listed) = (vec![format!("{name} on {label}: {value}")], Vec::new());
     for (index, definition) in definitions_of(cluster, host, name).into_iter().enumerate() {
         let (state, text) = (
             if index == 0 { "active" } else { "overridden" },
-            variables.show(&definition.value, false),
+            variables.show_written(&definition.value),
         );
         lines.push(format!(
             "  {state:10}  {:13}  {}  {}",
@@ -109,7 +109,7 @@ impl Chain<'_> {
         let value = if matches!(node, Node::Lazy(_)) {
             "{…}".to_owned()
         } else {
-            variables.show(&node, true)
+            variables.show_evaluated(&node)
         };
         let own = self.cluster.hosts_and_pools()[self.host].variables.as_ref();
         let assigned = self

@@ -14,6 +14,11 @@ use mesos_iac_jinja::{Expression, MARK, Node};
 use std::collections::HashMap;
 use std::sync::Arc;
 
+const ENCRYPTED_EXPRESSION: &str =
+    "unsupported expression in an encrypted file: move it to a plain file, and encrypt only its secrets";
+const UNLISTED_SOURCE: &str =
+    "an inventory command chooses the source of a secret: review it, and list it in `.allow_secret_sources(…)`";
+
 pub(super) struct DefinitionReader<'a> {
     pub(super) hidden_values: HiddenValues,
     pub(super) passwords: Option<&'a VaultPasswords>,
@@ -81,30 +86,36 @@ impl DefinitionReader<'_> {
         let is_from_command = walk.variable.is_from_command;
         match data {
             Data::Text(text) | Data::Template(text) if text.contains(MARK) => unsupported("invalid character U+10FFFF"),
-            Data::Template(text) if text == HIDDEN_TEMPLATE => self.plain_value(at, walk).unwrap_or_else(|| {
-                let reason = "unsupported expression in an encrypted file: move it to a plain file, and encrypt only its secrets";
-                Node::failed(format!("{reason}; in {}", walk.origin(at)))
-            }),
+            Data::Template(text) if text == HIDDEN_TEMPLATE => {
+                let failure = unsupported(ENCRYPTED_EXPRESSION);
+                self.plain_value(at, walk).unwrap_or(failure)
+            }
             Data::Template(text) if !is_from_command || self.evaluates_command_output => {
                 Node::Expression(Arc::new(Expression::new(text.clone(), walk.origin(at))))
             }
             // Python prints a date as YAML writes it.
-            Data::Special { text, kind } if *kind != "a timestamp" || text.len() != "2000-01-01".len() => {
-                unsupported(&format!("unsupported value: Ansible reads it as {kind}; put it in quotes"))
-            }
+            Data::Special { text, kind } if *kind != "a timestamp" || text.len() != "2000-01-01".len() => unsupported(
+                &format!("unsupported value: Ansible reads it as {kind}; put it in quotes"),
+            ),
             Data::Encrypted => self.encrypted_value(at, walk),
             Data::List(items) => {
                 let items = items.iter().enumerate();
-                Node::List(items.map(|(index, item)| self.below(index.to_string(), &item.value, [at, &item.at], walk)).collect())
+                Node::List(
+                    items
+                        .map(|(index, item)| self.below(index.to_string(), &item.value, [at, &item.at], walk))
+                        .collect(),
+                )
             }
             Data::Map(entries) if entries.iter().any(|entry| entry.name.starts_with(OWN_FIELDS)) => {
                 let json = data.to_json();
                 match to_node(&json) {
-                    _ if is_from_command && !has_only_allowed(&json, self.allowed_sources) => unsupported(
-                        "an inventory command chooses the source of a secret: review it, and list it in `.allow_secret_sources(…)`",
-                    ),
+                    _ if is_from_command && !has_only_allowed(&json, self.allowed_sources) => {
+                        unsupported(UNLISTED_SOURCE)
+                    }
                     secret @ Node::Scalar(_) if data.get(SECRET_FIELD).is_some() => secret,
-                    _ => unsupported(&format!("invalid key that starts with `{OWN_FIELDS}`: expected the source of a secret")),
+                    _ => unsupported(&format!(
+                        "invalid key that starts with `{OWN_FIELDS}`: expected the source of a secret"
+                    )),
                 }
             }
             Data::Map(entries) => {

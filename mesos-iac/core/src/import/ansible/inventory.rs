@@ -63,7 +63,8 @@ pub struct InventoryGroup {
 
 impl Inventory {
     /// Declares the hosts that belong to a group or to its child groups. Applies connection variables, such as
-    /// `ansible_user`, to these hosts. Use [`Inventory::variable_files`] or [`Inventory::attributes`] to import all other variables.
+    /// `ansible_user`, to these hosts. Use [`Inventory::variable_files`] or [`Inventory::attributes`] to
+    /// import all other variables.
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and
     /// `web:!web-3` the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown

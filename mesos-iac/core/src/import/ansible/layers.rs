@@ -9,7 +9,7 @@ use super::{Inventory, InventoryHost, VariableFiles};
 use crate::import::mapping::{Target, TargetVariables};
 use crate::import::source::{add_problem_within_limit, error_at, imported_host_name, read_error};
 use crate::import::{Mapping, Variable};
-use crate::model::variables::{AnsibleRole, Class, Definition, HostDefinitions, Rank, Uses, VariableSet};
+use crate::model::variables::{AnsibleRole, Definition, HostClass, HostDefinitions, Rank, Uses, VariableSet};
 use crate::model::{Cluster, Code, Problem, Problems, Result};
 use crate::words::Location;
 use mesos_iac_jinja::Node;
@@ -54,9 +54,9 @@ struct Installer<'a> {
 
 /// The layers of the groups, by the index of the group.
 struct GroupLayers {
-    /// Those of the inventory file.
+    /// The layers of the inventory file.
     inline: Vec<usize>,
-    /// Those of each directory with `group_vars`.
+    /// The layers of each directory with `group_vars`.
     files: Vec<BTreeMap<usize, usize>>,
 }
 
@@ -168,7 +168,7 @@ fn connection_variables<'a>(inventory: &'a Inventory, address: Option<&str>) -> 
     let section = |host: &'a InventoryHost| TargetVariables {
         target: Target::Host(&host.name),
         at: &host.at,
-        variables: Vec::from_iter(inventory.assignments(host).iter().copied().filter(is_wanted)),
+        variables: inventory.assignments(host).into_iter().filter(is_wanted).collect(),
     };
     inventory.hosts.iter().map(section).collect()
 }
@@ -305,9 +305,9 @@ impl Installer<'_> {
             let mut indices = groups.of(host);
             indices.extend(added.clone().flat_map(|layer| &layer.indices));
             let class = classes
-                .entry((indices, Vec::from_iter(own.keys().cloned())))
+                .entry((indices, own.keys().cloned().collect::<Vec<_>>()))
                 .or_insert_with_key(|(indices, _)| {
-                    Arc::new(Class {
+                    Arc::new(HostClass {
                         set: Arc::clone(&set),
                         positions: indices.iter().copied().zip(0..).collect(),
                         roles: added.filter_map(|layer| layer.role.clone()).collect(),

@@ -33,7 +33,7 @@ pub(super) fn encrypted_value(source: &Source, text: &str) -> Data {
     }
 }
 
-/// What is known about an encrypted value that is not ordinary text.
+/// The kind of an encrypted value that is not ordinary text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HiddenValue {
     Empty,

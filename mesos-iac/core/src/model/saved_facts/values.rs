@@ -108,9 +108,10 @@ macro_rules! facts {
         #[serde(deny_unknown_fields)]
         pub(crate) struct FactValues {
             $(pub(crate) $name: $type,)*
-            /// The path of the interpreter that Ansible would use. Only templates in its dialect read this fact and the next.
+            /// The path of the interpreter that Ansible would use. Only templates in its dialect read it.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub(crate) python: Option<String>,
+            /// The version of that interpreter, such as `3.11.2`.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub(crate) python_version: Option<String>,
         }

@@ -185,14 +185,17 @@ pub(super) fn entry_of(host: &HostView<'_>, name: &str, key: &str) -> Result<Opt
 fn python(host: &HostView<'_>, key: &str) -> Result<Option<Json>> {
     let chosen = host
         .variable_for("ansible_python_interpreter")
-        .and_then(|definition| match &definition.value {
-            mesos_iac_jinja::Node::Scalar(path) => path.as_str().filter(|path| path.starts_with('/')),
-            _ => None,
-        });
+        .map(|_| host.variables().get::<String>("ansible_python_interpreter"));
+    let chosen = chosen.transpose()?.filter(|path| path.starts_with('/'));
     Ok(Some(match key {
         "executable" => chosen
+            .as_deref()
             .map_or_else(|| host.facts()?.python().ok_or_else(missing_python), Ok)?
             .into(),
+        // The saved version is that of another interpreter. `/usr/bin/python3` is the one that Ansible finds by itself.
+        "version" if chosen.is_some_and(|path| path != "/usr/bin/python3") => {
+            return Err(unsupported("python.version"));
+        }
         "version" => {
             let version = host.facts()?.python_version().ok_or_else(missing_python)?;
             let numbers = version.split('.').map(|number| number.parse::<u32>().ok());

@@ -10,8 +10,9 @@
 //! hundred test strings in place of the secret (`y` is one of them in the example). If any other part of the output
 //! changes, the template is rejected. This check can miss a comparison with a computed string.
 //!
-//! Templates in Ansible's dialect need no test renderings, because `mesos-iac-jinja` sees each of their operations. There,
-//! some filters derive a new secret from a secret. A template that computes with observed values is rendered on its host instead.
+//! Templates in Ansible's dialect need no test renderings, because `mesos-iac-jinja` sees each of their operations.
+//! There, some filters derive a new secret from a secret. A template that computes with observed values is rendered on
+//! its host instead.
 //!
 //! The number of evaluation steps is limited, and a template prints at most 64 MiB. The same size limit applies to each
 //! filter result, and to the text that a loop over a list or range collects in a `namespace()` object. The result of

@@ -3,7 +3,7 @@
 use super::definitions::{Definition, Viewpoint};
 use super::evaluation::{collecting_reads, lock, record};
 use super::free_value::FreeValue;
-use super::reader::{Conversion, ConversionError, Strictness};
+use super::reader::{Conversion, ConversionError, TextOrigin};
 use super::scope::{Found, VariableScope};
 use crate::model::define::member_data::rejecting_member_data;
 use crate::model::template::{is_absent, serialize_variable, to_node};
@@ -40,11 +40,11 @@ pub struct Variables<'w> {
 /// A value whose expressions are evaluated.
 struct Evaluated {
     value: FreeValue,
-    strictness: Strictness,
+    origin: TextOrigin,
 }
 
 /// A function that converts a value to the type `T`.
-type Convert<'c, T> = &'c dyn Fn(&FreeValue, Strictness) -> std::result::Result<(T, Conversion), ConversionError>;
+type Convert<'c, T> = &'c dyn Fn(&FreeValue, TextOrigin) -> std::result::Result<(T, Conversion), ConversionError>;
 
 /// The name of a Rust type, and whether its values can contain secrets.
 type Target = (&'static str, bool);
@@ -58,12 +58,12 @@ impl Evaluated {
         };
         let (value, reads) = rejecting_member_data(|| Ok(VariableScope::enter(host, || collecting_reads(evaluate))))?;
         record(reads);
-        let strictness = if reads.is_untrusted {
-            Strictness::Untrusted
+        let origin = if reads.is_untrusted {
+            TextOrigin::Untrusted
         } else {
-            Strictness::Trusted
+            TextOrigin::Trusted
         };
-        Ok(value.map(|value| Self { value, strictness }))
+        Ok(value.map(|value| Self { value, origin }))
     }
 
     fn convert<T>(
@@ -73,7 +73,7 @@ impl Evaluated {
         target: Target,
         convert: Convert<'_, T>,
     ) -> Result<T> {
-        match convert(&self.value, self.strictness) {
+        match convert(&self.value, self.origin) {
             Ok((value, conversion)) => {
                 definition.inspect(|definition| definition.uses.record_typed(target.0, conversion.skipped));
                 Ok(value)
@@ -88,7 +88,7 @@ impl Evaluated {
 }
 
 impl<'w> HostView<'w> {
-    /// Returns the variables of the host: those of [Ansible's files](crate::import::ansible::VariableFiles), the
+    /// Returns the variables of the host: those that `Inventory::variable_files` has read, the
     /// attributes, the inventory and the facts.
     pub const fn variables(&self) -> Variables<'w> {
         Variables {
@@ -133,7 +133,7 @@ impl<'w> HostView<'w> {
 
 impl Variables<'_> {
     /// Reads the variables as a role of Ansible does, whose `defaults` and `vars` override those of other roles.
-    /// `name` is the name of the role's directory.
+    /// `name` is the end of the role's path, such as `nginx`.
     pub fn role(mut self, name: impl Into<String>) -> Self {
         self.role = Some(name.into());
         self
@@ -150,6 +150,16 @@ impl Variables<'_> {
     }
 
     fn scope(&self) -> Result<VariableScope> {
+        if let Some((name, definitions)) = self.role.as_ref().zip(self.host.host().variables.as_ref())
+            && definitions.role(&Viewpoint::Role(name.clone())).is_none()
+        {
+            let known = definitions.class.roles.iter().map(|role| role.name.as_str());
+            let problem = Problem::new(
+                Code::UnknownName,
+                format!("the host has no variables of the role `{name}`"),
+            );
+            return Err(Problems::from(problem.hint(nearest(name, known, "add them with `.role_for(…)`"))).into());
+        }
         Ok(VariableScope::of_host(
             &self.host,
             self.role.as_deref(),
@@ -233,24 +243,30 @@ impl Variables<'_> {
         });
         let value = Evaluated::of(&self.host, &scope, || Some(scope.evaluate(&expression)))?.unwrap_or(Evaluated {
             value: FreeValue::default(),
-            strictness: Strictness::Untrusted,
+            origin: TextOrigin::Untrusted,
         });
         value.convert(shown, None, ("", false), &Conversion::run)
     }
 
-    /// Returns a value as `explain` shows it: with its expressions, or evaluated.
+    /// Returns a value with its expressions, for `explain`.
     #[cfg(feature = "controller")]
-    pub(crate) fn show(&self, node: &Node, is_evaluated: bool) -> String {
-        let value = self.scope().and_then(|scope| match is_evaluated {
-            true => Ok(Evaluated::of(&self.host, &scope, || Some(node.clone()))?.map(|evaluated| evaluated.value)),
-            false => Ok(Some(FreeValue::from_node(node, &scope))),
+    pub(crate) fn show_written(&self, node: &Node) -> String {
+        let scope = VariableScope::of_host(&self.host, None, None, Vec::new());
+        FreeValue::from_node(node, &scope)
+            .show()
+            .unwrap_or_else(|reason| format!("({reason})"))
+    }
+
+    /// Returns the result of a value, for `explain`.
+    #[cfg(feature = "controller")]
+    pub(crate) fn show_evaluated(&self, node: &Node) -> String {
+        let evaluated = self
+            .scope()
+            .and_then(|scope| Evaluated::of(&self.host, &scope, || Some(node.clone())));
+        let shown = evaluated.map_err(|error| error.to_string()).and_then(|evaluated| {
+            evaluated.map_or_else(|| Ok("(omitted)".to_owned()), |evaluated| evaluated.value.show())
         });
-        match value.map(|value| value.map(|value| value.show())) {
-            Ok(Some(Ok(text))) => text,
-            Ok(None) => "(omitted)".to_owned(),
-            Ok(Some(Err(reason))) => format!("(cannot be evaluated: {reason})"),
-            Err(error) => format!("(cannot be evaluated: {error})"),
-        }
+        shown.unwrap_or_else(|reason| format!("(cannot be evaluated: {reason})"))
     }
 
     /// Returns a variable before its expressions are evaluated.

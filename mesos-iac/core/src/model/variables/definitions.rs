@@ -49,7 +49,7 @@ pub(crate) struct Definition {
     pub(crate) value: Node,
     pub(crate) at: Location,
     pub(crate) rank: Rank,
-    /// The index of the file or group that has the definition. A [`Class`] lists those of its hosts.
+    /// The index of the file or group that has the definition. A [`HostClass`] lists those of its hosts.
     pub(crate) layer: usize,
     /// The lines of the nested keys and items that are not on the line of their parent.
     pub(crate) lines: HashMap<KeyPath, u32>,
@@ -110,7 +110,7 @@ impl Definition {
 /// A role of Ansible.
 #[derive(Debug)]
 pub(crate) struct AnsibleRole {
-    /// Its path below `roles`.
+    /// The path below `roles`.
     pub(crate) name: String,
     /// The absolute path.
     pub(crate) directory: PathBuf,
@@ -133,7 +133,7 @@ pub(crate) struct VariableSet {
 
 /// Hosts that have the same layers, and that set the same names themselves. An expression that reads none of these names
 /// has the same value on all of them.
-pub(crate) struct Class {
+pub(crate) struct HostClass {
     pub(crate) set: Arc<VariableSet>,
     /// The position of each layer of the hosts. Within a [`Rank`], a later position overrides an earlier one.
     pub(crate) positions: HashMap<usize, usize>,
@@ -142,7 +142,7 @@ pub(crate) struct Class {
 
 /// The definitions that a host has.
 pub(crate) struct HostDefinitions {
-    pub(crate) class: Arc<Class>,
+    pub(crate) class: Arc<HostClass>,
     /// The definitions of the host itself, of which a later one overrides an earlier one.
     pub(crate) own: BTreeMap<String, Vec<Arc<Definition>>>,
 }

@@ -31,7 +31,7 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Those for whom a result is valid.
+/// The hosts or the scope for which a result is valid.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Validity {
     #[default]
@@ -40,11 +40,11 @@ pub(super) enum Validity {
     Scope,
 }
 
-/// What an evaluation has read.
+/// The reads of an evaluation.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Reads {
     pub(super) validity: Validity,
-    /// Set for data from a host or an inventory command.
+    /// Set for data that may come from a host or an inventory command.
     pub(super) is_untrusted: bool,
 }
 

@@ -61,8 +61,8 @@ impl Places {
         };
         if has_read_untrusted() && !self.allowed.iter().any(is_content) {
             return Err(format!(
-                "cannot look up `{name}` after reading a fact or the output of an inventory command: expected a file in \
-                 `files` or `templates`"
+                "cannot look up `{name}` with data that may come from a host or an inventory command: \
+                 expected a file in `files` or `templates`"
             ));
         }
         Ok(Some(path))

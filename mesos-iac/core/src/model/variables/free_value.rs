@@ -1,6 +1,6 @@
 //! A value without a Rust type.
 
-use super::reader::{Conversion, Strictness};
+use super::reader::{Conversion, TextOrigin};
 use crate::model::secrets::secret_form::FORMS_FIELD;
 use crate::model::template::secret_json_of_text;
 use crate::model::{AttributeValue, Error, Result};
@@ -101,7 +101,7 @@ impl FreeValue {
     /// # Errors
     /// The value does not fit. The error names the key.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
-        let converted = Conversion::run(self, Strictness::Untrusted);
+        let converted = Conversion::run(self, TextOrigin::Untrusted);
         converted
             .map(|(value, _)| value)
             .map_err(|error| Error::message(error.describe("value", false)))

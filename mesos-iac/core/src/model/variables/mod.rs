@@ -13,7 +13,7 @@ mod scope;
 
 pub use access::Variables;
 #[cfg(feature = "controller")]
-pub(crate) use definitions::{AnsibleRole, Class, Uses, VariableSet};
+pub(crate) use definitions::{AnsibleRole, HostClass, Uses, VariableSet};
 #[cfg(any(feature = "controller", feature = "lint"))]
 pub(crate) use definitions::{Definition, Rank, UNUSED_KEY_NAME, unused_key_problem};
 pub(crate) use definitions::{GroupOrder, HostDefinitions};
@@ -23,5 +23,5 @@ pub use free_value::FreeValue;
 pub(crate) use free_value::Tree;
 pub(crate) use reader::Conversion;
 #[cfg(feature = "controller")]
-pub(crate) use reader::{ConversionError, KeyPath, Strictness, parse_boolean_word, without_zero_fraction};
+pub(crate) use reader::{ConversionError, KeyPath, TextOrigin, parse_boolean_word, without_zero_fraction};
 pub(in crate::model) use scope::VariableScope;

@@ -13,11 +13,10 @@ use std::fmt;
 /// The keys and list positions that lead to a nested value.
 pub(crate) type KeyPath = Vec<String>;
 
-/// What a conversion may do with text.
+/// The origin of a text, which decides how it may be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Strictness {
+pub(crate) enum TextOrigin {
     /// Text may also hold JSON, as in the cell of a table. The caller checks the sources of secrets.
-    #[cfg_attr(not(feature = "controller"), expect(dead_code, reason = "only an import has cells"))]
     Cell,
     /// Text such as `env:NAME` may name the source of a secret.
     Trusted,
@@ -32,8 +31,10 @@ enum Reading {
     Typed,
     /// Booleans and numbers as text.
     Spelled,
-    /// Text as a boolean or number.
+    /// Text as a boolean or number, and `8080.0` as an integer.
     Parsed,
+    /// `1` and `0` as booleans.
+    Boolean,
 }
 
 /// The record of a conversion.
@@ -104,7 +105,7 @@ impl ConversionError {
 impl Conversion {
     pub(crate) fn run<T: DeserializeOwned>(
         value: &FreeValue,
-        strictness: Strictness,
+        origin: TextOrigin,
     ) -> Result<(T, Self), ConversionError> {
         let attempt = |reading| {
             let record = RefCell::default();
@@ -112,9 +113,9 @@ impl Conversion {
                 value,
                 record: &record,
                 reading,
-                strictness,
+                origin,
             };
-            let result = refusing_sources_in_text(strictness == Strictness::Untrusted, || T::deserialize(reader));
+            let result = refusing_sources_in_text(origin == TextOrigin::Untrusted, || T::deserialize(reader));
             let record: Self = record.into_inner();
             match result {
                 Ok(value) => Ok((value, record)),
@@ -124,11 +125,17 @@ impl Conversion {
                 }),
             }
         };
-        let [first, second] = match strictness {
-            Strictness::Cell => [Reading::Spelled, Reading::Typed],
+        let [first, second] = match origin {
+            TextOrigin::Cell => [Reading::Spelled, Reading::Typed],
             _ => [Reading::Typed, Reading::Spelled],
         };
-        attempt(first).or_else(|error| attempt(second).or_else(|_| attempt(Reading::Parsed)).map_err(|_| error))
+        let others = [second, Reading::Parsed, Reading::Boolean];
+        attempt(first).or_else(|error| {
+            others
+                .into_iter()
+                .find_map(|reading| attempt(reading).ok())
+                .ok_or(error)
+        })
     }
 }
 
@@ -161,7 +168,7 @@ struct Reader<'r> {
     value: &'r FreeValue,
     record: &'r RefCell<Conversion>,
     reading: Reading,
-    strictness: Strictness,
+    origin: TextOrigin,
 }
 
 fn visit_json<'de, V: Visitor<'de>>(json: Json, visitor: V) -> Result<V::Value, Reason> {
@@ -220,7 +227,7 @@ impl<'r> Reader<'r> {
 
     /// Returns the list or map in a text, if text may hold JSON.
     fn embedded_json(self) -> Option<FreeValue> {
-        let text = self.value.as_str().filter(|_| self.strictness == Strictness::Cell)?;
+        let text = self.value.as_str().filter(|_| self.origin == TextOrigin::Cell)?;
         serde_json::from_str(text)
             .ok()
             .filter(|_| text.trim_start().starts_with(['[', '{']))
@@ -230,14 +237,12 @@ impl<'r> Reader<'r> {
         let Tree::Scalar { value, written } = &self.value.0 else {
             return visitor.visit_newtype_struct(self);
         };
-        // `420` may mean the octal mode 0420. But Ansible also prints the octal mode 0644 as `420`.
         let bits = value
             .as_u64()
             .and_then(|bits| Mode::try_from(u32::try_from(bits).ok()?).ok());
-        let text = match written {
-            Some(text) => Some(text.clone()).filter(|text| text.starts_with('0')),
-            None => bits.filter(|mode| !mode.is_ambiguous()).map(|mode| mode.to_string()),
-        };
+        let text = written
+            .clone()
+            .or_else(|| bits.filter(|mode| !mode.is_ambiguous()).map(|mode| mode.to_string()));
         let ambiguous = "ambiguous file mode: Ansible reads the number as decimal; write octal text, such as \"0644\"";
         visitor.visit_newtype_struct(
             text.ok_or_else(|| Reason::Plain(ambiguous.to_owned()))?
@@ -262,10 +267,12 @@ impl<'de> Deserializer<'de> for Reader<'_> {
         let is_free_form = std::any::type_name::<V::Value>() == std::any::type_name::<Json>();
         match (&self.value.0, if is_free_form { Reading::Typed } else { self.reading }) {
             (Tree::Null, _) => visitor.visit_unit(),
+            (Tree::Scalar { .. } | Tree::Text(_), Reading::Boolean) => self.deserialize_bool(visitor),
+            (Tree::Scalar { .. }, Reading::Parsed) => self.deserialize_i64(visitor),
             (Tree::Scalar { .. }, Reading::Spelled) => visitor.visit_string(self.take_as_text().unwrap_or_default()),
             (Tree::Scalar { value, .. } | Tree::Secret(value), _) => visit_json(value.clone(), visitor),
             (Tree::Text(text), Reading::Parsed) => {
-                let parsed = parse_number(text).or_else(|| parse_boolean_word(text).map(Json::from));
+                let parsed = self.number(true).or_else(|| parse_boolean_word(text).map(Json::from));
                 match (parsed, self.embedded_json()) {
                     (Some(json), _) => visit_json(json, visitor),
                     (None, Some(value)) => Reader {

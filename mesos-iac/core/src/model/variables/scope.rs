@@ -179,7 +179,14 @@ impl VariableScope {
         let definitions = host.host().variables.as_deref();
         let attribute = definitions.map_or(name, |definitions| definitions.attribute_of(name));
         let spec = host.cluster().attributes().get(attribute);
-        let attribute_value = || answer(with_dialect_json(|| host.attribute_by_name(attribute))).map(Found::Value);
+        let attribute_value = || {
+            // Another import, or the computation of a default, may have taken the value from a host.
+            record(Reads {
+                validity: Validity::Class,
+                is_untrusted: true,
+            });
+            answer(with_dialect_json(|| host.attribute_by_name(attribute))).map(Found::Value)
+        };
         if spec.is_some() {
             if memos.results.varying_attributes.contains(attribute) {
                 restrict_to(Validity::Host);
@@ -253,11 +260,11 @@ impl VariableScope {
             .find_host(other)
             .filter(|other| other.host().variables.is_some());
         let from_files = || other.and_then(|other| Self::get_from_other_host(&other, name));
-        // What another host has is the same for each host that asks.
         let (node, reads) = collecting_reads(|| match self.0.memos {
             Some(_) => from_files().or_else(from_inventory),
             None => from_inventory().or_else(from_files),
         });
+        // The variables of another host are the same for each host that asks.
         record(Reads {
             validity: Validity::Class,
             ..reads
@@ -301,7 +308,11 @@ impl VariableScope {
 
     pub(super) fn given(&self, name: &str) -> Option<Node> {
         let (_, value) = self.0.given.iter().rfind(|(given, _)| given == name)?;
-        restrict_to(Validity::Scope);
+        // The role may have taken the value from a host or an inventory command.
+        record(Reads {
+            validity: Validity::Scope,
+            is_untrusted: true,
+        });
         Some(value.clone())
     }
 }

@@ -125,7 +125,10 @@ fn find_python() -> Option<PathBuf> {
 }
 
 fn python_version(python: &Path) -> Option<String> {
-    let output = std::process::Command::new(python).arg("--version").output().ok()?;
+    let call = super::convert::command([python.to_str()?, "--version"]).ok()?;
+    let output = super::process::Call::new(&call, std::time::Duration::from_secs(10))
+        .run_checked()
+        .ok()?;
     Some(
         String::from_utf8(output.stdout)
             .ok()?
