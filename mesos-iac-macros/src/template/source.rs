@@ -680,7 +680,12 @@ mod tests {
             ("{{ a | map('acme.b') }}", "unknown filter `acme.b`: write it in Rust"),
             ("{{ a is vault_encrypted }}", "unknown test `vault_encrypted`"),
             ("{{ a.encode() }}", "unknown method `encode`"),
-            ("{{ lookup('file', a) }}", "unsupported lookup `file`"),
+            ("{{ lookup('env', a) }}", "unsupported lookup `env`"),
+            ("{{ lookup('file', a) }}", "lookup `file` requires a name in quotes"),
+            (
+                "{{ lookup('file', '/etc/passwd') }}",
+                "cannot find the file `/etc/passwd`",
+            ),
             ("{{ now() }}", "unsupported function `now`"),
             ("{% include a %}", "include"),
             ("#jinja2: autoescape: True\n", "invalid setting"),

@@ -7,6 +7,7 @@ const HEADER: &str = "#jinja2:";
 /// The syntax options of a template. The first line of a template can change them, as in
 /// `#jinja2: lstrip_blocks: True`.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the options of Jinja are independent")]
 pub struct Options {
     pub(super) block: [String; 2],
     pub(super) variable: [String; 2],

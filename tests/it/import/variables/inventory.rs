@@ -36,9 +36,9 @@ fn hostvars_lack_the_defaults_of_roles() {
         ("hosts", "a\nb id=2"),
         (
             "group_vars/all.yml",
-            "name: 'n{{ id | default(1) }}'\nx: \"{{ [hostvars.b.name, hostvars.b.port is defined] }}\"",
+            "name: 'n{{ id | default(1) }}'\nx: \"{{ [hostvars.b.name, hostvars.b.only_default is defined] }}\"",
         ),
-        ("r/defaults/main.yml", "port: 1"),
+        ("r/defaults/main.yml", "only_default: 1"),
     ]);
     let cluster = project.cluster(x_as_json, |files| files.role(project.path("r")));
     assert_eq!(project.results(&cluster), r#"["n2",false]|["n2",false]"#);

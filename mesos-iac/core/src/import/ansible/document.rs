@@ -180,7 +180,7 @@ impl Document {
     }
 }
 
-fn follow<'d>(root: &'d Data, keys: Vec<String>, name_of: fn(&Variable) -> &str) -> Option<Found<'d>> {
+fn follow(root: &Data, keys: Vec<String>, name_of: fn(&Variable) -> &str) -> Option<Found<'_>> {
     let value = keys.iter().try_fold(root, |data, key| match data {
         Data::Map(entries) => entries
             .iter()

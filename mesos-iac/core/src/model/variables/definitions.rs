@@ -5,7 +5,7 @@ use crate::words::Location;
 use mesos_iac_jinja::{Node, SharedFilter};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -162,11 +162,17 @@ pub(super) enum Viewpoint {
 impl HostDefinitions {
     pub(super) fn role(&self, viewpoint: &Viewpoint) -> Option<&AnsibleRole> {
         let Viewpoint::Role(name) = viewpoint else { return None };
-        let is_meant = |role: &&Arc<AnsibleRole>| !name.is_empty() && role.directory.ends_with(name);
-        let exact = self.class.roles.iter().rfind(|role| role.name == *name);
-        exact
-            .or_else(|| self.class.roles.iter().rfind(is_meant))
-            .map(Arc::as_ref)
+        let roles = || self.class.roles.iter().map(Arc::as_ref).filter(|_| !name.is_empty());
+        // A template has the path of its role at the time of the build, but the program may run in a copy of the project.
+        let in_copy = || {
+            roles()
+                .filter(|role| Path::new(name).ends_with(&role.name))
+                .max_by_key(|role| role.name.len())
+        };
+        let by_name = roles().rfind(|role| role.name == *name);
+        by_name
+            .or_else(|| roles().rfind(|role| role.directory.ends_with(name)))
+            .or_else(in_copy)
     }
 
     fn candidates<'d>(

@@ -255,8 +255,8 @@ impl Memos {
 
     fn check_start(&self, identity: (Subject, [usize; 2])) -> Result<(), Stop> {
         let circle = CHAIN.with_borrow(|chain| {
-            let frames = chain.iter().skip_while(|frame| frame.identity != Some(identity));
-            frames.filter_map(|frame| frame.expression.clone()).next()
+            let mut frames = chain.iter().skip_while(|frame| frame.identity != Some(identity));
+            frames.find_map(|frame| frame.expression.clone())
         });
         if let Some(first) = circle {
             return Err(Stop::Variable(format!(

@@ -272,7 +272,7 @@ impl VariableScope {
         node
     }
 
-    /// Returns the variable that stands in for a fact that only Ansible gathers, such as `ansible_virtualization_type`.
+    /// Returns the variable that replaces a fact that only Ansible gathers, such as `ansible_virtualization_type`.
     fn get_missing_fact(&self, host: &HostView<'_>, path: &[&str]) -> Option<Node> {
         let ["ansible_facts", fact] = path else { return None };
         let name = format!("ansible_{fact}");
