@@ -321,12 +321,8 @@ pub(crate) fn capitalize_words(text: &str, ends_word: fn(char) -> bool) -> Strin
 
 pub(crate) fn join(texts: &[impl AsRef<str>], separator: &str) -> Result<Value> {
     check_text_size(texts.iter().map(|text| text.as_ref().len() + separator.len()).sum())?;
-    Ok(texts
-        .iter()
-        .map(AsRef::as_ref)
-        .collect::<Vec<_>>()
-        .join(separator)
-        .into())
+    let texts: Vec<_> = texts.iter().map(AsRef::as_ref).collect();
+    Ok(crate::secrets::joined(texts.join(separator)))
 }
 
 pub(crate) fn replace(text: &str, old: &str, new: &str, limit: usize) -> Result<Value> {

@@ -131,7 +131,7 @@ pub(crate) fn operate(one: &Value, operator: &str, two: &Value) -> Result<Value>
         }
     }
     match operator {
-        "~" => Ok((spelling::text(one)? + &spelling::text(two)?).into()),
+        "~" => Ok(secrets::joined(spelling::text(one)? + &spelling::text(two)?)),
         "+" if is_sequence(one) && type_name(one) == type_name(two) => match (one.as_str(), two.as_str()) {
             (Some(one), Some(two)) => Ok([one, two].concat().into()),
             _ => Ok(sequence_like(one, [items(one)?, items(two)?].concat())),

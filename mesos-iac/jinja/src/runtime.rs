@@ -114,7 +114,8 @@ impl Runtime {
         } else if let Some(filter) = self.scope.filter(name) {
             call_custom_filter(&*filter, name, value, &arguments)
         } else {
-            let filter = filters::find(name).ok_or_else(|| invalid(format!("unknown filter `{name}`")))?;
+            let hint = "write it in Rust, and add it to the variable files with `.filter(…)`";
+            let filter = filters::find(name).ok_or_else(|| invalid(format!("unknown filter `{name}`: {hint}")))?;
             let name = filters::short_name(name);
             match filter.call(self, "filter", name, value, arguments.clone()) {
                 Err(error) if matches!(Stop::of(&error), Some(Stop::Secret { .. })) => {
@@ -266,7 +267,7 @@ pub fn evaluate(program: &Program, context: Context) -> Result<Node> {
         Output { values: 0, .. } if text.is_empty() && !program.is_blank => return Ok(Node::Scalar(values::none())),
         Output { .. } => text,
     };
-    Ok(Node::Scalar(with_final_line_breaks(text, program).into()))
+    Ok(Node::Scalar(secrets::joined(with_final_line_breaks(text, program))))
 }
 
 fn with_final_line_breaks(output: String, program: &Program) -> String {

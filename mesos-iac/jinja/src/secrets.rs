@@ -95,7 +95,7 @@ impl Mark {
 
     /// Returns one mark for a text that contains secrets. Returns `None` for other texts, and if it cannot be derived.
     pub fn of_text(text: &str) -> Option<Self> {
-        let pieces = split_at_marks(text).filter(|_| text.contains(MARK))?;
+        let pieces = split_at_marks(Some(text).filter(|text| text.contains(MARK))?)?;
         if let [Piece::Mark(only)] = &pieces[..] {
             return Some(only.clone());
         }
@@ -124,6 +124,21 @@ impl Mark {
 
 fn code(text: &str) -> Part {
     Part::Code(text.to_owned())
+}
+
+/// Returns the value of a joined text. A secret number that is its only part becomes text too.
+pub(crate) fn joined(text: String) -> Value {
+    match Mark::of_text(&text) {
+        Some(Mark {
+            knowledge: Knowledge::Scalar | Knowledge::Length,
+            mut parts,
+        }) => {
+            parts.push(code(" | string"));
+            let knowledge = Knowledge::FilledText;
+            Mark { knowledge, parts }.to_text().into()
+        }
+        _ => text.into(),
+    }
 }
 
 fn knowledge_of(value: &Value) -> Option<Knowledge> {

@@ -48,7 +48,7 @@ fn apply_writes_derived_secrets_and_shows_none() {
     assert_eq!(lab.read("sandbox/web-1/etc/workers"), "4\n");
     let shown = format!("{applied}{}", run(&lab, &["render"]).expect(0));
     assert!(
-        shown.contains("«ansible-vault:group_vars/all/vault.yml#vault_password | quote»"),
+        shown.contains("«exact:ansible-vault:group_vars/all/vault.yml#vault_password | quote»"),
         "{shown}"
     );
     assert!(
@@ -56,6 +56,26 @@ fn apply_writes_derived_secrets_and_shows_none() {
         "{shown}"
     );
     run(&lab, &["status", "--sandbox", "{lab}/sandbox"]).expect(0);
+}
+
+#[test]
+fn encrypted_values_keep_line_breaks_and_types() {
+    let lab = lab();
+    fs::copy(
+        repository().join("tests/variables/keys.yml"),
+        lab.path("group_vars/all/keys.yml"),
+    )
+    .unwrap();
+    set(
+        &lab,
+        "app_url: \"{{ [keys.pem, keys['a.b'], keys.a.b, vault_port ~ '', [vault_port] | join] | to_json }}\"\n",
+    );
+    run(&lab, &["apply", "--sandbox", "{lab}/sandbox"]).expect(0);
+    let written = lab.read("sandbox/web-1/etc/shop.conf");
+    assert!(
+        written.contains(r#"url ["key\n", "flat", "nested", "5432", "5432"]"#),
+        "{written}"
+    );
 }
 
 #[test]

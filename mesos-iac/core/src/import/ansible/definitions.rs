@@ -14,8 +14,8 @@ use mesos_iac_jinja::{Expression, MARK, Node};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-const ENCRYPTED_EXPRESSION: &str =
-    "unsupported expression in an encrypted file: move it to a plain file, and encrypt only its secrets";
+const ENCRYPTED_EXPRESSION: &str = "unsupported expression in an encrypted file: if it is literal text, write `!unsafe` \
+     before it; otherwise move it to a plain file, and encrypt only its secrets";
 const UNLISTED_SOURCE: &str =
     "an inventory command chooses the source of a secret: review it, and list it in `.allow_secret_sources(…)`";
 
@@ -45,6 +45,15 @@ impl Walk<'_> {
             .chain(keys)
             .collect::<Vec<_>>()
             .join(".")
+    }
+
+    /// Returns the address as a JSON pointer if a key has a dot. `start` is the address of the variable.
+    fn pointer(&self, start: &str) -> Option<String> {
+        let file = start.strip_suffix(&format!("#{}", self.variable.name))?;
+        let keys = [&self.variable.name].into_iter().chain(&self.path);
+        let keys: Vec<_> = keys.map(|key| key.replace('~', "~0").replace('/', "~1")).collect();
+        let has_dot = keys.iter().any(|key| key.contains('.'));
+        has_dot.then(|| format!("{file}#/{}", keys.join("/")))
     }
 
     fn origin(&self, at: &Location) -> String {
@@ -141,11 +150,13 @@ impl DefinitionReader<'_> {
             .path
             .iter()
             .fold(start.to_string(), |address, key| format!("{address}.{key}"));
+        let source = SecretSource::AnsibleVault(walk.pointer(start).unwrap_or_else(|| address.clone()));
         self.plain_value(at, walk)
             .unwrap_or_else(|| match self.hidden_values.get(&address) {
                 Some(HiddenValue::Empty) => Node::Scalar("".into()),
-                Some(HiddenValue::Scalar) => scalar_secret_node(SecretSource::AnsibleVault(address)),
-                None => secret_node(SecretSource::AnsibleVault(address)),
+                Some(HiddenValue::Scalar) => scalar_secret_node(source),
+                // As in Ansible, the value keeps its final line break, which a key or certificate needs.
+                None => secret_node(SecretSource::Exact(Box::new(source))),
             })
     }
 

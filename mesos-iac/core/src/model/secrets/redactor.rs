@@ -125,6 +125,11 @@ impl SecretIndex {
         let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
+            // Such a number or boolean occurs in most texts, so its replacement would give it away.
+            let is_common = text.len() < 4 || ["True", "False"].contains(&text.as_str());
+            if is_common && matches!(source, SecretSource::Derived { is_text: false, .. }) {
+                continue;
+            }
             let names = text.lines().filter_map(|line| Some(split_setting(line)?.0));
             let names = names
                 .flat_map(|name| name.as_bytes().windows(MIN_FRAGMENT_BYTES))
@@ -395,6 +400,22 @@ mod tests {
             "x hunter2 hunter",
             "x «env:B» «env:A»",
         );
+    }
+
+    #[test]
+    fn short_derived_number_is_not_replaced() {
+        let replace = |value: &str, is_text| {
+            let source = SecretSource::Derived {
+                expression: "length".to_owned(),
+                sources: Vec::new(),
+                is_text,
+            };
+            let index = SecretIndex::new(&[(source, SecretText::new(value.as_bytes().to_vec()))].into());
+            index.replace_secrets("listen 8080")
+        };
+        assert_eq!(replace("8", false), None);
+        assert_eq!(replace("8080", false).as_deref(), Some("listen «length»"));
+        assert!(replace("8", true).is_some());
     }
 
     #[test]
