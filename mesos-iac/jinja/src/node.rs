@@ -37,6 +37,8 @@ pub struct Expression {
     pub text: String,
     /// The variable and the place, for messages: `` `port` at all.yml:3 ``.
     pub origin: String,
+    /// The index of another host and its expression, which this one stands for.
+    pub elsewhere: Option<(usize, Arc<Self>)>,
     program: OnceLock<std::result::Result<Program, SyntaxError>>,
 }
 
@@ -46,7 +48,16 @@ impl Expression {
         Self {
             text,
             origin,
+            elsewhere: None,
             program: OnceLock::new(),
+        }
+    }
+
+    /// Creates an expression that has the value of `original` on another host.
+    pub fn on_host(host: usize, original: &Arc<Self>) -> Self {
+        Self {
+            elsewhere: Some((host, Arc::clone(original))),
+            ..Self::new(original.text.clone(), original.origin.clone())
         }
     }
 

@@ -83,6 +83,7 @@ fn unsupported_construct_is_named() {
         ),
         ("'{{ 1 | unheard_of }}'", "unknown filter `unheard_of`"),
         ("'{{ now() }}'", "unsupported function `now`"),
+        ("'{{ role_names | default(1) }}'", "unsupported variable `role_names`"),
         ("2026-01-02 03:04:05", "a timestamp"),
     ] {
         assert_contains(&x(&format!("x: {value}")), &[construct, "group_vars/all.yml:1"]);

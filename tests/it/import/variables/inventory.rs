@@ -44,6 +44,18 @@ fn hostvars_lack_the_defaults_of_roles() {
     assert_eq!(project.results(&cluster), r#"["n2",false]|["n2",false]"#);
 }
 
+#[test]
+fn unused_keys_of_other_hosts_are_not_evaluated() {
+    let variables = "etcd:\n  name: 'e-{{ inventory_hostname }}'\n  peers: \"{{ groups.all | \
+                     reject('eq', inventory_hostname) | map('extract', hostvars, ['etcd', 'name']) | list }}\"\n\
+                     x: '{{ etcd.peers | length }} {{ etcd.peers[0] }} {{ hostvars.h7.etcd.peers[6] }}'";
+    let project = Project::new(&[("hosts", "h[1:45]"), ("group_vars/all.yml", variables)]);
+    assert_eq!(
+        project.run(x_printed),
+        format!("44 e-h2 e-h8{}", "|44 e-h1 e-h8".repeat(44))
+    );
+}
+
 fn from_command(project: &Project, variables: &str) -> ansible::Inventory {
     let output = format!(r#"{{"web": ["a"], "_meta": {{"hostvars": {{"a": {variables}}}}}}}"#);
     ansible::command(["echo", &output])

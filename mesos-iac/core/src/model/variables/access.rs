@@ -227,6 +227,11 @@ impl Variables<'_> {
     /// The condition cannot be evaluated.
     #[track_caller]
     pub fn is_true(&self, condition: &str) -> Result<bool> {
+        if condition.trim_start().starts_with("{{") {
+            return Err(Error::message(format!(
+                "invalid condition `{condition}`: write it without `{{{{ }}}}`"
+            )));
+        }
         self.evaluate_as(condition, &format!("{{{{ true if ({condition}) else false }}}}"))
     }
 

@@ -180,7 +180,10 @@ impl FreeValue {
                 Tree::Map(kept.map(|(key, item)| entry(key, item)).collect())
             }
             Node::Lazy(path) => scope.keys(path).map_or_else(Tree::Failed, |keys| {
-                let below = |key: String| Some(entry(&key.as_str().into(), &scope.get(&[&path[..], &[key]].concat())?));
+                let below = |key: String| {
+                    let item = scope.get(&[&path[..], std::slice::from_ref(&key)].concat())?;
+                    Some(entry(&key.into(), &item.resolve(scope)))
+                };
                 Tree::Map(keys.into_iter().filter_map(below).collect())
             }),
             Node::Expression(expression) => Tree::Text(expression.text.clone()),

@@ -14,6 +14,16 @@ use std::sync::Arc;
 // The values of minijinja cannot borrow, and a copy of `hostvars` for each host would take quadratic time.
 scoped_tls::scoped_thread_local!(static CLUSTER: Cluster);
 
+/// Variables that Ansible always defines. If they were undefined, `default(…)` would silently give another value.
+const UNSUPPORTED_SETTINGS: [&str; 6] = [
+    "ansible_play_batch",
+    "ansible_play_role_names",
+    "ansible_role_names",
+    "ansible_version",
+    "inventory_file",
+    "role_names",
+];
+
 /// The variables and files that a template or an expression can read. It works only within [`Self::enter`].
 #[derive(Debug, Clone)]
 pub(in crate::model) struct VariableScope(pub(super) Arc<Settings>);
@@ -222,11 +232,17 @@ impl VariableScope {
     fn get_setting(&self, definitions: Option<&HostDefinitions>, name: &str) -> Option<Node> {
         let role = || definitions?.role(&self.0.viewpoint);
         let text = |path: &std::path::Path| path.display().to_string().into();
+        let is_in_play = self.0.viewpoint != Viewpoint::Inventory;
         Some(Node::Scalar(match name {
-            "vars" => return Some(Node::Lazy(Arc::default())),
+            _ if is_in_play && UNSUPPORTED_SETTINGS.contains(&name) => {
+                return Some(Node::failed(format!(
+                    "unsupported variable `{name}`, which only Ansible sets: give it a value with `.extra(…)`"
+                )));
+            }
+            "vars" if is_in_play => return Some(Node::Lazy(Arc::default())),
             "ansible_local" => return Some(Node::Map(Arc::default())),
             "ansible_check_mode" | "ansible_diff_mode" => false.into(),
-            "ansible_managed" => "Ansible managed".into(),
+            "ansible_managed" if is_in_play => "Ansible managed".into(),
             "role_name" | "ansible_role_name" => role()?.name.as_str().into(),
             "role_path" => text(&role()?.directory),
             "playbook_dir" => text(&definitions?.class.set.root),
@@ -260,16 +276,10 @@ impl VariableScope {
             .find_host(other)
             .filter(|other| other.host().variables.is_some());
         let from_files = || other.and_then(|other| Self::get_from_other_host(&other, name));
-        let (node, reads) = collecting_reads(|| match self.0.memos {
+        read_elsewhere(|| match self.0.memos {
             Some(_) => from_files().or_else(from_inventory),
             None => from_inventory().or_else(from_files),
-        });
-        // The variables of another host are the same for each host that asks.
-        record(Reads {
-            validity: Validity::Class,
-            ..reads
-        });
-        node
+        })
     }
 
     /// Returns the variable that replaces a fact that only Ansible gathers, such as `ansible_virtualization_type`.
@@ -293,10 +303,16 @@ impl VariableScope {
             return None;
         }
         let scope = Self::from_viewpoint(other, Viewpoint::Inventory, None, Vec::new());
-        Some(relocate(
-            &scope.find(other, name)?.read_untyped().resolve(&scope),
-            other,
-        ))
+        let node = match scope.find(other, name)?.read_untyped() {
+            Node::Expression(expression) => scope.evaluate(&expression),
+            node => node,
+        };
+        Some(relocate(&node, other))
+    }
+
+    fn evaluate_on_other_host(other: &HostView<'_>, expression: &Arc<Expression>) -> Node {
+        let scope = Self::from_viewpoint(other, Viewpoint::Inventory, None, Vec::new());
+        relocate(&read_elsewhere(|| scope.evaluate(expression)), other)
     }
 
     fn inventory<'w>(&self, host: &HostView<'w>) -> HostVariables<'w> {
@@ -342,9 +358,23 @@ fn answer(value: Result<Option<Json>>) -> Option<Node> {
     }
 }
 
-/// Makes the facts in the value of another host refer to that host.
+/// Reads the variables of another host, which are the same for each host that asks.
+fn read_elsewhere<T>(work: impl FnOnce() -> T) -> T {
+    let (result, reads) = collecting_reads(work);
+    record(Reads {
+        validity: Validity::Class,
+        ..reads
+    });
+    result
+}
+
+/// Makes the facts and expressions in the value of another host refer to that host. The expressions stay unevaluated,
+/// because an unused one may lead to all further hosts.
 fn relocate(node: &Node, other: &HostView<'_>) -> Node {
     match node {
+        Node::Expression(expression) if expression.elsewhere.is_none() => {
+            Node::Expression(Arc::new(Expression::on_host(other.index(), expression)))
+        }
         Node::Lazy(path) if path.first().is_none_or(|first| first.starts_with("ansible_")) => {
             let host = ["hostvars".to_owned(), other.label().to_string()];
             Node::Lazy(host.into_iter().chain(path.iter().cloned()).collect())
@@ -392,6 +422,12 @@ impl Scope for VariableScope {
     }
 
     fn evaluate(&self, expression: &Arc<Expression>) -> Node {
+        if let Some((index, original)) = &expression.elsewhere {
+            let evaluate =
+                |host: HostView<'_>| Self::evaluate_on_other_host(&HostView::new(host.cluster(), *index), original);
+            let without_host = || Node::failed(format!("cannot evaluate {} without a host", original.origin));
+            return self.on_host(evaluate).unwrap_or_else(without_host);
+        }
         let compute = || {
             let node = match expression.program() {
                 Ok(program) => {
