@@ -179,7 +179,7 @@ fn tasks_are_listed_once_and_in_order() {
             "import_role: other",
             "with_items: [{name: \"anna\"",
             "debian.yml, which no task",
-            "template!(SRC, .., site = item)",
+            "lookup('template', src) }}\", .., src = src, site = item)",
         ],
     );
     assert!(!role.contains("hunter2"));

@@ -345,12 +345,13 @@ impl<'a> Lister<'a> {
         let item = task
             .has_loop()
             .then(|| format!(", {} = item", show_text(variable.unwrap_or("item"))));
-        let source = found.map_or_else(|| "SRC".to_owned(), |path| format!("{path:?}"));
+        let computed = r#"source = "{{ lookup('template', src) }}", .., src = src"#;
+        let source = found.map_or_else(|| computed.to_owned(), |path| format!("{path:?}, .."));
         let path = destination.map_or_else(|| "dest".to_owned(), |path| format!("{path:?}"));
         let item = item.unwrap_or_default();
         self.add_line(
             nesting,
-            &format!("  write: file({path}).content(template!({source}, ..{item}))"),
+            &format!("  write: file({path}).content(template!({source}{item}))"),
         );
     }
 
