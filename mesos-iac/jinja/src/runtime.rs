@@ -265,6 +265,7 @@ pub fn evaluate(program: &Program, context: Context) -> Result<Node> {
         } if text == HELD => return Node::from_value(&value),
         Output { held: Some(value), .. } => text.replacen(HELD, &runtime.print(&value)?, 1),
         Output { values: 0, .. } if text.is_empty() && !program.is_blank => return Ok(Node::Scalar(values::none())),
+        Output { values: 1, .. } => return Ok(Node::Scalar(with_final_line_breaks(text, program).into())),
         Output { .. } => text,
     };
     Ok(Node::Scalar(secrets::joined(with_final_line_breaks(text, program))))

@@ -126,7 +126,7 @@ fn encrypted_value_that_is_no_text_decides_nothing() {
         ("{{ vault_url }}", "unsupported expression in an encrypted file"),
     ] {
         set(&lab, &format!("app_url: \"{value}\"\n"));
-        let checked = run(&lab, &["check"]).expect(2).to_string();
+        let checked = run(&lab, &["check"]).expect(1).to_string();
         assert!(checked.contains(expected) && !checked.contains("hunter2"), "{checked}");
     }
 }
@@ -142,7 +142,7 @@ fn lookup_reads_only_files_of_the_project() {
         "~/.ssh/id_ed25519",
     ] {
         set(&lab, &format!("app_url: \"{{{{ lookup('file', '{name}') }}}}\"\n"));
-        let checked = run(&lab, &["check"]).expect(2).to_string();
+        let checked = run(&lab, &["check"]).expect(1).to_string();
         assert!(
             checked.contains("expected a file of the crate or of a role"),
             "{checked}"

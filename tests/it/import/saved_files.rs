@@ -190,7 +190,7 @@ fn environment_and_become_settings_are_converted() {
 
 #[test]
 fn similar_variables_get_different_attributes() {
-    let program = import_variables("    ports: {80: http}\n    ports_80: open\n").stdout;
+    let program = import_variables("    ports-80: http\n    ports_80: open\n").stdout;
     let (_, fields) = program.split_once("struct Site").unwrap();
     let fields = &fields[..fields.find('}').unwrap()];
     assert_eq!(fields.matches(": String,").count(), 2, "{program}");

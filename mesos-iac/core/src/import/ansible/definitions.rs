@@ -35,6 +35,18 @@ struct Walk<'v> {
     variable: &'v Variable,
     path: KeyPath,
     lines: HashMap<KeyPath, u32>,
+    /// Set if keys that are joined with dots may be ambiguous.
+    needs_pointers: bool,
+}
+
+fn has_key_with_dot(data: &Data) -> bool {
+    match data {
+        Data::List(items) => items.iter().any(|item| has_key_with_dot(&item.value)),
+        Data::Map(entries) => entries
+            .iter()
+            .any(|entry| entry.name.contains('.') || has_key_with_dot(&entry.value)),
+        _ => false,
+    }
 }
 
 impl Walk<'_> {
@@ -47,13 +59,12 @@ impl Walk<'_> {
             .join(".")
     }
 
-    /// Returns the address as a JSON pointer if a key has a dot. `start` is the address of the variable.
+    /// Returns the address as a JSON pointer if it needs one. `start` is the address of the variable.
     fn pointer(&self, start: &str) -> Option<String> {
         let file = start.strip_suffix(&format!("#{}", self.variable.name))?;
         let keys = [&self.variable.name].into_iter().chain(&self.path);
         let keys: Vec<_> = keys.map(|key| key.replace('~', "~0").replace('/', "~1")).collect();
-        let has_dot = keys.iter().any(|key| key.contains('.'));
-        has_dot.then(|| format!("{file}#/{}", keys.join("/")))
+        self.needs_pointers.then(|| format!("{file}#/{}", keys.join("/")))
     }
 
     fn origin(&self, at: &Location) -> String {
@@ -67,6 +78,7 @@ impl DefinitionReader<'_> {
             variable,
             path: Vec::new(),
             lines: HashMap::new(),
+            needs_pointers: variable.secret_address.is_some() && has_key_with_dot(&variable.value),
         };
         Arc::new(Definition {
             name: variable.name.clone(),
