@@ -370,6 +370,25 @@ fn parameters_never_change_another_role() {
 }
 
 #[test]
+fn variables_that_reach_another_play_are_named() {
+    let playbook = "- { hosts: web, vars: { port: 443, own: 1 }, vars_files: [more.yml], roles: [app] }\n\
+                    - { hosts: all, roles: [other] }";
+    let place = Place::new(&[
+        INVENTORY,
+        TASKS,
+        ("playbooks/site.yml", playbook),
+        ("playbooks/more.yml", "size: 2"),
+        ("playbooks/group_vars/all.yml", "port: 80\nsize: 1"),
+        ("roles/app/vars/main.yml", "user: app"),
+        ("roles/app/defaults/main.yml", "home: /app"),
+        ("roles/other/defaults/main.yml", "user: other\nhome: /other"),
+    ]);
+    let output = place.import(0, &[]);
+    assert!(output.contains("in other plays: port, size, user\n"), "{output}");
+    assert_has(&output, &["add `playbooks/` to lookups"]);
+}
+
+#[test]
 fn each_inventory_becomes_a_cluster() {
     let place = Place::new(&[
         (

@@ -67,6 +67,8 @@ pub(super) struct Assigner<'a> {
     pub(super) extra: &'a BTreeMap<String, String>,
     /// Files with the variables of plays and the parameters of roles.
     pub(super) files: Vec<ProjectFile>,
+    /// The names of the variables in each of the `files`.
+    pub(super) names_by_file: BTreeMap<String, Vec<String>>,
 }
 
 impl Assigner<'_> {
@@ -85,7 +87,60 @@ impl Assigner<'_> {
             self.add_files(assignment, environment);
             assignment.readings.extend(parameters);
         }
+        for assignment in &assignments {
+            self.report_overrides(assignment, &assignments, inventory);
+        }
         assignments
+    }
+
+    /// Names the variables of a play and of its roles that replace a value in another play of the same host.
+    fn report_overrides(&mut self, own: &Assignment, all: &[Assignment], inventory: &Inventory) {
+        let (play, roles) = (&self.plays.plays[own.play], &self.plays.roles);
+        let mut overridden = BTreeSet::new();
+        for other in all.iter().filter(|other| !own.hosts.is_disjoint(&other.hosts)) {
+            let other_roles = other.roles.iter().filter(|role| !own.roles.contains(role));
+            let other_roles: Vec<_> = other_roles.map(|role| &roles[*role]).collect();
+            if other_roles.is_empty() {
+                continue;
+            }
+            let is_shared = |name: &String| own.hosts.contains(name) && other.hosts.contains(name);
+            let hosts = inventory.hosts().iter().filter(|host| is_shared(&host.name));
+            let mut known: BTreeSet<&str> = hosts.flat_map(|host| inventory.variables(host).into_keys()).collect();
+            known.extend(other_roles.iter().flat_map(|role| &role.variables).map(String::as_str));
+            let from_other = self.overriding_names(other);
+            let names = self.overriding_names(own).into_iter();
+            overridden.extend(names.filter(|name| known.contains(&**name) && !from_other.contains(name)));
+        }
+        if !overridden.is_empty() {
+            self.tree.report.add_todo(format!(
+                "rename these variables of the play at {} or of its roles, which now override values in other plays: {}",
+                play.at,
+                Vec::from_iter(overridden).join(", ")
+            ));
+        }
+    }
+
+    /// Returns the names that a play and its roles set with a higher precedence than the inventory.
+    fn overriding_names(&mut self, assignment: &Assignment) -> BTreeSet<String> {
+        let plays = self.plays;
+        let roles = assignment.roles.iter().map(|role| &plays.roles[*role]);
+        let mut names: BTreeSet<String> = roles.flat_map(|role| role.overriding.clone()).collect();
+        for (_, path) in assignment
+            .readings
+            .iter()
+            .filter(|(reading, _)| *reading != Reading::Role)
+        {
+            match self.names_by_file.get(path) {
+                Some(written) => names.extend(written.iter().cloned()),
+                None => names.extend(
+                    read_variable_file(self.tree, path)
+                        .into_iter()
+                        .flatten()
+                        .map(|one| one.name),
+                ),
+            }
+        }
+        names
     }
 
     fn assign_play(&mut self, index: usize, environment: &Environment, inventory: &Inventory) -> Option<Assignment> {
@@ -106,6 +161,13 @@ impl Assigner<'_> {
             report.add_todo(format!(
                 "keep the hosts of the play at {} current: src/main.rs lists those of {pattern}",
                 play.at
+            ));
+        }
+        let directory = parent(&play.at.file);
+        if !directory.is_empty() {
+            report.add_todo(format!(
+                "add `{directory}/` to lookups of files in that directory, and to paths that start with `playbook_dir`: \
+                 both now start at the top of the project"
             ));
         }
         let mut seen = BTreeSet::new();
@@ -169,7 +231,7 @@ impl Assigner<'_> {
                 .filter(|other| shares_hosts(other))
                 .flat_map(|other| &other.roles);
             let other_roles: BTreeSet<&usize> = neighbors.filter(|role| !scope.roles.contains(role)).collect();
-            let mut lines = Vec::new();
+            let (mut lines, mut names) = (Vec::new(), Vec::new());
             for variable in scope.variables {
                 let value = yaml::to_line(&variable.value);
                 let differs = by_name[&*variable.name].iter().any(|(other, other_value)| {
@@ -188,6 +250,7 @@ impl Assigner<'_> {
                     "another role or play of the host has another value for this variable; pass it to the template as `NAME = VALUE`"
                 } else {
                     lines.push(yaml::entry_to_line(variable));
+                    names.push(variable.name.clone());
                     continue;
                 };
                 self.tree.report.leave(&variable.at, &variable.name, reason);
@@ -200,6 +263,7 @@ impl Assigner<'_> {
                     Reading::File
                 };
                 let reading = (reading, self.add_file(&scope.variables[0], &lines));
+                self.names_by_file.insert(reading.1.clone(), names);
                 let readings = &mut assignments[scope.assignment].readings;
                 if !readings.contains(&reading) {
                     readings.push(reading);

@@ -347,6 +347,7 @@ impl Source {
             plays: &self.plays,
             extra: &self.extra,
             files: Vec::new(),
+            names_by_file: BTreeMap::new(),
         };
         let mut definitions = Vec::new();
         for (environment, inventory) in inventories {

@@ -32,6 +32,8 @@ pub(super) struct Role {
     pub(super) has_files: bool,
     /// Names of the variables in `defaults` and `vars`.
     pub(super) variables: BTreeSet<String>,
+    /// Names of the variables in `vars`.
+    pub(super) overriding: BTreeSet<String>,
     /// Dependencies and included roles.
     pub(super) needs: Vec<RoleUse>,
     /// Descriptions of the places that use the role.
@@ -343,7 +345,11 @@ impl<'a> PlayReader<'a> {
                     let variables = read_variable_file(self.tree, &path);
                     is_valid &= variables.is_some();
                     let names = variables.into_iter().flatten().map(|variable| variable.name);
-                    self.found.roles[index].variables.extend(names);
+                    let role = &mut self.found.roles[index];
+                    for name in names {
+                        role.overriding.extend((folder == "vars").then(|| name.clone()));
+                        role.variables.insert(name);
+                    }
                 }
             }
         }
