@@ -108,6 +108,12 @@ fn explain_shows_the_chain_of_references() {
 }
 
 #[test]
+fn explain_suggests_a_variable() {
+    let explained = run(&lab(), &["explain", "web-1", "app_shceme"]).expect(1);
+    assert!(explained.stderr.contains("did you mean `app_scheme`?"), "{explained}");
+}
+
+#[test]
 fn set_overrides_a_variable() {
     let rendered = run(&lab(), &["render", "--set", "app.workers=77"]).expect(0);
     assert!(rendered.stdout.contains("77\n"), "{rendered}");

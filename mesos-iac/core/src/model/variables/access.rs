@@ -197,14 +197,19 @@ impl Variables<'_> {
             .ok_or_else(|| self.missing(name, at))
     }
 
-    fn missing(&self, name: &str, at: Location) -> Error {
+    /// Returns the sorted names that the files define, for suggestions.
+    pub(crate) fn names(&self) -> Vec<&str> {
         let definitions = self.host.host().variables.iter();
         let known = definitions.flat_map(|all| all.class.set.definitions.keys().chain(all.own.keys()));
-        let mut known: Vec<&str> = known.map(String::as_str).filter(|known| *known != name).collect();
+        let mut known: Vec<&str> = known.map(String::as_str).collect();
         known.sort_unstable();
+        known
+    }
+
+    fn missing(&self, name: &str, at: Location) -> Error {
         let hint = nearest(
             name,
-            known.into_iter(),
+            self.names().into_iter().filter(|known| *known != name),
             "set it for this host, or read it as an `Option`",
         );
         let problem = Problem::new(Code::UnsetAttribute, format!("missing variable `{name}`"));
