@@ -13,12 +13,18 @@ use crate::variables::{from_json, to_json};
 use crate::{filters, functions, jinja_tests, methods, operators, secrets, spelling};
 use minijinja::{AutoEscape, Environment, State, Value};
 use serde_json::Value as Json;
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
 
 /// Maximum number of evaluation steps.
 const MAX_STEPS: u64 = 50_000_000;
+
+thread_local! {
+    /// The steps of the variables and lookups that the outermost rendering has evaluated.
+    static NESTED_STEPS: Cell<u64> = const { Cell::new(0) };
+}
 
 /// Budget for all texts and lists that the operations of one rendering create.
 const MAX_CREATED_BYTES: usize = 1 << 30;
@@ -89,7 +95,19 @@ impl Runtime {
     }
 
     fn run(&self, program: &Program) -> Result<String> {
-        RUNTIME.set(self, || program.environment.get_template(&program.name)?.render(()))
+        let template = program.environment.get_template(&program.name)?;
+        if !RUNTIME.is_set() {
+            NESTED_STEPS.set(0);
+            return RUNTIME.set(self, || template.render(()));
+        }
+        if NESTED_STEPS.get() > MAX_STEPS {
+            let message = "variables and lookups take more than the allowed 50 million steps together";
+            return Err(Stop::Limit(message.to_owned()).into());
+        }
+        let captured = RUNTIME.set(self, || template.render_captured(()))?;
+        let (steps, _) = captured.state().fuel_levels().unwrap_or_default();
+        NESTED_STEPS.set(NESTED_STEPS.get() + steps);
+        Ok(captured.into_output())
     }
 
     pub(crate) fn variable(&self, name: &str) -> Result<Value> {

@@ -91,6 +91,29 @@ fn lookups_read_the_files_of_a_role() {
 }
 
 #[test]
+fn lookups_share_their_limits() {
+    let again = "{{ lookup('template', 't.j2', template_vars={'d': d + 1}) }}";
+    let slow = "{% for _ in range(1000) %}{% for _ in range(1000) %}{% endfor %}{% endfor %}";
+    for (template, limit) in [
+        (format!("{{% if d < 30 %}}{again}{again}{{% endif %}}"), "20000 lookups"),
+        (slow.to_owned(), "50 million steps together"),
+    ] {
+        let project = Project::new(&[("r/templates/t.j2", &template), ("r/defaults/main.yml", "d: 0")]);
+        let cluster = project.cluster(
+            |host| {
+                template!(
+                    source = "{% for _ in range(99) %}{{ lookup('template', 't.j2') }}{% endfor %}",
+                    ..
+                )
+                .render(host)
+            },
+            |files| files.role(project.path("r")),
+        );
+        assert_contains(&project.results(&cluster), &[limit]);
+    }
+}
+
+#[test]
 fn lookups_of_a_struct_are_embedded() {
     #[derive(Template)]
     #[template("tests/variables/shop/roles/app/templates/site.conf.j2", dialect = "ansible")]

@@ -6,7 +6,7 @@
 use super::definitions::Viewpoint;
 use crate::model::Cluster;
 use mesos_iac_jinja::{Expression, Node, Program, Stop};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,6 +14,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Maximum number of evaluations that wait for each other. Each takes space on the stack.
 const MAX_CHAIN: usize = 40;
+
+/// Maximum number of template lookups for one template or expression, including those within other lookups.
+const MAX_TEMPLATE_LOOKUPS: usize = 20_000;
 
 /// Number of hosts on which an expression may exceed a limit before it is no longer evaluated.
 const MAX_ENDLESS_EVALUATIONS: usize = 3;
@@ -91,6 +94,8 @@ struct Frame {
 thread_local! {
     static RESULTS: RefCell<Option<Arc<Results>>> = const { RefCell::new(None) };
     static CHAIN: RefCell<Vec<Frame>> = const { RefCell::new(Vec::new()) };
+    /// The number of template lookups since the chain was empty.
+    static TEMPLATE_LOOKUPS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Forgets all results. A compilation must evaluate each expression itself, because it records the facts that it reads.
@@ -125,6 +130,9 @@ struct FrameGuard;
 impl Drop for FrameGuard {
     fn drop(&mut self) {
         CHAIN.with_borrow_mut(Vec::pop);
+        if CHAIN.with_borrow(Vec::is_empty) {
+            TEMPLATE_LOOKUPS.set(0);
+        }
     }
 }
 
@@ -147,11 +155,21 @@ pub(super) fn collecting_reads<T>(work: impl FnOnce() -> T) -> (T, Reads) {
 }
 
 /// Returns the failure of a chain that has no room for a further evaluation.
-pub(super) fn check_chain_length() -> Result<(), Stop> {
+fn check_chain_length() -> Result<(), Stop> {
     match CHAIN.with_borrow(|chain| chain.len() <= MAX_CHAIN) {
         true => Ok(()),
         false => Err(Stop::Limit(format!(
             "variables and lookups refer to each other through more than the allowed {MAX_CHAIN} levels"
+        ))),
+    }
+}
+
+/// Counts a lookup of a template, and returns the failure if there is no room for it.
+pub(super) fn start_template_lookup() -> Result<(), Stop> {
+    match TEMPLATE_LOOKUPS.replace(TEMPLATE_LOOKUPS.get() + 1) < MAX_TEMPLATE_LOOKUPS {
+        true => check_chain_length(),
+        false => Err(Stop::Limit(format!(
+            "a template or expression needs more than the allowed {MAX_TEMPLATE_LOOKUPS} lookups of templates"
         ))),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::definitions::HostDefinitions;
 use super::evaluation::{
-    Validity, check_chain_length, collecting_reads, has_read_untrusted, lock, record, restrict_to,
+    Validity, collecting_reads, has_read_untrusted, lock, record, restrict_to, start_template_lookup,
 };
 use super::scope::{VariableScope, with_origin};
 use crate::model::template::{custom_filters_of, describe_failure, embedded_program, secret_node};
@@ -166,7 +166,7 @@ impl VariableScope {
     }
 
     fn evaluate_file(&self, name: &str, program: &Program, values: Vec<(String, Node)>, is_embedded: bool) -> Node {
-        if let Err(stop) = check_chain_length() {
+        if let Err(stop) = start_template_lookup() {
             return Node::Failed(stop);
         }
         let values: Vec<_> = values
