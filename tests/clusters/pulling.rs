@@ -121,6 +121,13 @@ impl Declares for Base {
         }
         cx.add(text);
         match variable("CASE").as_str() {
+            "derived" => {
+                cx.add(file("/etc/derived").mode(0o600).content(template!(
+                    source = "{{ ('app:' ~ password) | b64encode }}",
+                    ..,
+                    password = Secret::from_env("PASSWORD")
+                )));
+            }
             "mirror" | "mirror-server" => {
                 let package = mirror()?.package(cx, "pulled")?;
                 cx.add(package);

@@ -109,6 +109,13 @@ fn secret_is_in_no_object_journal_or_output(site: &mut Site<'_>) {
     site.enroll(site.nodes, "");
     site.await_success("node-01", "! grep -q drift /etc/password");
 
+    site.set("CASE", "derived");
+    site.publish("", 0);
+    site.bed.run_on(
+        "node-01",
+        r#"[ "$(base64 -d /etc/derived)" = "app:$(cat /etc/password)" ]"#,
+    );
+
     site.set("CASE", "leak");
     site.publish("-vv", 4);
     show(site, "status", "42-leaks");
