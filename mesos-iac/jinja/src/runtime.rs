@@ -10,7 +10,7 @@ use crate::values::{
     list, literal_dict, literal_list, lock, missing, pass, tuple,
 };
 use crate::variables::{from_json, to_json};
-use crate::{filters, functions, jinja_tests, methods, operators, secrets, spelling};
+use crate::{filters, functions, jinja_tests, methods, operators, secrets, spelling, yaml};
 use minijinja::{AutoEscape, Environment, State, Value};
 use serde_json::Value as Json;
 use std::cell::Cell;
@@ -21,7 +21,12 @@ use std::sync::{Arc, LazyLock, Mutex};
 /// Maximum number of evaluation steps.
 const MAX_STEPS: u64 = 50_000_000;
 
+/// Size of the stack from which no further variable or lookup starts. minijinja limits only the depth of one template.
+const MAX_STACK_BYTES: usize = 3 << 20;
+
 thread_local! {
+    /// The address of the stack in the outermost rendering.
+    static STACK_START: Cell<usize> = const { Cell::new(0) };
     /// The steps of the variables and lookups that the outermost rendering has evaluated.
     static NESTED_STEPS: Cell<u64> = const { Cell::new(0) };
 }
@@ -96,9 +101,15 @@ impl Runtime {
 
     fn run(&self, program: &Program) -> Result<String> {
         let template = program.environment.get_template(&program.name)?;
+        let stack = (&raw const template).addr();
         if !RUNTIME.is_set() {
             NESTED_STEPS.set(0);
+            STACK_START.set(stack);
             return RUNTIME.set(self, || template.render(()));
+        }
+        if STACK_START.get().abs_diff(stack) > MAX_STACK_BYTES {
+            let message = "macros, variables and lookups nest deeper than the allowed 3 MiB of stack";
+            return Err(Stop::Limit(message.to_owned()).into());
         }
         if NESTED_STEPS.get() > MAX_STEPS {
             let message = "variables and lookups take more than the allowed 50 million steps together";
@@ -190,7 +201,7 @@ impl Runtime {
         };
         let mut output = lock(output);
         output.values += usize::from(!value.is_none());
-        if output.values == 1 && !value.is_none() && value.as_str().is_none() {
+        if output.values == 1 && !value.is_none() && (value.as_str().is_none() || yaml::is_marked_date(value)) {
             output.held = Some(value.clone());
             return Ok(HELD.to_owned());
         }

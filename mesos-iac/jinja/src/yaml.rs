@@ -1,7 +1,9 @@
 //! Reads and writes YAML 1.1 as Ansible does, with the same library.
 
 pub use crate::yaml_events::{EventError, Events};
-pub use crate::yaml_scalars::{Scalar, has_only_digits_or_underscores, parse_magnitude, resolve_scalar, strip_sign};
+pub use crate::yaml_scalars::{
+    Scalar, has_only_digits_or_underscores, is_date, parse_magnitude, resolve_scalar, strip_sign,
+};
 
 use crate::error::{Result, check_text_size, invalid};
 use crate::operators::sort_by_key;
@@ -95,8 +97,20 @@ fn typed_scalar(text: String) -> Value {
         Some(Scalar::Bool(truth)) => truth.into(),
         Some(Scalar::Integer(Some(number))) => integer(number),
         Some(Scalar::Float(number)) => number.into(),
-        Some(Scalar::Integer(None) | Scalar::Timestamp) | None => text.into(),
+        Some(Scalar::Integer(None) | Scalar::Timestamp) => text.into(),
+        None => to_date(text.into()),
     }
+}
+
+/// Marks a text that has the form of a date, so that it is written without quotes. Other operations take it for text.
+pub fn to_date(text: Value) -> Value {
+    // The dialect never escapes, so the flag of safe strings is free.
+    let date = text.as_str().filter(|text| is_date(text)).map(ToOwned::to_owned);
+    date.map_or(text, Value::from_safe_string)
+}
+
+pub(crate) fn is_marked_date(value: &Value) -> bool {
+    value.is_safe() && value.as_str().is_some_and(is_date)
 }
 
 fn build_map(keys_and_values: &[Value]) -> Result<Value> {
@@ -246,9 +260,9 @@ impl YamlStyle {
                 "float",
                 text.replace('e', ".0e").replace("inf", ".inf").replace("nan", ".nan"),
             ),
+            _ if is_marked_date(value) => ("timestamp", text),
             _ => ("str", text),
         };
-        let is_date = |text: &str| text.len() == 10 && resolve_scalar(&format!("{text} 0:0:0")).is_some();
         let looks_typed = resolve_scalar(&text).is_some() || is_date(&text) || ["<<", "="].contains(&text.as_str());
         let (is_text, tag) = (tag == "str", format!("tag:yaml.org,2002:{tag}"));
         Ok(Event::scalar(

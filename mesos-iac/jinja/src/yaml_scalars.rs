@@ -87,6 +87,18 @@ fn is_timestamp(word: &str) -> bool {
     })
 }
 
+/// Returns whether a scalar without quotes is a date, such as `2024-01-31`.
+pub fn is_date(word: &str) -> bool {
+    let has_place = |(byte, form): (u8, u8)| {
+        if form == b'-' {
+            byte == form
+        } else {
+            byte.is_ascii_digit()
+        }
+    };
+    word.len() == 10 && word.bytes().zip(*b"0000-00-00").all(has_place)
+}
+
 fn starts_with_digit(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit())
 }

@@ -22,6 +22,8 @@ pub struct Variable {
     pub(super) is_from_command: bool,
     /// The key as Ansible reads it, if that is a number or a boolean.
     pub(super) typed_key: Option<Box<Json>>,
+    /// Set if the value is text that YAML reads as a date.
+    pub(super) is_date: bool,
 }
 
 impl Variable {
@@ -34,6 +36,7 @@ impl Variable {
             ansible_name: None,
             is_from_command: false,
             typed_key: None,
+            is_date: false,
         }
     }
 
@@ -66,6 +69,18 @@ pub struct Item {
     pub value: Data,
     /// File and line of the list element.
     pub at: Location,
+    /// Set if the value is text that YAML reads as a date.
+    pub(super) is_date: bool,
+}
+
+impl Item {
+    pub(super) const fn new(value: Data, at: Location) -> Self {
+        Self {
+            value,
+            at,
+            is_date: false,
+        }
+    }
 }
 
 /// An imported value, as it is written in the file.

@@ -108,6 +108,26 @@ fn longest_chain_fits_the_stack_of_a_thread() {
 }
 
 #[test]
+fn recursive_macros_share_their_limit_across_variables() {
+    let recursive = "\"{% macro m(n) %}{{ m(n - 1) if n else NEXT }}{% endmacro %}{{ m(70) }}\"";
+    let like_main = std::thread::Builder::new().stack_size(8 << 20);
+    let results = like_main.spawn(|| [1, 38].map(|length| x(&chain(length, recursive))));
+    let [short, long] = results.unwrap().join().unwrap();
+    assert_eq!(short, "\"a\"");
+    assert_contains(&long, &["deeper than the allowed 3 MiB of stack"]);
+}
+
+#[test]
+fn yaml_quotes_a_date_only_if_it_had_quotes() {
+    let variables = "d: &d 2020-10-24\nm: {a: 2020-10-24, b: [2020-10-24, '2020-10-24', '{{ d }}', *d, '{{ d | trim }}']}\n\
+                     x: '{{ m | to_yaml(width=200) }}'";
+    assert_eq!(
+        x(variables),
+        r#""a: 2020-10-24\nb: [2020-10-24, '2020-10-24', 2020-10-24, 2020-10-24, '2020-10-24']\n""#
+    );
+}
+
+#[test]
 fn growing_values_are_stopped() {
     assert_contains(
         &x(&chain(35, "'{{ NEXT }}{{ NEXT }}'")),

@@ -45,6 +45,29 @@ fn hostvars_lack_the_defaults_of_roles() {
 }
 
 #[test]
+fn hostvars_have_an_address_only_from_a_file() {
+    let project = Project::new(&[
+        ("hosts", "a\nb ansible_host=10.0.0.2"),
+        (
+            "group_vars/all.yml",
+            "x: \"{{ [hostvars.a.ansible_host | default('none'), hostvars.b.ansible_host, ansible_host] }}\"",
+        ),
+    ]);
+    assert_eq!(
+        project.run(x_as_json),
+        r#"["none","10.0.0.2","a"]|["none","10.0.0.2","10.0.0.2"]"#
+    );
+}
+
+#[test]
+fn default_does_not_hide_what_only_ansible_sets() {
+    for name in ["hostvars.localhost", "template_path", "template_run_date"] {
+        let project = Project::with_variables(&format!("x: '{{{{ {name} | default(1) }}}}'"));
+        assert_contains(&project.run(x_as_json), &["unsupported", name]);
+    }
+}
+
+#[test]
 fn unused_keys_of_other_hosts_are_not_evaluated() {
     let variables = "etcd:\n  name: 'e-{{ inventory_hostname }}'\n  peers: \"{{ groups.all | \
                      reject('eq', inventory_hostname) | map('extract', hostvars, ['etcd', 'name']) | list }}\"\n\

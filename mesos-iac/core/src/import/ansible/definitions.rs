@@ -49,6 +49,13 @@ fn has_key_with_dot(data: &Data) -> bool {
     }
 }
 
+fn as_date_if(is_date: bool, node: Node) -> Node {
+    match node {
+        Node::Scalar(text) if is_date => Node::Scalar(mesos_iac_jinja::yaml::to_date(text)),
+        node => node,
+    }
+}
+
 impl Walk<'_> {
     fn key(&self) -> String {
         let keys = self.path.iter().map(String::as_str);
@@ -82,7 +89,7 @@ impl DefinitionReader<'_> {
         };
         Arc::new(Definition {
             name: variable.name.clone(),
-            value: self.convert(&variable.value, &variable.at, &mut walk),
+            value: as_date_if(variable.is_date, self.convert(&variable.value, &variable.at, &mut walk)),
             at: variable.at.clone(),
             rank,
             layer,
@@ -118,12 +125,18 @@ impl DefinitionReader<'_> {
             Data::Special { text, kind } if *kind != "a timestamp" || text.len() != "2000-01-01".len() => unsupported(
                 &format!("unsupported value: Ansible reads it as {kind}; put it in quotes"),
             ),
+            Data::Special { text, .. } => as_date_if(true, Node::Scalar(text.into())),
             Data::Encrypted => self.encrypted_value(at, walk),
             Data::List(items) => {
                 let items = items.iter().enumerate();
                 Node::List(
                     items
-                        .map(|(index, item)| self.below(index.to_string(), &item.value, [at, &item.at], walk))
+                        .map(|(index, item)| {
+                            as_date_if(
+                                item.is_date,
+                                self.below(index.to_string(), &item.value, [at, &item.at], walk),
+                            )
+                        })
                         .collect(),
                 )
             }
@@ -145,7 +158,8 @@ impl DefinitionReader<'_> {
                         Some(Node::Scalar(key)) => key,
                         _ => entry.name.as_str().into(),
                     };
-                    (key, self.below(entry.name.clone(), &entry.value, [at, &entry.at], walk))
+                    let value = self.below(entry.name.clone(), &entry.value, [at, &entry.at], walk);
+                    (key, as_date_if(entry.is_date, value))
                 };
                 Node::Map(entries.iter().map(entry).collect())
             }

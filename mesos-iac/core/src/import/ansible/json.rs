@@ -73,7 +73,7 @@ impl Converter<'_> {
             Value::StringLit(text) => scalars::text_or_template(&text.value),
             word => scalars::parse_json(word.text(&self.source.text)),
         };
-        Ok(Item { value, at })
+        Ok(Item::new(value, at))
     }
 
     fn convert_object(&mut self, object: &Object<'_>, depth: usize) -> Result<Data, Problem> {

@@ -103,10 +103,7 @@ impl Parser<'_> {
         Some(Data::List(
             values
                 .into_iter()
-                .map(|value| Item {
-                    value,
-                    at: self.at.clone(),
-                })
+                .map(|value| Item::new(value, self.at.clone()))
                 .collect(),
         ))
     }

@@ -207,7 +207,7 @@ pub(super) fn add_flat_group(builder: &mut InventoryBuilder, group: Variable) ->
         let Data::List(items) = &value else {
             return Err(problem(&at));
         };
-        for Item { value, at } in items {
+        for Item { value, at, .. } in items {
             let name = value.text().ok_or_else(|| problem(at))?;
             if key == "hosts" {
                 builder.add_host(index, name, at)?;

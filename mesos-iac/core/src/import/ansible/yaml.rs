@@ -7,6 +7,7 @@ use crate::import::source::{Origin, Source, add_problem_within_limit, check_dept
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
+use mesos_iac_jinja::yaml::is_date;
 use std::collections::HashMap;
 
 /// Parses a YAML document. Like Ansible, reads the document as JSON if it is valid JSON. This matters because JSON and
@@ -68,10 +69,7 @@ impl Reader<'_> {
     /// counts as plain text.
     fn read_item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
         let Some(Event { kind, tag, line }) = self.events.get(self.position) else {
-            return Ok(Item {
-                value: Data::Null,
-                at: self.source.at(1),
-            });
+            return Ok(Item::new(Data::Null, self.source.at(1)));
         };
         let at = self.source.at(*line);
         check_depth(depth, &at)?;
@@ -105,11 +103,12 @@ impl Reader<'_> {
                 let next = std::mem::replace(&mut self.position, *anchor);
                 let item = self.read_item(depth, is_literal)?;
                 self.position = next;
-                item.value
+                return Ok(Item { at, ..item });
             }
             (_, tag) => return Err(invalid_tag_error(tag, &at)),
         };
-        Ok(Item { value, at })
+        let is_date = matches!(kind, EventKind::Scalar { text, is_plain: true } if tag.is_empty() && is_date(text));
+        Ok(Item { value, at, is_date })
     }
 
     fn consume_end_event(&mut self) -> bool {
@@ -150,7 +149,10 @@ impl Reader<'_> {
                     error_at(&key.at, format!("key is not text: {difference}")).hint("put the key in quotes"),
                 );
             }
-            own.push(Variable::with_key(name, &key.value, item.value, &key.at));
+            own.push(Variable {
+                is_date: item.is_date,
+                ..Variable::with_key(name, &key.value, item.value, &key.at)
+            });
         }
         merged.extend(deduplicate_with_warnings(own, self.warnings));
         Ok(Data::Map(deduplicate(merged, |_, _| {})))

@@ -15,13 +15,19 @@ use std::sync::Arc;
 scoped_tls::scoped_thread_local!(static CLUSTER: Cluster);
 
 /// Variables that Ansible always defines. If they were undefined, `default(…)` would silently give another value.
-const UNSUPPORTED_SETTINGS: [&str; 6] = [
+const UNSUPPORTED_SETTINGS: [&str; 12] = [
     "ansible_play_batch",
     "ansible_play_role_names",
     "ansible_role_names",
     "ansible_version",
     "inventory_file",
     "role_names",
+    "template_destpath",
+    "template_fullpath",
+    "template_host",
+    "template_path",
+    "template_run_date",
+    "template_uid",
 ];
 
 /// The variables and files that a template or an expression can read. It works only within [`Self::enter`].
@@ -264,6 +270,11 @@ impl VariableScope {
         });
         let inventory = self.inventory(host);
         let from_inventory = || match inventory.get(path) {
+            Ok(Answer::Undefined) if path == ["hostvars", "localhost"] && self.has_all_variables() => {
+                Some(Node::failed(
+                    "unsupported `hostvars.localhost`, which only Ansible adds: list `localhost` in the inventory",
+                ))
+            }
             Ok(Answer::Undefined) => None,
             Ok(Answer::Map) => Some(Node::Lazy(path.iter().map(|key| (*key).to_owned()).collect())),
             Ok(Answer::Value(json)) => Some(to_node(&json)),
@@ -275,6 +286,14 @@ impl VariableScope {
         let other = inventory
             .find_host(other)
             .filter(|other| other.host().variables.is_some());
+        // Ansible sets its default only for the host of the task.
+        let lacks = |other: HostView<'_>| {
+            let mut definitions = other.host().variables.iter();
+            definitions.all(|definitions| definitions.find(name, &Viewpoint::Inventory).is_none())
+        };
+        if *name == "ansible_host" && self.has_all_variables() && other.is_some_and(lacks) {
+            return None;
+        }
         let from_files = || other.and_then(|other| Self::get_from_other_host(&other, name));
         read_elsewhere(|| match self.0.memos {
             Some(_) => from_files().or_else(from_inventory),
