@@ -112,9 +112,13 @@ impl Reader<'_> {
     }
 
     fn consume_end_event(&mut self) -> bool {
-        let is_end = matches!(self.events[self.position].kind, EventKind::End);
-        self.position += usize::from(is_end);
-        is_end
+        // With optimization, Rust 1.95 drops a comparison that is both converted to a number and branched on
+        // (rust-lang/rust#158206).
+        if !matches!(self.events[self.position].kind, EventKind::End) {
+            return false;
+        }
+        self.position += 1;
+        true
     }
 
     fn read_map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
