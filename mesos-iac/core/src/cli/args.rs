@@ -121,6 +121,18 @@ pub(super) enum Command {
     Enroll(commands::EnrollArguments),
     /// Store the definition as a release, and roll it out in waves
     Publish(commands::PublishArguments),
+    /// Read the plan of a release that needs approvals, and sign it
+    Approve(commands::ApproveArguments),
+    /// Roll the stored release out to further hosts
+    Promote(commands::PromoteArguments),
+    /// Stop the running rollout
+    Halt(commands::HaltArguments),
+    /// Go back to an earlier release
+    Rollback(commands::RollbackArguments),
+    /// Pause changes on all hosts that pull, and refuse releases
+    Freeze(commands::FreezeArguments),
+    /// End the freeze
+    Unfreeze(commands::UnfreezeArguments),
     /// Pause changes on hosts that pull
     Pause(commands::PauseArguments),
     /// End the pause of hosts
@@ -236,6 +248,12 @@ impl Command {
             Self::Check(_)
             | Self::Store(_)
             | Self::Publish(_)
+            | Self::Approve(_)
+            | Self::Promote(_)
+            | Self::Halt(_)
+            | Self::Rollback(_)
+            | Self::Freeze(_)
+            | Self::Unfreeze(_)
             | Self::Pause(_)
             | Self::Resume(_)
             | Self::Diff(_)

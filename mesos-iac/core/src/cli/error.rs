@@ -81,6 +81,11 @@ impl CliError {
         self
     }
 
+    /// Returns the first line of the message.
+    pub(super) fn message(&self) -> &str {
+        self.lines.first().map_or("", String::as_str)
+    }
+
     pub(super) fn is_broken_pipe(&self) -> bool {
         self.kind == ErrorCategory::BrokenPipe
     }

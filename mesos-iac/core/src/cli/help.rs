@@ -4,7 +4,7 @@ use clap::Command;
 use std::fmt::Write as _;
 
 /// Each task with its commands, in the order of the help. A program need not have all of them.
-const TASKS: [(&str, &[&str]); 7] = [
+const TASKS: [(&str, &[&str]); 8] = [
     (
         "set up a project",
         &["new", "import", "secrets", "mirror", "build-agent", "completions"],
@@ -15,7 +15,11 @@ const TASKS: [(&str, &[&str]); 7] = [
     ),
     ("provide hosts", &["lab", "launch", "terminate", "trust"]),
     ("plan and make changes", &["plan", "show", "apply", "deploy", "forget"]),
-    ("let hosts pull", &["store", "enroll", "publish", "pause", "resume"]),
+    ("let hosts pull", &["store", "enroll", "publish", "approve", "promote"]),
+    (
+        "steer rollouts",
+        &["halt", "rollback", "freeze", "unfreeze", "pause", "resume"],
+    ),
     (
         "inspect hosts",
         &["status", "unmanaged", "history", "pending", "orphans", "facts"],

@@ -1,7 +1,7 @@
 //! Implements `--lab`, which runs a command against the cluster's lab instead of its real hosts.
 
 use super::args::{Command, ConnectionArguments, Selection, TargetArguments};
-use super::commands::StoreCommand;
+use super::commands::{PromoteArguments, PublishArguments, RollbackArguments, StoreCommand};
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
@@ -181,10 +181,20 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
         Command::Check(_) | Command::List(_) | Command::Explain(_) | Command::Render(_) | Command::Graph(_) => {
             return Ok(None);
         }
-        Command::Store(_) | Command::Pause(_) | Command::Resume(_) => return Ok(None),
+        Command::Store(_)
+        | Command::Pause(_)
+        | Command::Resume(_)
+        | Command::Approve(_)
+        | Command::Halt(_)
+        | Command::Freeze(_)
+        | Command::Unfreeze(_) => return Ok(None),
         Command::Enroll(command) if command.pool.is_some() => return Ok(None),
         Command::Enroll(command) => (&None, &mut command.connection, &command.selection),
-        Command::Publish(command) => (&None, &mut command.connection, &Selection { limit: None }),
+        Command::Publish(PublishArguments { rollout, .. })
+        | Command::Promote(PromoteArguments { rollout, .. })
+        | Command::Rollback(RollbackArguments { rollout, .. }) => {
+            (&None, &mut rollout.connection, &Selection { limit: None })
+        }
         Command::Facts(command) => (&None, &mut command.connection, &command.selection),
         Command::Fetch(command) => (&None, &mut command.connection, &command.selection),
         Command::Originals(command) => (&None, &mut command.connection, &command.selection),

@@ -17,6 +17,7 @@ mod first_run;
 mod fresh_hosts;
 mod help;
 mod history_source;
+mod hooks;
 pub(crate) mod host_import;
 mod host_run;
 mod in_lab;
@@ -42,6 +43,7 @@ mod store_access;
 mod store_source;
 mod surveys;
 mod table;
+mod windows;
 
 pub use clap;
 pub use main_fn::{main, main_without_cluster};

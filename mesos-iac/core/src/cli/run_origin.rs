@@ -54,7 +54,10 @@ pub(super) fn describe_run(
     secrets: &Secrets,
 ) -> Option<RunOrigin> {
     let note = request.settings.note.as_deref();
-    (!request.mode.only_looks()).then(|| describe_command(environment, request.command, note, secrets))
+    (!request.mode.only_looks()).then(|| RunOrigin {
+        overrides: request.settings.overrides,
+        ..describe_command(environment, request.command, note, secrets)
+    })
 }
 
 pub(super) fn describe_command(

@@ -7,9 +7,10 @@ use super::secret_access::read_secrets;
 use crate::pull::format::{FormatError, PrivateKey, PublicKey};
 use crate::pull::reader::{Reader, reports::ReadKeys};
 use crate::pull::site::{KeyRole, Site, SiteError, Sources};
-use crate::pull::store::{Address, Login, OperatorStore, StoreError, StoreOptions};
+use crate::pull::store::{Address, Credentials, Login, OperatorStore, StoreError, StoreOptions};
 use crate::words::{HumanDuration, SecretSource, visible};
 use clap::Args;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub(super) struct StoreArguments {
     /// Source of the operator's S3 login `KEY:SECRET`, such as `env:NAME`
     #[arg(long, value_name = "SOURCE", env = "MESOS_IAC_STORE_LOGIN", hide_env_values = true, help_heading = HEADING)]
     login: Option<String>,
-    /// Source of the hosts' login: `KEY:SECRET`, or `USER:PASSWORD` for a web server
+    /// Source of the hosts' login, or `on-host:COMMAND` with which each host gets one
     #[arg(long, value_name = "SOURCE", env = "MESOS_IAC_HOST_LOGIN", hide_env_values = true, help_heading = HEADING)]
     host_login: Option<String>,
     /// Source of the key that signs releases
@@ -79,6 +80,7 @@ impl StoreArguments {
                 ));
                 Ok(None)
             }
+            Some(text) if option == "`--host-login`" && is_host_command(text) => Ok(Some(text.to_owned())),
             Some(text) => parse_source(option, text).map(|_| Some(text.to_owned())),
         };
         Ok(Sources {
@@ -104,13 +106,26 @@ impl StoreArguments {
         };
         if matches!(address, Address::S3 { .. }) {
             let source = sources.login.as_deref().ok_or_else(|| missing_login("--login"))?;
-            let text = read_source(source)?;
-            let mut lines = text.lines();
-            options.login = Some(parse_login(source, lines.next().unwrap_or_default())?);
-            options.session_token = lines.next().map(ToOwned::to_owned);
+            options.login = Some(read_login(source)?);
+            let source = source.to_owned();
+            options.login_source = Some(std::sync::Arc::new(move || {
+                read_login(&source).map_err(|error| error.message().to_owned())
+            }));
             options.proxy = ureq::Proxy::try_from_env();
         }
         Ok(options)
+    }
+
+    /// Copies the removed keys of the site into the store. An absent store must not keep a key in the site.
+    pub(super) fn store_removals(&self, site: &Site) {
+        let access = self.open_with(&RareKeyArguments::default(), site.clone(), SHORT_PATIENCE);
+        if let Err(error) = access.and_then(|access| Ok(access.reader.merge_removals(BTreeSet::new(), true)?)) {
+            Environment::print_to_stderr(&format!(
+                "warning: the store does not know the removed keys yet: {}; until the next `publish` from this checkout, \
+                 an older checkout can still publish to them\n",
+                visible(error.message())
+            ));
+        }
     }
 }
 
@@ -193,8 +208,15 @@ impl StoreAccess {
                 self.reader.site.key_path(role, public),
                 if role == KeyRole::Pool { "s" } else { "" },
             );
+            let last_resort = match role {
+                KeyRole::Root => format!(
+                    "; without a backup, delete {}, and set up a new store",
+                    self.reader.site.directory.display()
+                ),
+                _ => String::new(),
+            };
             CliError::usage(format!("missing {role} key: {reason}")).with_hint(format!(
-                "the key was made as {}; restore that file, or use `--{role}-key{plural} SOURCE`",
+                "the key was made as {}; restore that file, or use `--{role}-key{plural} SOURCE`{last_resort}",
                 file.display()
             ))
         })
@@ -216,7 +238,14 @@ pub(super) fn read_host_login(address: &Address, sources: &Sources) -> Result<Op
     match (address, &sources.host_login) {
         (Address::Directory(_), _) | (Address::Web { .. }, None) => Ok(None),
         (Address::S3 { .. }, None) => Err(missing_login("--host-login")),
-        (_, Some(source)) => parse_login(source, &read_source(source)?).map(Some),
+        (_, Some(source)) if is_host_command(source) => Ok(Login::parse(source)),
+        (_, Some(source)) => match read_login(source)? {
+            Credentials { login, token: None, .. } => Ok(Some(login)),
+            _ => Err(
+                CliError::usage(format!("invalid login of the hosts in {source}: it is temporary"))
+                    .with_hint("let each host get its own with `--host-login 'on-host:COMMAND'`"),
+            ),
+        },
     }
 }
 
@@ -226,12 +255,14 @@ fn missing_login(option: &str) -> CliError {
     ))
 }
 
-fn parse_login(source: &str, text: &str) -> Result<Login, CliError> {
-    Login::parse(text).ok_or_else(|| {
-        CliError::usage(format!(
-            "invalid login in {source}: expected `KEY:SECRET` or `USER:PASSWORD`"
-        ))
-        .with_hint("write both parts in one line, with a colon between them")
+fn is_host_command(source: &str) -> bool {
+    Login::parse(source).is_some_and(|login| login.command().is_some())
+}
+
+fn read_login(source: &str) -> Result<Credentials, CliError> {
+    Credentials::parse(&read_source(source)?).ok_or_else(|| {
+        CliError::usage(format!("invalid login in {source}: expected {}", Credentials::EXPECTED))
+            .with_hint("write both parts in one line, with a colon between them")
     })
 }
 
@@ -265,6 +296,12 @@ impl From<StoreError> for CliError {
             StoreError::Conflict(_) => {
                 Self::locked(message).with_hint("wait until the other command has finished, and try again")
             }
+            StoreError::Expired(_) => Self::failed(message).with_hint(
+                "renew the login, and run the command again; a source such as `--login 'command:…'` renews it by itself",
+            ),
+            StoreError::WrongClock(_) => Self::failed(message).with_hint("correct the clock of this machine"),
+            StoreError::WrongRegion(_, region) => Self::usage(message).with_hint(format!("use `store init --region {region}`")),
+            StoreError::Denied(_) if message.contains("kms:") => Self::failed(message).with_hint("allow these actions on the key of the bucket"),
             StoreError::Denied(_) => Self::failed(message)
                 .with_hint("check the login, its rights in the store, and the clock of this machine"),
             StoreError::Missing(_) | StoreError::Invalid(_) => Self::failed(message)

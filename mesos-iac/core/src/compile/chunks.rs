@@ -37,7 +37,16 @@ pub(crate) struct ChunkCompiler<'c> {
 impl<'c> ChunkCompiler<'c> {
     /// Runs the survey. Fails if a whole compilation would fail, or if a resource keeps an enrolled host from pulling.
     pub(crate) fn new(cluster: &'c Cluster, is_enrolled: impl Fn(&HostName) -> bool) -> Result<Self, Problems> {
-        let survey = || stopping_endless_templates(|| Self::survey(cluster, &is_enrolled));
+        Self::visiting(cluster, is_enrolled, |_, _| {})
+    }
+
+    /// Like [`Self::new`], and passes each host to `visit`. Only [`Self::links`] can still change its result.
+    pub(crate) fn visiting(
+        cluster: &'c Cluster,
+        is_enrolled: impl Fn(&HostName) -> bool,
+        mut visit: impl FnMut(&CompiledHost, Option<&HostUpdates>),
+    ) -> Result<Self, Problems> {
+        let survey = || stopping_endless_templates(|| Self::survey(cluster, &is_enrolled, &mut visit));
         let (compiler, used_facts) = recording_used_facts(cluster, survey);
         Ok(Self {
             used_facts,
@@ -45,7 +54,11 @@ impl<'c> ChunkCompiler<'c> {
         })
     }
 
-    fn survey(cluster: &'c Cluster, is_enrolled: &dyn Fn(&HostName) -> bool) -> Result<Self, Problems> {
+    fn survey(
+        cluster: &'c Cluster,
+        is_enrolled: &dyn Fn(&HostName) -> bool,
+        visit: &mut dyn FnMut(&CompiledHost, Option<&HostUpdates>),
+    ) -> Result<Self, Problems> {
         let (prepared, mut problems) = Prepared::new(cluster, |resource| resource.behavior().effects(), MAX_PROBLEMS)?;
         let (mut roles, mut links) = (RoleIndex::new(&prepared.world), Links::default());
         let mut unmatched = UnmatchedAmendments::default();
@@ -59,6 +72,7 @@ impl<'c> ChunkCompiler<'c> {
             }
             for host in compiled.hosts_and_pools() {
                 links.record(index, host, compiled.updates_of(host.name()));
+                visit(host, compiled.updates_of(host.name()));
             }
         }
         if problems.is_empty() {
@@ -80,6 +94,11 @@ impl<'c> ChunkCompiler<'c> {
             drainers: links.drainers,
             classes,
         })
+    }
+
+    /// Returns the data through which other hosts affect the result of a host.
+    pub(crate) fn links(&self) -> impl serde::Serialize {
+        (&self.used_facts, self.roles.summarize())
     }
 
     pub(crate) const fn cluster(&self) -> &'c Cluster {

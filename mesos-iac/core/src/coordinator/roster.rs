@@ -32,6 +32,9 @@ pub(crate) struct RunSettings {
     /// Text of `--note`, for the history of the hosts.
     #[cfg(feature = "controller")]
     pub(crate) note: Option<String>,
+    /// True if the run passes closed windows, pauses and a freeze (`--override`).
+    #[cfg(feature = "controller")]
+    pub(crate) overrides: bool,
     /// True if the run reads no secrets (`--without-secrets`).
     pub(crate) lacks_secrets: bool,
     #[cfg(feature = "controller")]

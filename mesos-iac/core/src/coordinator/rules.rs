@@ -25,7 +25,7 @@ pub(crate) fn depth(update: &RoleUpdate) -> usize {
 
 /// The limits of a group on unavailable hosts. Members may declare different limits, so there is one list per
 /// declaration, and the strictest applies. Each list holds the limit for the first batch, the second batch, and so on.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Limits(Vec<Vec<MaxUnavailable>>);
 
 impl Limits {

@@ -19,13 +19,7 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
             Planned::Unknown { as_it_stands, .. } => as_it_stands.as_ref().unwrap_or(&none),
             Planned::NoChange | Planned::Failed(_) | Planned::Skipped { .. } => return None,
         };
-        let behavior = catalog.entry(&resource.id)?.resource.behavior();
-        if matches!(behavior.step(), Some(Step::Wait { .. })) {
-            return None;
-        }
-        let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::FilePart(..) | Effect::Unit(_));
-        let can_be_undone = behavior.effects().writes.iter().any(is_undone) || !behavior.touches(diff).is_empty();
-        (behavior.lasts() || !can_be_undone && behavior.revert().is_none()).then_some(&resource.id)
+        has_lasting_effect(catalog.entry(&resource.id)?, diff).then_some(&resource.id)
     });
     let reruns = plan
         .refreshes
@@ -36,6 +30,17 @@ pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
         .chain(reruns.map(|refresh| &refresh.target))
         .filter(|id| seen.insert(*id))
         .collect()
+}
+
+/// Returns whether a change of the resource has effects beyond files and units.
+pub(crate) fn has_lasting_effect(entry: &Entry, diff: &Diff) -> bool {
+    let behavior = entry.resource.behavior();
+    if matches!(behavior.step(), Some(Step::Wait { .. })) {
+        return false;
+    }
+    let is_undone = |effect: &Effect| matches!(effect, Effect::Path(_) | Effect::FilePart(..) | Effect::Unit(_));
+    let can_be_undone = behavior.effects().writes.iter().any(is_undone) || !behavior.touches(diff).is_empty();
+    behavior.lasts() || !can_be_undone && behavior.revert().is_none()
 }
 
 /// Describes the changes that cannot be reverted. Returns `None` if all changes can be reverted.

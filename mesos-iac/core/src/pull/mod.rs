@@ -3,6 +3,8 @@
 //! The store is not trusted. One small signed object, the head, names all other objects by their digests, and holds
 //! the state of the rollout. `docs/internals/pull.md` has the reasons.
 
+#[cfg(feature = "controller")]
+pub(crate) mod approver;
 pub(crate) mod client;
 pub(crate) mod format;
 #[cfg(feature = "controller")]

@@ -1,6 +1,8 @@
 //! An operator's verified view of a store: key lists, head and index. It also writes the next head.
 
+pub(crate) mod approvals;
 mod reasons;
+mod removals;
 pub(crate) mod reports;
 pub(crate) mod runs;
 pub(crate) mod scope;
@@ -15,7 +17,7 @@ use serde::de::DeserializeOwned;
 /// The kind of the objects in [`Index::contents`], which are JSON arrays of digests.
 pub(crate) const CONTENTS: ObjectKind = ObjectKind::new("list of objects", 64 << 20);
 
-const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
+pub(super) const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
                            run `store rotate publish` and then `publish`";
 
 /// A verified head, and the condition for replacing it.
@@ -87,9 +89,10 @@ impl Reader {
                 .map_err(|error| SiteError::failed(error.to_string(), REPAIR_HINT))?,
         };
         if head.version < seen {
-            let [found, seen] = [head.version, seen]
-                .map(|Version { keys, release, step }| format!("key list {keys}, release {release}, step {step}"));
-            return Err(refused(&format!("it has {found}, but this machine has seen {seen}")));
+            return Err(refused(&format!(
+                "it has {}, but this machine has seen {seen}",
+                head.version
+            )));
         }
         self.site.record_seen(&self.chain, head.version);
         Ok(CurrentHead { head, tag })
@@ -126,6 +129,10 @@ impl Reader {
         head.version.step = head.version.step.saturating_add(1);
         (head.written, head.expires) = (now, now + HEAD_LIFETIME);
         head.pauses.retain(|_, pause| pause.until > now);
+        head.freeze.take_if(|freeze| freeze.until <= now);
+        for window in head.release.iter_mut().flat_map(|release| &mut release.course.windows) {
+            window.renew(now);
+        }
         head
     }
 
@@ -158,7 +165,13 @@ impl Reader {
     }
 
     pub(crate) fn rows(&self, index: &Index) -> Result<Vec<Row>, StoreError> {
-        let shards = in_parallel(&index.shards, |digest| self.decode::<Shard>(*digest, ObjectKind::SHARD))?;
+        self.rows_of(index)
+    }
+
+    fn rows_of<R: DeserializeOwned + Send>(&self, index: &Index) -> Result<Vec<R>, StoreError> {
+        let shards = in_parallel(&index.shards, |digest| {
+            self.decode::<Shard<R>>(*digest, ObjectKind::SHARD)
+        })?;
         Ok(shards.into_iter().flat_map(|shard| shard.rows).collect())
     }
 }

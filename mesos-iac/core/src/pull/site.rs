@@ -4,8 +4,9 @@
 
 mod hosts;
 mod private;
+mod removals;
 
-pub(crate) use private::KeyRole;
+pub(crate) use {private::KeyRole, removals::Removal};
 
 use super::format::{Digest, FORMAT, FormatError, KeyList, PublicKey};
 use super::store::{Address, StoreError};
@@ -95,6 +96,7 @@ impl Sources {
             KeyRole::Publish => self.publish_key.as_deref(),
             KeyRole::Read => self.read_key.as_deref(),
             KeyRole::Pool => self.pool_keys.as_deref(),
+            KeyRole::Approver => None,
         }
     }
 

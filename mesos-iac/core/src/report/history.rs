@@ -203,6 +203,7 @@ impl Timeline {
                 "person": origin.person,
                 "commit": origin.commit,
                 "note": origin.note,
+                "override": origin.overrides,
                 "groups": groups.collect::<Value>(),
             })
         });
@@ -268,14 +269,18 @@ pub(crate) fn format_stored_problems(problems: &[(&HostName, &str)], paint: Pain
     text
 }
 
-pub(super) fn describe_origin(origin: &RunOrigin) -> String {
+pub(crate) fn describe_origin(origin: &RunOrigin) -> String {
     let commit = origin
         .commit
         .as_ref()
         .map(|commit| format!("  {commit}"))
         .unwrap_or_default();
     let time = format_time(origin.time);
-    let title = format!("{time}  {} {:.8}  {}{commit}", origin.command, origin.id, origin.person);
+    let option = if origin.overrides { "  --override" } else { "" };
+    let title = format!(
+        "{time}  {} {:.8}  {}{commit}{option}",
+        origin.command, origin.id, origin.person
+    );
     visible(&title)
 }
 

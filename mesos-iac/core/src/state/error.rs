@@ -54,6 +54,9 @@ pub enum StateError {
         /// Error message of the operating system.
         why: String,
     },
+    /// The host pulls, and is paused or frozen. The text has the author and the reason.
+    #[error("cannot change the host: it is {}", visible(.0))]
+    Paused(String),
 }
 
 /// The reason why the stored state does not belong to the host that the run targets.
@@ -117,6 +120,7 @@ impl StateError {
                 "move the file to another directory and try again; only the content of this \
                  file is lost"
             }
+            Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
         }
     }

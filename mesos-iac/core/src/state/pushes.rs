@@ -8,6 +8,7 @@ use crate::file_lock::FileLock;
 use crate::model::Ledger;
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -20,6 +21,8 @@ pub(crate) const PULL_DIRECTORY: &str = "pull";
 /// User of all runs that a host starts by itself. The names of people contain `@`.
 pub(crate) const PULL_USER: &str = "mesos-iac-pull.service";
 
+pub(crate) const PULL_STATE_FILE: &str = "state.json";
+pub(crate) const PAUSE_FILE: &str = "pause.json";
 const LOG_FILE: &str = "pushes.jsonl";
 const DECLARATIONS_FILE: &str = "declarations.json";
 
@@ -75,6 +78,24 @@ impl PushLog {
             std::thread::sleep(Duration::from_millis(20));
         }
         Err(StateError::Locked(Holder::at_work(&self.state)))
+    }
+
+    /// Describes the pause or the freeze of the host, as its latest tick or `mesos-iac-agent pause` has stored it.
+    pub(crate) fn describe_pause(&self) -> Option<String> {
+        let read = |name: &str| serde_json::from_slice::<Json>(&fs::read(self.directory.join(name)).ok()?).ok();
+        let (state, own) = (
+            read(PULL_STATE_FILE).unwrap_or_default(),
+            read(PAUSE_FILE).unwrap_or_default(),
+        );
+        let now = (super::history::now() / 1000).saturating_add_signed(state["clock_offset"].as_i64().unwrap_or(0));
+        let pause = [&state["pause"], &own]
+            .into_iter()
+            .find(|pause| pause["until"].as_u64() > Some(now))?;
+        Some(format!(
+            "paused by {}: {}",
+            pause["author"].as_str()?,
+            pause["reason"].as_str()?
+        ))
     }
 
     /// Keeps pushes and other pulls out. Returns `None` if one is in progress.

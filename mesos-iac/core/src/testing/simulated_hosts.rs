@@ -4,15 +4,15 @@
 
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::{Health, RoleStatus};
-use crate::plan::{Plan, Planned};
+use crate::plan::{Plan, Planned, PlannedOrphan};
 use crate::pull::format::{
-    Bundle, Digest, Enrolled, Head, HostKeys, Id, ObjectKind, PrivateKey, Progress, PublicKey, Push, Report, Row,
-    StoredRun, names,
+    Bundle, Digest, Enrolled, GENERATION, Head, HostKeys, Id, ObjectKind, PrivateKey, Progress, PublicKey, Push,
+    Report, Row, StoredRun, names,
 };
 use crate::pull::now;
 use crate::pull::reader::Reader;
 use crate::pull::site::{KeyRole, Site};
-use crate::pull::store::{Login, OperatorStore, Store as _, StoreOptions, in_parallel};
+use crate::pull::store::{Credentials, OperatorStore, Store as _, StoreOptions, in_parallel};
 use crate::state::history::{Action, RecordedChange, RunOrigin, RunRecord, RunResult};
 use crate::words::HostName;
 use std::collections::HashMap;
@@ -34,6 +34,10 @@ pub enum SimulatedNews<'t> {
     /// The report is this many seconds old.
     Age(i64),
     Farewell,
+    /// The host has the agent of release 0.1.2, whose clock is this many seconds behind.
+    OldAgent(i64),
+    Orphan(&'t str),
+    DueReboot,
 }
 
 #[non_exhaustive]
@@ -50,6 +54,7 @@ impl SimulatedHost {
         let own = PrivateKey::from_seed(Digest::of(format!("simulated {owner} {machine:?}").as_bytes()));
         let report = Report {
             every: 1,
+            generation: GENERATION,
             machine_name: machine.map(HostName::new).transpose()?,
             arch: std::env::consts::ARCH.to_owned(),
             system: "simulated".to_owned(),
@@ -98,7 +103,7 @@ impl SimulatedFleet {
         let site = Site::new(machines, cluster);
         let settings = site.settings()?;
         let options = StoreOptions {
-            login: login.and_then(Login::parse),
+            login: login.and_then(Credentials::parse),
             patience: Duration::from_secs(30),
             ..StoreOptions::default()
         };
@@ -133,12 +138,31 @@ impl SimulatedFleet {
 
     /// Lets each host take its due bundle, report news, and answer a roll call.
     pub fn tick(&self) -> Result<()> {
-        let (head, mut rows) = (self.reader.head()?.head, HashMap::new());
+        let (head, mut rows) = (self.head()?, HashMap::new());
         if let Some(release) = &head.release {
             let index = self.reader.decode(release.index, ObjectKind::INDEX)?;
             rows.extend(self.reader.rows(&index)?.into_iter().map(|row| (row.id, row)));
         }
         in_parallel(&self.hosts, |host| self.tick_host(host, &head, &rows)).map(drop)
+    }
+
+    /// Reads the head with the newest key list.
+    fn head(&self) -> Result<Head> {
+        let mut keys = self.reader.keys().clone();
+        for _ in 0..100 {
+            match keys.verify_head(&self.reader.store.get(names::HEAD, ObjectKind::HEAD)?) {
+                Ok(head) => return Ok(head),
+                Err(_) => {
+                    keys = keys.verify_next(
+                        &self
+                            .reader
+                            .store
+                            .get(&names::key_list(keys.number + 1), ObjectKind::KEY_LIST)?,
+                    )?
+                }
+            }
+        }
+        Err("too many key lists".into())
     }
 
     /// Ticks at each new head until `work` has ended.
@@ -151,7 +175,7 @@ impl SimulatedFleet {
         std::thread::scope(|scope| {
             let (work, mut seen) = (scope.spawn(work), None);
             while !work.is_finished() {
-                let version = self.reader.head()?.head.version;
+                let version = self.head()?.version;
                 if seen.replace(version) != Some(version) {
                     hold(true);
                     let ticked = self.tick();
@@ -171,6 +195,14 @@ impl SimulatedFleet {
             [&host.keys.own, bundle_key].map(|key| key.public().row_id()),
         );
         report.pause = ids.iter().find_map(|id| head.pauses.get(id)).cloned();
+        let is_passed = head
+            .release
+            .as_ref()
+            .is_some_and(|it| it.is_running() && it.course.overrides);
+        report.pause = report
+            .pause
+            .take()
+            .or_else(|| head.freeze.clone().filter(|_| !is_passed));
         let mut is_called = report.number == 0;
         if let Some(release) = &head.release {
             let [own, pool] = ids.map(|id| rows.get(&id));
@@ -180,7 +212,10 @@ impl SimulatedFleet {
                 Some(row) => row.is_due(release).then_some(row.bundle),
                 None => report.bundle.or_else(|| pool?.bundle_for_new_member(release)),
             };
-            if let Some(digest) = due.filter(|_| due != report.bundle && report.pause.is_none()) {
+            let repeats = own.is_some_and(|row| row.repeats) && report.origin.as_ref() != Some(&release.origin.id);
+            if let Some(digest) = due.filter(|_| (due != report.bundle || repeats) && report.pause.is_none()) {
+                (report.origin, report.pruned) = (Some(release.origin.id.clone()), own.and_then(|row| row.prunes));
+                report.awaits_reboot = false;
                 let body =
                     Bundle::open(&self.reader.store.get_object(digest, ObjectKind::BUNDLE)?, bundle_key)?.body()?;
                 let updates = body.extras.turns.iter().flat_map(|updates| &updates.roles);
@@ -233,6 +268,13 @@ impl SimulatedFleet {
                 report.roles.extend([(role.to_owned(), role_with(Health::Unhealthy))]);
             }
             SimulatedNews::Age(seconds) => time = time.saturating_add_signed(-seconds),
+            SimulatedNews::OldAgent(seconds) => (report.generation, time) = (0, time.saturating_add_signed(-seconds)),
+            SimulatedNews::Orphan(id) => report.plan.get_or_insert_default().orphans.push(PlannedOrphan {
+                id: id.parse()?,
+                ownership: crate::model::Ownership::Created,
+                removal: Planned::NoChange,
+            }),
+            SimulatedNews::DueReboot => report.awaits_reboot = true,
             SimulatedNews::Farewell => report.is_farewell = true,
         }
         self.send(host, &mut report, time)
@@ -262,7 +304,12 @@ impl SimulatedFleet {
                 machine_name: report.machine_name.clone(),
                 record,
             };
-            let name = names::run(origin.time / 1000, host.keys.own.public().report_id(), run.number);
+            let name = names::run(
+                origin.time / 1000,
+                host.keys.own.public().report_id(),
+                run.number,
+                Some(run.tag()),
+            );
             self.reader
                 .store
                 .put(&name, &host.keys.seal(ObjectKind::RUN, &run, self.reader.keys())?)?;

@@ -21,6 +21,7 @@ mod ssh_words;
 mod system_names;
 pub(crate) mod url;
 mod value_ref;
+pub(crate) mod weekly;
 
 pub(crate) use abs_path::MAX_PATH_BYTES as LONGEST_PATH;
 pub use abs_path::{AbsPath, PathError};

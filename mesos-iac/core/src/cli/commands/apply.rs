@@ -5,7 +5,7 @@ use crate::cli::host_run::{RunRequest, execute};
 use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::session::OutputSettings;
-use crate::cli::{limited_compile, run_origin, selection};
+use crate::cli::{limited_compile, run_origin, selection, windows};
 use crate::collect::CollectTree as _;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
@@ -21,6 +21,7 @@ use std::time::Duration;
 
 /// Arguments of `apply`.
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub(in crate::cli) struct ApplyArguments {
     /// Apply only the changes in this plan, created by `plan -o FILE`
     #[arg(value_name = "FILE")]
@@ -38,6 +39,9 @@ pub(in crate::cli) struct ApplyArguments {
     /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
     #[arg(long)]
     pub(in crate::cli) prune: bool,
+    /// Pass closed windows, pauses and a freeze; the history records that
+    #[arg(long = "override")]
+    pub(in crate::cli) overrides: bool,
     /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts
     /// files, directories, links and units by itself, even after a reboot. Packages, users and commands are not
     /// reverted; the run lists them
@@ -132,12 +136,14 @@ pub(in crate::cli) fn apply(
                 reverts_failed_turns: arguments.rolling.revert_failed,
             },
             note: arguments.note.clone(),
+            overrides: arguments.overrides,
             ..RunSettings::default()
         },
         plan: saved.map_or(PlanFileUsage::None, PlanFileUsage::Obey),
         list_irreversible: false,
         only: &arguments.only.only,
     };
+    windows::check_windows(&session, target, &request, &selected)?;
     let verdict = execute(&session, target, request)?;
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }

@@ -2,6 +2,7 @@
 //! holds the compiled definition.
 
 mod apply;
+mod approve;
 mod build_agent;
 mod check;
 mod deploy;
@@ -14,6 +15,7 @@ mod facts;
 mod fetch;
 mod forget;
 mod graph;
+mod halt;
 mod history;
 mod lab;
 mod lints;
@@ -35,6 +37,7 @@ mod trust;
 mod unmanaged;
 
 pub(super) use apply::{ApplyArguments, apply};
+pub(super) use approve::{ApproveArguments, approve};
 pub(super) use build_agent::{BuildAgentArguments, build_agent, build_and_store_agent};
 pub(super) use check::{CheckArguments, check, print_compile_errors};
 pub(super) use deploy::{DeployArguments, deploy};
@@ -45,6 +48,7 @@ pub(super) use facts::{FactsArguments, show_facts};
 pub(super) use fetch::{FetchArguments, fetch};
 pub(super) use forget::{ForgetArguments, forget};
 pub(super) use graph::{GraphArguments, print_graphs};
+pub(super) use halt::{FreezeArguments, HaltArguments, UnfreezeArguments, freeze, halt, unfreeze};
 pub(super) use history::{HistoryArguments, show_history};
 pub(super) use lab::{BootArguments, LabCommand, run_lab_command, start_hosts as start_lab_hosts};
 pub(super) use lints::{LintsArguments, show_lints};
@@ -54,7 +58,7 @@ pub(super) use mirror::{MirrorCommand, run_mirror_command};
 pub(super) use originals::{OriginalsArguments, list_originals};
 pub(super) use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub(super) use plan::{PlanArguments, plan, read_only_run, run_read_only_command};
-pub(super) use publish::{PublishArguments, publish};
+pub(super) use publish::{PromoteArguments, PublishArguments, RollbackArguments, promote, publish, rollback};
 pub(super) use reference::list_kinds;
 pub(super) use render::{RenderArguments, render};
 pub(super) use run::{RunArguments, run};

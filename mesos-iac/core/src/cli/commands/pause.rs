@@ -17,8 +17,8 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Size limit of all pauses, which leaves room in the head for a release and its halt.
-const MAX_PAUSE_BYTES: usize = ObjectKind::HEAD.max_bytes - (16 << 10);
+/// Size limit of all pauses, which leaves room in the head for a release with its windows, approvals and halt.
+const MAX_PAUSE_BYTES: usize = ObjectKind::HEAD.max_bytes - (40 << 10);
 
 /// Arguments of `pause`.
 #[derive(Debug, clap::Args)]
@@ -100,7 +100,7 @@ pub(in crate::cli) fn pause(
             MAX_PAUSE_BYTES >> 10
         );
         return Err(CliError::usage(message)
-            .with_hint("select fewer hosts, shorten the reason, or run `mesos-iac-agent pause` on the hosts"));
+            .with_hint("select fewer hosts, shorten the reason, or pause all hosts with `freeze`"));
     }
     amend_head(&access.reader, &access.publish_key()?, add)?;
     let hosts: Vec<HostName> = rows.into_iter().map(|(name, _)| name).collect();
@@ -137,7 +137,7 @@ pub(in crate::cli) fn resume(
     print(terminal, &text, &json!({ "event": "resumed", "hosts": hosts }))
 }
 
-fn print(terminal: OutputSettings<'_>, text: &str, json: &Value) -> Result<ExitCode, CliError> {
+pub(super) fn print(terminal: OutputSettings<'_>, text: &str, json: &Value) -> Result<ExitCode, CliError> {
     match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{text}")?,
         Format::Json => writeln!(std::io::stdout(), "{json}")?,

@@ -1,6 +1,7 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
 use super::ignore::{IgnoreRule, ItemPattern};
 use super::pool::Pool;
+use super::windows::DeclaredWindow;
 use crate::collect::CollectTree as _;
 use crate::model::{
     Allowance, Appliance, Assignment, AttributeGroup, AttributeSpec, AttributeValue, Code, FactsFile, IntoValue,
@@ -34,6 +35,7 @@ pub struct Cluster {
     allowed: Vec<Allowance>,
     pub(super) ignored: Vec<IgnoreRule>,
     pub(super) reports_unmanaged: bool,
+    pub(crate) windows: Vec<DeclaredWindow>,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
@@ -63,10 +65,11 @@ pub struct ClusterBuilder {
     allowed: Vec<Allowance>,
     pub(super) ignored: Vec<IgnoreRule>,
     pub(super) reports_unmanaged: bool,
+    pub(crate) windows: Vec<DeclaredWindow>,
     workloads: Vec<Box<dyn Workload>>,
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
-    problems: Problems,
+    pub(super) problems: Problems,
     facts: FactsFile,
 }
 
@@ -103,6 +106,7 @@ impl Cluster {
             allowed: Vec::new(),
             ignored: Vec::new(),
             reports_unmanaged: false,
+            windows: Vec::new(),
             workloads: Vec::new(),
             #[cfg(feature = "controller")]
             extensions: Vec::new(),
@@ -682,6 +686,7 @@ impl ClusterBuilder {
             allowed: self.allowed,
             ignored: self.ignored,
             reports_unmanaged: self.reports_unmanaged,
+            windows: self.windows,
             workloads: self.workloads,
             #[cfg(feature = "controller")]
             extensions: self.extensions,

@@ -18,6 +18,7 @@ pub(crate) mod rolling_update;
 mod rollout;
 mod selection;
 pub(crate) mod survey_rules;
+pub(crate) mod windows;
 mod workload;
 
 #[cfg(feature = "controller")]

@@ -1,7 +1,8 @@
 //! Installs the agents that bundles name, upgrades the agent of the ticks, and returns to the previous one.
 
+use super::connection::DOWNLOAD_LIMIT;
 use super::directory::{BUNDLES, CURRENT, PREVIOUS, PullDirectory, describe, list, read_intact, remove, set_link};
-use super::host::{DOWNLOAD_LIMIT, architecture};
+use super::host::architecture;
 use super::tick::Client;
 use super::watchdog::keep_alive;
 use super::{ARGUMENT, Result};
@@ -18,6 +19,9 @@ const TRIAL_LIMIT: Duration = Duration::from_secs(120);
 
 /// Number of failed ticks in a row after which the agent is to blame, and not a kill or a lack of memory.
 pub(super) const MAX_CRASHES: u32 = 3;
+
+/// Number of finished ticks after which a new agent is no longer to blame for a crash.
+pub(super) const TRIAL_TICKS: u32 = 60;
 
 impl PullDirectory {
     /// Returns the target of the link [`CURRENT`] or [`PREVIOUS`]. Its name is the digest of the agent.
@@ -65,9 +69,11 @@ impl Client<'_> {
             return Ok(false);
         }
         let new = self.fetch_agent(&header, true)?;
-        let answer = self
-            .host
-            .run(&[&*new.to_string_lossy(), ARGUMENT, "try"], b"", TRIAL_LIMIT);
+        let program = new.to_string_lossy();
+        let mut words = vec![&*program, ARGUMENT, "try"];
+        // An agent that would ignore approvals does not know this option.
+        words.extend(self.binding_rules()?.map(|_| "--approvals"));
+        let answer = self.host.run(&words, b"", TRIAL_LIMIT);
         // The trial may have stored a report.
         self.state.outbox.number += 1;
         self.state.outbox.news = None;
@@ -76,7 +82,7 @@ impl Client<'_> {
             return Err("the new agent has failed its trial: unexpected output".into());
         }
         // The rows may have fields that only the new agent knows.
-        (self.state.rows, self.state.crashes) = (None, 0);
+        (self.state.rows, self.state.crashes, self.state.trial_ticks) = (None, 0, 0);
         self.save()?;
         set_link(&self.directory.path.join(PREVIOUS), &old)?;
         set_link(&self.directory.path.join(CURRENT), &new)?;
@@ -88,6 +94,23 @@ impl Client<'_> {
         self.state.rows = None;
         self.refresh(true)?;
         self.send_report(&*self.store(), false)
+    }
+
+    pub(super) fn count_good_tick(&mut self) -> Result<()> {
+        self.state.crashes = 0;
+        if self.directory.agent(PREVIOUS).ok() != self.directory.agent(CURRENT).ok() {
+            self.state.trial_ticks += 1;
+            if self.state.trial_ticks >= TRIAL_TICKS {
+                return self.end_trial();
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the previous agent from returning. That agent runs `rescue`, so only the link can tell it.
+    pub(super) fn end_trial(&mut self) -> Result<()> {
+        self.state.trial_ticks = 0;
+        set_link(&self.directory.path.join(PREVIOUS), &self.directory.agent(CURRENT)?)
     }
 
     /// Counts a tick that has crashed or hung. Returns whether the previous agent has replaced the current one.

@@ -2,7 +2,7 @@
 
 use super::job::{Job, Task};
 use super::state::{Attempt, State};
-use crate::pull::format::{Progress, Release};
+use crate::pull::format::{Progress, Release, Row, Schedule};
 
 /// Number of runs or reboots that may end without a result before a bundle counts as failed.
 pub(super) const MAX_STARTS: u32 = 10;
@@ -45,7 +45,7 @@ impl State {
             .release()
             .filter(|_| contact == Contact::Current && self.pause.is_none())?;
         let rows = self.rows.as_ref()?;
-        let own = rows.own.as_ref().filter(|row| row.is_due(release));
+        let own = rows.own.as_ref().filter(|row| row.is_due(release) && !self.is_closed);
         let bundle = match own {
             Some(row) => row.bundle,
             None if self.bundles.installed().is_some() => return None,
@@ -62,6 +62,8 @@ impl State {
             starts: 0,
             reboots: 0,
             rebooting_from: None,
+            prunes: own.filter(|row| row.place > 0).and_then(|row| row.prunes),
+            defers_reboots: false,
         })
     }
 
@@ -83,12 +85,18 @@ impl State {
         }
     }
 
-    /// Returns whether the publisher has counted the host anew for a bundle that it has not reported as applied.
+    /// Returns whether the publisher has counted the host anew for a bundle that it has already adopted.
     fn is_called_again(&self, due: &Attempt, newest: &Attempt) -> bool {
         let replaces_more = due.replaces_push.is_some() && due.replaces_push != newest.replaces_push;
-        matches!(self.progress(), Progress::Failed(_) | Progress::Pushed(_))
-            && !due.is_join
-            && (replaces_more || due.has_turn && due.origin.id != newest.origin.id)
+        let has_new_turn = due.has_turn && due.origin.id != newest.origin.id;
+        !due.is_join
+            && match self.progress() {
+                Progress::Failed(_) | Progress::Pushed(_) => replaces_more || has_new_turn,
+                Progress::Applied => has_new_turn && self.own_row().is_some_and(|row| row.repeats),
+                // An earlier agent has adopted the bundle, and has then installed this one.
+                Progress::Running => newest.starts == 0 && due.prunes != newest.prunes,
+                Progress::Waiting | Progress::Reverted(_) => false,
+            }
     }
 
     pub(super) fn choose_advance(&self, contact: Contact, is_check_due: bool, boot: &str) -> Option<Advance> {
@@ -100,7 +108,8 @@ impl State {
             Progress::Running => may_start.then_some(Advance::Run),
             // Another try may make changes that no run has confirmed yet, so it needs the store.
             Progress::Failed(_) | Progress::Pushed(_) => {
-                (may_start && is_check_due && contact != Contact::Unreachable).then_some(Advance::Run)
+                (may_start && is_check_due && !self.is_closed && contact != Contact::Unreachable)
+                    .then_some(Advance::Run)
             }
             Progress::Waiting | Progress::Applied | Progress::Reverted(_) => None,
         }
@@ -111,7 +120,8 @@ impl State {
         let installed = self.bundles.installed()?;
         let reverted = self.bundles.newest.as_ref().filter(|newest| newest.is_reverted());
         let must_end_turn = reverted.is_some() && self.bundles.findings.roles.values().any(|role| role.is_open);
-        let repairs = (repairs_drift || must_end_turn)
+        // A repair would hide that a new release has stopped a service.
+        let repairs = (repairs_drift && !self.is_closed && !self.is_soaking() || must_end_turn)
             && self.pause.is_none()
             && installed.progress == Progress::Applied
             && reverted.is_none_or(|reverted| reverted.bundle != installed.bundle);
@@ -129,14 +139,51 @@ impl State {
         }
     }
 
+    pub(super) fn own_row(&self) -> Option<&Row> {
+        self.rows.as_ref()?.own.as_ref()
+    }
+
     fn watched_release(&self) -> Option<&Release> {
-        let row = self.rows.as_ref()?.own.as_ref()?;
+        let row = self.own_row()?;
         self.trust.release().filter(|_| row.is_watched)
     }
 
     pub(super) fn is_in_rollout(&self) -> bool {
-        self.watched_release()
-            .is_some_and(|release| !release.is_complete && release.halted.is_none())
+        self.watched_release().is_some_and(Release::is_running)
+    }
+
+    /// Returns the rollout that is running and has opened the place of this host.
+    fn own_rollout(&self) -> Option<&Release> {
+        let release = self.trust.release().filter(|release| release.is_running())?;
+        (1..=release.open).contains(&self.own_row()?.place).then_some(release)
+    }
+
+    pub(super) fn is_soaking(&self) -> bool {
+        self.own_rollout().is_some_and(|release| release.course.soaks) && self.progress() == Progress::Applied
+    }
+
+    /// Returns whether the freeze applies. A run that has begun must end, and a new member must be able to join.
+    pub(super) fn obeys_freeze(&self) -> bool {
+        let is_joining =
+            self.rows.as_ref().is_some_and(|rows| rows.pool.is_some()) && self.bundles.installed().is_none();
+        let is_passed = self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides);
+        !(is_joining || is_passed || self.bundles.is_interrupted())
+    }
+
+    /// Returns whether the windows for changes and for reboots are open. Returns `None` while the row is unreadable.
+    pub(super) fn open_windows(&self, now: u64) -> Option<(bool, bool)> {
+        let release = self.trust.release()?;
+        let rows = self.rows.as_ref()?;
+        let is_passed = self.own_rollout().is_some_and(|release| release.course.overrides)
+            || self.bundles.installed().is_none() && rows.pool.is_some();
+        let Some(row) = rows.own.as_ref().or(rows.pool.as_ref()).filter(|_| !is_passed) else {
+            return Some((true, true));
+        };
+        let (all, own) = (&release.course.windows, &row.windows);
+        Some((
+            Schedule::of_changes(all, own).is_open(now),
+            Schedule::of_reboots(all, own).is_open(now),
+        ))
     }
 
     pub(super) fn must_answer_roll_call(&self) -> bool {

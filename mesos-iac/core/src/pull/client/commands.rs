@@ -82,15 +82,23 @@ pub(crate) fn run(
             false => writeln!(output, "this host does not pull")?,
         },
         "status" | "pause" | "resume" => {
-            let client = Client::open(host, directory)?;
+            let mut client = Client::open(host, directory)?;
             match command {
-                "pause" => directory.save(PAUSE, &parse_pause(&options, host.now())?)?,
-                "resume" => directory.remove(PAUSE)?,
+                "pause" => directory.save(PAUSE, &parse_pause(&options, client.now())?)?,
+                "resume" => {
+                    directory.remove(PAUSE)?;
+                    // `apply` reads the pause of the latest tick. A tick that is running leaves that to the next one.
+                    if let Some(_lock) = directory.try_lock(Duration::from_secs(5))? {
+                        client = Client::open(host, directory)?;
+                        client.update_holds();
+                        client.save()?;
+                    }
+                }
                 _ => {}
             }
             print_status(&client, is_json, output)?;
             if command == "resume" && client.current_pause().is_some() {
-                return Err("the store pauses this host too; run `resume` of the cluster program".into());
+                return Err("the store pauses this host too; run `resume` or `unfreeze` of the cluster program".into());
             }
         }
         "tick" => {
@@ -194,7 +202,10 @@ fn parse_options<'w>(command: &str, arguments: &[&'w str]) -> Result<BTreeMap<&'
             .split_once('=')
             .map_or((word, None), |(name, value)| (name, Some(value)));
         let value = match (command, name) {
-            (_, "--help" | "-h") | ("enroll", "--template") | ("leave", "--force" | "--check-name")
+            (_, "--help" | "-h")
+            | ("enroll", "--template")
+            | ("try", "--approvals")
+            | ("leave", "--force" | "--check-name")
                 if value.is_none() =>
             {
                 ""
@@ -274,6 +285,16 @@ fn summarize(client: &Client<'_>) -> Vec<String> {
             if status.is_open { ", in a turn" } else { "" }
         ));
     }
+    lines.extend(client.state.is_closed.then(|| "change window: closed".to_owned()));
+    lines.extend(report.awaits_reboot.then(|| "reboot: due".to_owned()));
+    let offset = client.state.clock_offset;
+    lines.extend((offset != 0).then(|| {
+        format!(
+            "clock: {} s {} the store",
+            offset.unsigned_abs(),
+            if offset > 0 { "behind" } else { "ahead of" }
+        )
+    }));
     lines.push(format!("problem: {}", report.problem.as_deref().unwrap_or("none")));
     lines
 }
@@ -283,7 +304,6 @@ fn print_status(client: &Client<'_>, is_json: bool, output: &mut dyn Write) -> R
         return Ok(writeln!(output, "{}", status_as_json(client))?);
     }
     let (mut lines, now) = (summarize(client), client.host.now());
-    let minutes = |time: u64| time.abs_diff(now).div_ceil(60);
     lines.extend(
         client
             .state
@@ -292,10 +312,11 @@ fn print_status(client: &Client<'_>, is_json: bool, output: &mut dyn Write) -> R
             .map(|(time, _)| format!("checked for drift: {} min ago", time.abs_diff(now) / 60)),
     );
     if let Some(Pause { author, reason, until }) = client.current_pause() {
-        lines.push(format!(
-            "paused by {author} for another {} min: {reason}",
-            minutes(until)
-        ));
+        let length = match until {
+            Pause::ENDLESS => String::new(),
+            _ => format!(" for another {} min", until.abs_diff(client.now()).div_ceil(60)),
+        };
+        lines.push(format!("paused by {author}{length}: {reason}"));
     }
     Ok(lines
         .iter()

@@ -4,7 +4,7 @@ use super::Result;
 use crate::file_lock::FileLock;
 use crate::pull::format::Digest;
 use crate::state::disk;
-use crate::state::pushes::PULL_DIRECTORY;
+use crate::state::pushes::{PAUSE_FILE, PULL_DIRECTORY, PULL_STATE_FILE};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, DirBuilder, File};
@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 pub(super) const SETTINGS: &str = "enrollment.json";
 pub(super) const IDENTITY: &str = "key.json";
-pub(super) const STATE: &str = "state.json";
-pub(super) const PAUSE: &str = "pause.json";
+pub(super) const STATE: &str = PULL_STATE_FILE;
+pub(super) const PAUSE: &str = PAUSE_FILE;
 pub(super) const BUNDLES: &str = "bundles";
 /// Link to the agent of the ticks.
 pub(super) const CURRENT: &str = "current";

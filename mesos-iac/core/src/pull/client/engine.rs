@@ -1,15 +1,15 @@
 //! Runs the catalog of a bundle in this process, as the agent does for a controller.
 
 use super::Result;
+use super::connection::{Connection, REQUEST_LIMIT};
 use super::coordinator::SoloCoordinator;
-use super::host::{Connection, REQUEST_LIMIT};
 use super::job::{Findings, cut_message};
 use super::tick::Client;
 use super::watchdog::note_progress;
 use crate::agent::{Confirm, Mode, Recording, RunContext, RunOptions, execute_run};
 use crate::collect::CollectTree as _;
 use crate::converge::{
-    Control, Event, HostInspector, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status,
+    Control, Event, HostInspector, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult, current_status,
 };
 use crate::model::run::exchange::{CoordinatorMessage, Exchange, HostMessage, Phase, Reading, RunExtras, Uplink};
 use crate::model::run::turns::Health;
@@ -17,7 +17,6 @@ use crate::model::run::updates::RoleUpdate;
 use crate::model::{Catalog, Entry, Ledger, Sha256Digest, Step, System, Uploads};
 use crate::plan::{Inspection, Plan};
 use crate::pull::format::{BundleBody, Digest, ObjectKind, names};
-use crate::pull::store::Store as _;
 use crate::state::history::RunOrigin;
 use crate::state::pushes::PULL_USER;
 use crate::state::{HostIdentity, Store, Takeover, UnfinishedRoles};
@@ -25,9 +24,15 @@ use crate::words::{ResourceId, SecretSource, SecretText};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Seek as _;
+use std::path::PathBuf;
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
+
+/// Time for which a run waits for a package. It has begun to change the host, so it cannot be postponed.
+const PACKAGE_PATIENCE: Duration = Duration::from_secs(300);
 
 /// The settings of one run.
 #[derive(Default)]
@@ -37,6 +42,7 @@ pub(super) struct RunRequest {
     pub(super) only: Option<BTreeSet<ResourceId>>,
     pub(super) has_turn: bool,
     pub(super) may_reboot: bool,
+    pub(super) prunes: bool,
 }
 
 #[derive(Default)]
@@ -153,10 +159,12 @@ impl<'c> Engine<'c> {
             address: client.settings.address.clone(),
             login: client.login().cloned(),
             limit: REQUEST_LIMIT,
+            patience: PACKAGE_PATIENCE,
         };
         system.set_uploads(Box::new(StoredPackages {
             store,
             digests: self.body.packages.clone(),
+            spool: client.directory.path.join("download"),
         }));
         let (sender, messages) = channel();
         let exchange = self.open_exchange(mode, &request, sender.clone());
@@ -170,6 +178,7 @@ impl<'c> Engine<'c> {
             who: PULL_USER.to_owned(),
             takeover: client.takeover(),
             confirm: request.confirm.clone(),
+            prune: request.prunes,
             ..RunOptions::default()
         };
         let secrets = self.secrets.keys().map(ToString::to_string).collect_tree();
@@ -249,6 +258,11 @@ impl RunOutcome {
                 outcome: Outcome::Failed(reason),
                 ..
             }
+            | Event::OrphanFinished {
+                id,
+                outcome: OrphanOutcome::Failed(reason),
+                ..
+            }
             | Event::RefreshFinished {
                 target: id,
                 outcome: RefreshOutcome::Failed(reason),
@@ -322,6 +336,8 @@ impl Drop for EndOfRun {
 struct StoredPackages {
     store: Connection,
     digests: BTreeSet<Digest>,
+    /// Path at which a download starts. The target of a copy cannot take back the bytes of a failed attempt.
+    spool: PathBuf,
 }
 
 impl fmt::Debug for StoredPackages {
@@ -338,8 +354,18 @@ impl Uploads for StoredPackages {
             .ok()
             .filter(|digest| self.digests.contains(digest));
         let digest = digest.ok_or_else(|| io::Error::other("the release lacks this file"))?;
-        self.store
-            .download(&names::object(digest), ObjectKind::PACKAGE, target)
-            .map_err(io::Error::other)
+        let create = || {
+            let file = File::options()
+                .read(true)
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .open(&self.spool)?;
+            std::fs::remove_file(&self.spool).map(|()| file)
+        };
+        let fetched = self.store.fetch(&names::object(digest), ObjectKind::PACKAGE, create);
+        let mut file = fetched.map_err(io::Error::other)?;
+        file.rewind()?;
+        io::copy(&mut file, target).map(drop)
     }
 }

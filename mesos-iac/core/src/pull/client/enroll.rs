@@ -1,17 +1,20 @@
 //! Begins and ends the enrollment of a host.
 
 use super::agents::install_agent;
+use super::connection::{REQUEST_LIMIT, VOLATILE_SCRATCH};
 use super::directory::{
     CURRENT, IDENTITY, Identity, PAUSE, PREVIOUS, PullDirectory, SETTINGS, STATE, create_directory, describe, remove,
     set_link,
 };
-use super::host::{Host, VOLATILE_SCRATCH, architecture};
-use super::state::Bundles;
+use super::host::{Host, architecture};
+use super::state::{Bundles, Outbox};
 use super::tick::{Client, own_key};
 use super::trust::Trust;
 use super::{Result, TemporaryFailure, units};
-use crate::pull::format::{Digest, Enrolled, Enrollment, ObjectKind, PrivateKey, REPORT_INTERVAL};
-use crate::pull::store::Address;
+use crate::pull::format::{
+    Digest, Enrolled, Enrollment, KeyList, ObjectKind, PrivateKey, REPORT_INTERVAL, Version, names,
+};
+use crate::pull::store::{Address, StoreError};
 use crate::state::pushes::PushLog;
 use crate::state::{UndoLog, UnfinishedRoles};
 use crate::words::HostName;
@@ -120,12 +123,26 @@ pub(super) fn try_settings<'h>(
             "this machine has joined with a newer script; use that script, or run `mesos-iac-agent leave` first".into(),
         );
     }
+    let key = key.filter(|key| !settings.removed_keys.contains(&key.public().row_id()));
     let mut client = Client::new(host, directory, settings, key.map_or_else(PrivateKey::generate, Ok)?)?;
     client.read_ledger()?;
+    let has_other_keys = old.as_ref().is_none_or(|old| old.keys != client.settings.keys)
+        && client.state.trust.keys != client.settings.keys;
+    let has_other_store = has_other_keys && !client.is_known_to_store()?;
     let (state, settings) = (&mut client.state, &client.settings);
     // A join script that runs again must not bring back replaced keys or logins.
-    if old.as_ref().is_none_or(|old| old.keys != settings.keys) && state.trust.keys != settings.keys {
+    if has_other_keys {
+        let approved = state.trust.approved;
         state.trust = Trust::new(settings);
+        (state.bundles.seen, state.outbox.seen) = (Version::default(), Version::default());
+        if has_other_store {
+            state.outbox = Outbox {
+                uploaded: std::mem::take(&mut state.outbox.uploaded),
+                ..Outbox::default()
+            };
+        } else {
+            state.trust.approved = approved;
+        }
     }
     if old.as_ref() != Some(settings) {
         (state.login, state.untested_login) = (None, None);
@@ -149,8 +166,9 @@ pub(super) fn try_settings<'h>(
 }
 
 fn install(host: &dyn Host, directory: &PullDirectory, settings: Enrollment) -> Result<Enrolled> {
-    let is_new = own_key(host, directory)?.is_none();
+    let old_key = own_key(host, directory)?.map(|key| key.public());
     let mut client = try_settings(host, directory, settings)?;
+    let is_new = old_key != Some(client.keys.own.public());
     install_self(host, directory)?;
     let store = client.store();
     client
@@ -239,6 +257,23 @@ pub(super) fn join_if_new(host: &dyn Host, directory: &PullDirectory) -> Result<
 }
 
 impl Client<'_> {
+    /// Returns whether the store of the new settings has the key list that the host has trusted so far.
+    fn is_known_to_store(&self) -> Result<bool> {
+        let (keys, kind) = (&self.state.trust.keys, ObjectKind::KEY_LIST);
+        let store = self
+            .host
+            .connect(&self.settings.address, self.settings.login.as_ref(), REQUEST_LIMIT);
+        match store.get(&names::key_list(keys.number), kind) {
+            Ok(signed) => {
+                Ok(KeyList::peek(&signed).is_ok_and(|stored| stored.root == keys.root && stored.read == keys.read))
+            }
+            Err(error @ StoreError::Unavailable(_)) => {
+                Err(TemporaryFailure(format!("cannot read the store from this host: {error}")).into())
+            }
+            Err(_) => Ok(false),
+        }
+    }
+
     /// Reports that the host leaves. In a turn, that would hide an unavailable host from the publisher.
     pub(super) fn send_farewell(&mut self) -> Result<()> {
         if self.state.bundles.is_interrupted() || !UnfinishedRoles::read(&self.directory.state).updating.is_empty() {

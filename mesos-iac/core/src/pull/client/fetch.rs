@@ -2,13 +2,16 @@
 
 use super::Result;
 use super::choice::Contact;
+use super::connection::REQUEST_LIMIT;
 use super::directory::{BUNDLES, create_directory, list, read_intact};
-use super::host::REQUEST_LIMIT;
 use super::state::Rows;
 use super::tick::Client;
 use crate::pull::format::{Bundle, Digest, Index, ObjectKind, PrivateKey, Row, Shard, names};
 use crate::pull::store::{Login, Store, StoreError};
 use crate::state::disk;
+
+/// Seconds by which the time of the store may vary without a change of the stored state.
+const CLOCK_TOLERANCE: u64 = 20;
 
 impl Client<'_> {
     pub(super) fn login(&self) -> Option<&Login> {
@@ -29,10 +32,13 @@ impl Client<'_> {
             Contact::Unreachable
         };
         let signed = signed?;
-        if asks_for_keys || !self.state.trust.knows(&signed) {
+        let has_news = asks_for_keys || !self.state.trust.knows(&signed);
+        self.read_clock(has_news);
+        if has_news {
             self.follow_key_lists(&*store)?;
         }
-        self.state.trust.accept(&signed, self.settings.floor, self.host.now())?;
+        let now = self.now();
+        self.state.trust.accept(&signed, self.settings.floor, now)?;
         let index = self.state.trust.release().map(|release| release.index);
         self.state.rows.take_if(|rows| Some(rows.index) != index);
         if let Some(index) = index.filter(|_| self.state.rows.is_none()) {
@@ -40,6 +46,24 @@ impl Client<'_> {
         }
         self.contact = Contact::Current;
         Ok(())
+    }
+
+    /// Takes the time from the store. That needs a write to a directory, which an idle tick avoids.
+    fn read_clock(&mut self, has_news: bool) {
+        let state = &self.state;
+        let needs_time = has_news
+            || state.pause.is_some()
+            || state.own_row().is_some_and(|row| !row.windows.is_empty())
+            || state.trust.head.as_ref().is_some_and(|head| head.expires <= self.now());
+        if let Some(offset) = self.host.read_clock_offset(&self.settings.address, needs_time)
+            && offset.abs_diff(state.clock_offset) > CLOCK_TOLERANCE
+        {
+            self.state.clock_offset = if offset.unsigned_abs() > CLOCK_TOLERANCE {
+                offset
+            } else {
+                0
+            };
+        }
     }
 
     fn follow_key_lists(&mut self, store: &dyn Store) -> Result<()> {

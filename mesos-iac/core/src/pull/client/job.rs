@@ -58,6 +58,7 @@ pub(super) struct Findings {
     pub(super) problem: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "default_if_unreadable")]
     pub(super) unmanaged: Option<Survey>,
+    pub(super) awaits_reboot: bool,
 }
 
 impl Findings {
@@ -86,6 +87,14 @@ impl Findings {
                             sha256: Digest::of(text.as_bytes()).to_string(),
                         };
                     }
+                }
+            }
+        }
+        // `publish --prune` needs the name of each orphan.
+        if json_size(&plan.orphans) > MAX_LIST_BYTES / 3 {
+            for orphan in &mut plan.orphans {
+                if let Planned::WouldChange(diff) = &mut orphan.removal {
+                    diff.changes.clear();
                 }
             }
         }

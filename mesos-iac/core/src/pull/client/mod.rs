@@ -5,8 +5,10 @@
 //! do no I/O.
 
 mod agents;
+mod approvals;
 mod choice;
 mod commands;
+mod connection;
 mod coordinator;
 mod directory;
 mod engine;
@@ -31,6 +33,10 @@ pub(crate) use commands::{ARGUMENT, is_short_command, run};
 
 /// Every error ends as the text of a report or of a message.
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+fn is_outage(error: &(dyn std::error::Error + 'static)) -> bool {
+    matches!(error.downcast_ref(), Some(super::store::StoreError::Unavailable(_)))
+}
 
 /// End of the messages about a locked host. `enroll` derives its exit code from it.
 pub(crate) const LOCKED_HINT: &str = "try again when it has finished";

@@ -48,9 +48,13 @@ pub(super) fn drop_resolved_pushes(
 }
 
 /// Returns the pushed changes that `plan` would undo, without those up to the push `replaced`.
-pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Option<&str>) -> Option<Push> {
+pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Option<&str>, prunes: bool) -> Option<Push> {
     let touched = plan.resources.iter().filter(|resource| may_undo(&resource.planned));
-    let touched: BTreeSet<ResourceId> = touched.map(|resource| resource.id.clone()).collect_tree();
+    let removed = plan.orphans.iter().filter(|_| prunes).map(|orphan| orphan.id.clone());
+    let touched: BTreeSet<ResourceId> = touched
+        .map(|resource| resource.id.clone())
+        .chain(removed)
+        .collect_tree();
     let later = records
         .iter()
         .rev()

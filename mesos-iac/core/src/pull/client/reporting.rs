@@ -7,7 +7,7 @@ use super::directory::CURRENT;
 use super::host::architecture;
 use super::job::cut_list;
 use super::tick::Client;
-use crate::pull::format::{Digest, ObjectKind, REPORT_INTERVAL, Report, StoredRun, names};
+use crate::pull::format::{Digest, GENERATION, ObjectKind, Progress, REPORT_INTERVAL, Report, StoredRun, names};
 use crate::pull::store::Store;
 use crate::state::history::HistoryDirectory;
 use crate::words::HostName;
@@ -19,12 +19,22 @@ impl Client<'_> {
     /// Returns the parts of the report whose change is news.
     pub(super) fn draft_report(&self) -> Report {
         let (state, findings) = (&self.state, self.state.bundles.findings.clone());
+        let newest = state.bundles.newest.as_ref();
+        let pruner = newest.filter(|attempt| {
+            attempt.progress == Progress::Applied && !(attempt.defers_reboots && findings.awaits_reboot)
+        });
         Report {
+            generation: GENERATION,
+            clock_offset: state.clock_offset,
+            origin: newest.map(|attempt| attempt.origin.id.clone()),
+            pruned: pruner.and_then(|attempt| attempt.prunes),
+            awaits_reboot: findings.awaits_reboot,
+            approved: state.trust.approved,
             every: self.settings.every.0.as_secs(),
             machine_name: self.machine_name(),
             arch: architecture(),
             agent: self.directory.agent(CURRENT).ok().as_deref().and_then(digest_in_name),
-            bundle: state.bundles.newest.as_ref().map(|attempt| attempt.bundle),
+            bundle: newest.map(|attempt| attempt.bundle),
             progress: state.progress(),
             roles: findings.roles,
             failed_checks: findings.failed_checks,
@@ -78,7 +88,7 @@ impl Client<'_> {
             is_farewell,
             ..self.draft_report()
         };
-        let (news, time) = (self.digest_news(&draft)?, self.host.now());
+        let (news, time) = (self.digest_news(&draft)?, self.now());
         let report = Report {
             // The clock keeps the numbers growing if the state is lost or cannot be saved.
             number: (self.state.outbox.number + 1).max(time * 1000),
@@ -98,7 +108,8 @@ impl Client<'_> {
         // A request that fails may still have replaced the report.
         outbox.news = None;
         store.put(&names::report(pool, self.keys.own.public().report_id()), &sealed)?;
-        (outbox.number, outbox.time, outbox.seen, outbox.news) = (report.number, time, report.seen, Some(news));
+        (outbox.number, outbox.time, outbox.seen, outbox.news) =
+            (report.number, self.host.now(), report.seen, Some(news));
         Ok(())
     }
 
@@ -126,12 +137,13 @@ impl Client<'_> {
                         .sort_by_key(|change| !change.action.is_refresh_or_failure());
                     record.omitted += cut_list(&mut record.changes, room);
                 }
-                let name = names::run(record.origin.time / 1000, self.keys.own.public().report_id(), number);
                 let run = StoredRun {
                     number,
                     machine_name: self.machine_name(),
                     record,
                 };
+                let id = self.keys.own.public().report_id();
+                let name = names::run(run.record.origin.time / 1000, id, number, Some(run.tag()));
                 if let Ok(sealed) = self.keys.seal(ObjectKind::RUN, &run, &self.state.trust.keys) {
                     self.store().put(&name, &sealed)?;
                 }

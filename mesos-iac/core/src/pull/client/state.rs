@@ -30,6 +30,15 @@ pub(super) struct State {
     pub(super) pause: Option<Pause>,
     /// Number of ticks in a row that have crashed or hung.
     pub(super) crashes: u32,
+    /// Number of ticks that the new agent has finished while the previous one can still return.
+    #[serde(default)]
+    pub(super) trial_ticks: u32,
+    /// Seconds that the clock of the host is behind that of the store.
+    #[serde(default)]
+    pub(super) clock_offset: i64,
+    /// True outside of the change windows of the host.
+    #[serde(default)]
+    pub(super) is_closed: bool,
 }
 
 impl State {
@@ -45,6 +54,9 @@ impl State {
             problem: None,
             pause: None,
             crashes: 0,
+            trial_ticks: 0,
+            clock_offset: 0,
+            is_closed: false,
         }
     }
 }
@@ -140,6 +152,12 @@ pub(super) struct Attempt {
     pub(super) reboots: usize,
     /// ID of the boot that must end before the run continues.
     pub(super) rebooting_from: Option<String>,
+    /// Object with the orphans to remove.
+    #[serde(default)]
+    pub(super) prunes: Option<Digest>,
+    /// True if the run starts outside of the reboot windows.
+    #[serde(default)]
+    pub(super) defers_reboots: bool,
 }
 
 impl Attempt {

@@ -6,7 +6,7 @@ use super::host::{Host, architecture};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
 use super::state::{Attempt, State};
 use super::trust::Trust;
-use super::{ARGUMENT, Result};
+use super::{ARGUMENT, Result, is_outage};
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
 use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress};
@@ -99,14 +99,16 @@ impl<'h> Client<'h> {
     pub(super) fn tick(&mut self) -> TickEnd {
         self.state.problem = None;
         let login = self.test_login();
+        let had_rules = self.state.trust.keys.approvals.is_some();
         let refreshed = self.refresh(self.is_check_due());
         self.note_error(refreshed);
         self.note_error(login);
-        let pause = self.current_pause();
-        if self.state.pause.is_some() && pause.is_none() {
-            self.state.bundles.checked = None;
+        if !had_rules && self.state.trust.keys.approvals.is_some() {
+            // The previous agent may ignore approvals.
+            let ended = self.end_trial();
+            self.note_error(ended);
         }
-        self.state.pause = pause;
+        self.update_holds();
         let selected = self.follow_release();
         self.note_error(selected);
         match self.act() {
@@ -120,7 +122,8 @@ impl<'h> Client<'h> {
         self.note_error(uploaded);
         let reported = self.report_news();
         self.note_error(reported);
-        self.state.crashes = 0;
+        let counted = self.count_good_tick();
+        self.note_error(counted);
         let saved = self.save();
         self.note_error(saved);
         TickEnd::Done
@@ -132,7 +135,27 @@ impl<'h> Client<'h> {
         }
     }
 
-    /// Returns the pause that ends last, of that in the head and that on the host.
+    /// Returns the time of the store.
+    pub(super) fn now(&self) -> u64 {
+        self.host.now().saturating_add_signed(self.state.clock_offset)
+    }
+
+    /// Notes the pause and the change window. The end of either makes a check for drift due.
+    pub(super) fn update_holds(&mut self) {
+        let (pause, windows) = (self.current_pause(), self.state.open_windows(self.now()));
+        let is_closed = windows.map_or(
+            self.state.is_closed && self.state.trust.release().is_some(),
+            |(is_open, _)| !is_open,
+        );
+        let state = &mut self.state;
+        let must_check = state.is_soaking() && state.must_answer_roll_call();
+        if must_check || state.pause.is_some() && pause.is_none() || state.is_closed && !is_closed {
+            state.bundles.checked = None;
+        }
+        (state.pause, state.is_closed) = (pause, is_closed);
+    }
+
+    /// Returns the pause that ends last, of those in the head and that on the host. The freeze counts as one.
     pub(super) fn current_pause(&self) -> Option<Pause> {
         let id = self.keys.own.public().row_id();
         let pool = self.keys.pool.as_ref().map(|key| key.public().row_id());
@@ -140,9 +163,11 @@ impl<'h> Client<'h> {
             .into_iter()
             .chain([id])
             .filter_map(|id| self.state.trust.head.as_ref()?.pauses.get(&id).cloned());
-        let pauses = published.chain(self.directory.load::<Pause>(PAUSE));
+        let freeze = self.state.trust.head.as_ref().and_then(|head| head.freeze.clone());
+        let freeze = freeze.filter(|_| self.state.obeys_freeze());
+        let pauses = published.chain(freeze).chain(self.directory.load::<Pause>(PAUSE));
         pauses
-            .filter(|pause| pause.until > self.host.now())
+            .filter(|pause| pause.until > self.now())
             .max_by_key(|pause| pause.until)
     }
 
@@ -163,15 +188,21 @@ impl<'h> Client<'h> {
             Selection::Keep => {}
             Selection::Withdraw => self.state.bundles.newest = self.state.bundles.replaced.take(),
             Selection::Adopt(mut attempt) => {
-                let header = self.open_bundle(attempt.bundle)?.header;
+                let header = self.open_approved_bundle(&attempt)?.header;
                 // Without an agent, the upgrade fails, which halts the rollout.
                 if header.agents.contains_key(&architecture()) {
                     self.fetch_agent(&header, false)?;
                 }
                 if attempt.is_join {
-                    attempt.origin = RunOrigin::new("join", PULL_USER.to_owned());
+                    attempt.origin = self.own_origin("join");
                 }
-                if !attempt.is_join || self.is_newer_than_join_script(attempt.bundle) {
+                // An earlier bundle may have a login that was revoked since.
+                let is_rollback = self
+                    .state
+                    .trust
+                    .release()
+                    .is_some_and(|release| release.course.is_rollback);
+                if !is_rollback && (!attempt.is_join || self.is_newer_than_join_script(attempt.bundle)) {
                     self.state.untested_login = header.login.filter(|login| Some(login) != self.login());
                 }
                 self.state.bundles.adopt(*attempt);
@@ -190,6 +221,15 @@ impl<'h> Client<'h> {
             .into()),
             _ => Ok(()),
         }
+    }
+
+    /// Returns the origin of a run that no operator has started.
+    pub(super) fn own_origin(&self, command: &str) -> RunOrigin {
+        let mut origin = RunOrigin::new(command, PULL_USER.to_owned());
+        origin.time = origin
+            .time
+            .saturating_add_signed(self.state.clock_offset.saturating_mul(1000));
+        origin
     }
 
     /// Returns whether a bundle of the pool was published after the join script was written, and so has the newer login.
@@ -214,7 +254,7 @@ impl<'h> Client<'h> {
                         Ok(true) => return Ok(TickEnd::Upgraded),
                         Ok(false) => self.run_release(attempt)?,
                         // An outage of the store is no fault of the new agent.
-                        Err(error) if self.prove_access().is_err() => self.note_error(Err(error)),
+                        Err(error) if is_outage(&*error) || self.prove_access().is_err() => self.note_error(Err(error)),
                         Err(error) => self.state.bundles.conclude(Progress::Failed(cut_message(error))),
                     }
                 }
@@ -240,7 +280,10 @@ impl<'h> Client<'h> {
         Ok(TickEnd::Done)
     }
 
-    fn run_release(&mut self, attempt: Attempt) -> Result<()> {
+    fn run_release(&mut self, mut attempt: Attempt) -> Result<()> {
+        if !self.state.bundles.is_interrupted() {
+            attempt.defers_reboots = self.state.open_windows(self.now()).is_some_and(|(_, is_open)| !is_open);
+        }
         let checked = self.state.bundles.checked;
         // Count the start first. A host that is killed in its turn must continue, even during a halt or an outage.
         self.state.bundles.newest = Some(Attempt {

@@ -1,6 +1,6 @@
 //! Decides which heads a host accepts.
 
-use crate::pull::format::{Digest, Enrollment, FormatError, Head, KeyList, ObjectKind, Release, Version};
+use crate::pull::format::{Digest, Enrollment, FormatError, Head, KeyList, ObjectKind, Release, Serial, Version};
 use serde::{Deserialize, Serialize};
 
 /// The newest key list and head that a host has accepted.
@@ -10,6 +10,9 @@ pub(super) struct Trust {
     pub(super) head: Option<Head>,
     /// Digest of the signed head.
     digest: Option<Digest>,
+    /// The newest approvals in any accepted head.
+    #[serde(default)]
+    pub(super) approved: Serial,
 }
 
 impl Trust {
@@ -18,6 +21,7 @@ impl Trust {
             keys: enrollment.keys.clone(),
             head: None,
             digest: None,
+            approved: Serial::default(),
         }
     }
 
@@ -42,8 +46,15 @@ impl Trust {
         } else if head.version <= self.version() && !self.knows(signed) {
             "it is not newer than the head that this host has accepted"
         } else if head.expires <= now {
-            "it has expired; run `publish --renew`, or correct the clock of the host"
+            "it has expired; run `publish --renew`"
         } else {
+            let proposal = head
+                .release
+                .as_ref()
+                .and_then(|release| release.course.approved.as_ref());
+            if let Some(newer) = proposal.filter(|it| it.serial > self.approved && it.is_approved(&self.keys)) {
+                self.approved = newer.serial;
+            }
             (self.head, self.digest) = (Some(head), Some(Digest::of(signed)));
             return Ok(());
         };

@@ -1,24 +1,23 @@
 //! Executes a job in the agent that its bundle names.
 
-use super::Result;
 use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
 use super::pushes::{drop_resolved_pushes, find_conflict, has_failed};
 use super::state::Attempt;
 use super::survey::survey_for_report;
 use super::tick::Client;
+use super::{Result, is_outage};
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
 use crate::collect::CollectTree as _;
 use crate::converge::is_drain_in_place;
 use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, hex, short_role_name};
 use crate::plan::{Certainty, Plan, Planned};
-use crate::pull::format::{Digest, FAILED_PUSH, NO_DRIFT_CHECK, ObjectKind, Progress, Push};
-use crate::pull::store::StoreError;
+use crate::pull::format::{Digest, FAILED_PUSH, Mark, NO_DRIFT_CHECK, ObjectKind, Progress, Push, resource_mark};
 use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
 use crate::state::pushes::{PULL_USER, PushLog, PushRecord};
 use crate::state::{Hold, StateError, UndoLog, UnfinishedRoles};
 use crate::system::local::read_all_facts;
-use crate::words::ResourceId;
+use crate::words::{ResourceId, join_list};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ pub(super) fn work(client: &Client<'_>, job: &Job) -> JobResult {
         Ok((progress, findings)) => JobResult::Ended(progress, Box::new(findings)),
         Err(error) => {
             let is_temporary = error.is::<Busy>()
-                || matches!(error.downcast_ref::<StoreError>(), Some(StoreError::Unavailable(_)))
+                || is_outage(&*error)
                 || matches!(
                     error.downcast_ref::<Refusal>(),
                     Some(Refusal::State(StateError::Locked(_) | StateError::Unconfirmed(_)))
@@ -89,7 +88,10 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     let (plan, conflict) = worker.inspect(attempt)?;
     let (progress, plan) = match (conflict, attempt) {
         (Some(push), _) => (Progress::Pushed(push), Some(plan)),
-        (None, Some(attempt)) => worker.release(attempt)?,
+        (None, Some(attempt)) => match worker.refuse_pruning(job.bundle, attempt, &plan)? {
+            Some(reason) => (Progress::Failed(cut_message(reason)), Some(plan)),
+            None => worker.release(attempt, &plan)?,
+        },
         (None, None) if job.task == Task::Repair && worker.needs_repair(&plan) => worker.repair()?,
         (None, None) => (Progress::Applied, Some(plan)),
     };
@@ -98,7 +100,11 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     {
         worker.pushes.remember_declarations(&ledger);
     }
+    let awaits_reboot = plan
+        .as_ref()
+        .is_some_and(|plan| !plan.due_reboots(&worker.catalog).is_empty());
     let mut findings = plan.map(Findings::of_plan).unwrap_or_default();
+    findings.awaits_reboot = awaits_reboot;
     findings.problem = match (worker.engine.check_roles(&mut findings), &progress) {
         (Err(error), _) => Some(cut_message(format!("{NO_DRIFT_CHECK}: {error}"))),
         (_, Progress::Pushed(push)) if has_failed(state, push) => Some(format!(
@@ -184,6 +190,7 @@ impl Worker<'_> {
             &records,
             &plan,
             attempt.and_then(|attempt| attempt.replaces_push.as_deref()),
+            attempt.is_some_and(|attempt| attempt.prunes.is_some()),
         );
         Ok((plan, conflict))
     }
@@ -248,7 +255,7 @@ impl Worker<'_> {
     /// Repairs drift. All hosts may do so at once, so reboots and commands for every apply wait for a release.
     fn repair(&self) -> Result<(Progress, Option<Plan>)> {
         let outcome = self.apply(RunRequest {
-            origin: Some(RunOrigin::new(RunOrigin::REPAIR, PULL_USER.to_owned())),
+            origin: Some(self.client.own_origin(RunOrigin::REPAIR)),
             only: self.select_except(|entry| runs_in_every_apply(entry) || entry.is_reboot()),
             ..RunRequest::default()
         })?;
@@ -261,7 +268,51 @@ impl Worker<'_> {
         ))
     }
 
-    fn release(&self, attempt: &Attempt) -> Result<(Progress, Option<Plan>)> {
+    /// Returns why the host must not prune. A run removes all orphans, so the release must have shown each one.
+    fn refuse_pruning(&self, bundle: Digest, attempt: &Attempt, plan: &Plan) -> Result<Option<String>> {
+        let Some(list) = attempt.prunes else { return Ok(None) };
+        let listed: Vec<Mark> =
+            ObjectKind::ORPHANS.decode(&self.client.fetch_object(bundle, list, ObjectKind::ORPHANS)?)?;
+        let orphans = plan.orphans.iter().map(|orphan| &orphan.id);
+        let others: Vec<_> = orphans
+            .filter(|id| !listed.contains(&resource_mark(id, &self.catalog.host)))
+            .collect();
+        Ok((!others.is_empty()).then(|| {
+            format!(
+                "cannot prune, because the release has not shown all orphans; review them with `publish --prune --plan`: {}",
+                join_list(others)
+            )
+        }))
+    }
+
+    /// Applies a bundle. Outside of the reboot windows, leaves out a due reboot and all that follows it.
+    fn release(&self, attempt: &Attempt, plan: &Plan) -> Result<(Progress, Option<Plan>)> {
+        let mut deferred = plan.due_reboots(&self.catalog);
+        if !attempt.defers_reboots || deferred.is_empty() {
+            return self.run_release(attempt, None);
+        }
+        for entry in &self.catalog.entries {
+            if entry.after.iter().any(|edge| deferred.contains(&edge.on)) {
+                deferred.insert(&entry.id);
+            }
+        }
+        match self.run_release(attempt, self.select_except(|entry| deferred.contains(&entry.id)))? {
+            // Only the changes could show that no reboot is needed.
+            (Progress::Applied, Some(plan)) if plan.due_reboots(&self.catalog).is_empty() => {
+                let rest = Attempt {
+                    origin: RunOrigin {
+                        id: self.client.own_origin(RunOrigin::REPAIR).id,
+                        ..attempt.origin.clone()
+                    },
+                    ..attempt.clone()
+                };
+                self.run_release(&rest, None)
+            }
+            result => Ok(result),
+        }
+    }
+
+    fn run_release(&self, attempt: &Attempt, only: Option<BTreeSet<ResourceId>>) -> Result<(Progress, Option<Plan>)> {
         let is_first_run = attempt.progress == Progress::Running;
         let within = attempt.confirm_within;
         let reach_store = self.client.store_probe(within.0);
@@ -277,15 +328,17 @@ impl Worker<'_> {
             true => attempt.origin.clone(),
             false => RunOrigin {
                 commit: attempt.origin.commit.clone(),
-                ..RunOrigin::new(RunOrigin::REPAIR, PULL_USER.to_owned())
+                ..self.client.own_origin(RunOrigin::REPAIR)
             },
         };
         let outcome = self.apply(RunRequest {
             origin: Some(origin),
             confirm: confirm.clone(),
-            only: None,
+            only,
             has_turn: attempt.has_turn,
-            may_reboot: attempt.reboots < self.catalog.entries.iter().filter(|entry| entry.is_reboot()).count(),
+            prunes: attempt.prunes.is_some(),
+            may_reboot: !attempt.defers_reboots
+                && attempt.reboots < self.catalog.entries.iter().filter(|entry| entry.is_reboot()).count(),
         })?;
         if outcome.coordinator.wants_reboot {
             return Ok((Progress::Running, None));
@@ -298,7 +351,7 @@ impl Worker<'_> {
             }
         }
         let plan = self.plan().ok();
-        let failure = self.find_failure(outcome, plan.as_ref());
+        let failure = self.find_failure(attempt, outcome, plan.as_ref());
         if failure.is_none() && is_first_run {
             // After an error, the next check drops the records that the bundle agrees with.
             self.end_pushes().ok();
@@ -343,9 +396,12 @@ impl Worker<'_> {
     }
 
     /// Returns the reason why a release is not applied. `plan` has the remaining differences.
-    fn find_failure(&self, outcome: RunOutcome, plan: Option<&Plan>) -> Option<String> {
+    fn find_failure(&self, attempt: &Attempt, outcome: RunOutcome, plan: Option<&Plan>) -> Option<String> {
         if outcome.is_success || outcome.failure.is_some() {
-            let reason = "a reboot is still required after a reboot; use a condition that the reboot ends";
+            let reason = match attempt.defers_reboots {
+                true => "an unplanned reboot is required; run `publish` in the reboot window",
+                false => "a reboot is still required after a reboot; use a condition that the reboot ends",
+            };
             return outcome
                 .failure
                 .map(|failure| failure.replace(crate::kinds::Reboot::NO_CONTROLLER, reason));

@@ -22,6 +22,9 @@ pub(crate) struct BundleHeader {
     pub(crate) agents: BTreeMap<String, StoredAgent>,
     /// Login of the hosts. A host tests it before it replaces the previous one.
     pub(crate) login: Option<Login>,
+    /// Random bytes in a bundle whose plain form has a public digest, so that the store cannot confirm a guess.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) salt: Option<Digest>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +54,8 @@ pub(crate) struct BundleBody<C = serde_json::Value> {
 /// An opened bundle. It has no `Debug`, because the body contains secrets.
 pub(crate) struct Bundle {
     pub(crate) header: BundleHeader,
+    /// Digest of the plain form.
+    pub(crate) content: Digest,
     body: Vec<u8>,
 }
 
@@ -65,11 +70,15 @@ impl Bundle {
 
     /// Opens a bundle. Anyone can seal one, so the caller must have compared its digest with that in a verified row.
     pub(crate) fn open(sealed: &[u8], key: &PrivateKey) -> Result<Self, FormatError> {
-        let kind = ObjectKind::BUNDLE;
-        let mut plain = key.open(kind, sealed)?;
+        Self::decode(key.open(ObjectKind::BUNDLE, sealed)?)
+    }
+
+    pub(crate) fn decode(mut plain: Vec<u8>) -> Result<Self, FormatError> {
+        let (kind, content) = (ObjectKind::BUNDLE, Digest::of(&plain));
         let body = plain.split_off(memchr::memchr(b'\n', &plain).ok_or_else(|| kind.error("it has no body"))?);
         let header: BundleHeader = kind.decode(&plain)?;
-        kind.check_format(header.format).map(|()| Self { header, body })
+        kind.check_format(header.format)
+            .map(|()| Self { header, content, body })
     }
 
     pub(crate) fn body(&self) -> Result<BundleBody, FormatError> {
@@ -88,11 +97,30 @@ impl StoredText {
     /// Returns the reference and the object. The key depends on `secret`, so that the store cannot confirm a guess.
     #[cfg(feature = "controller")]
     pub(crate) fn encrypt(text: &[u8], secret: Digest) -> Result<(Self, Vec<u8>), FormatError> {
+        let packed = ObjectKind::TEXT.pack(text)?;
+        Self::encrypt_packed(&packed, Digest::keyed(&secret.0, &packed))
+    }
+
+    /// Encrypts the copy of a plain bundle for approvers, who know `secret`.
+    #[cfg(feature = "controller")]
+    pub(crate) fn encrypt_copy(plain: &[u8], secret: Digest) -> Result<Vec<u8>, FormatError> {
+        let key = Digest::keyed(&secret.0, &Digest::of(plain).0);
+        Ok(Self::encrypt_packed(&ObjectKind::TEXT.pack(plain)?, key)?.1)
+    }
+
+    #[cfg(feature = "controller")]
+    pub(crate) fn of_copy(review: &super::Review, secret: Digest) -> Self {
+        Self {
+            object: review.copy,
+            key: Digest::keyed(&secret.0, &review.content.0),
+        }
+    }
+
+    /// Each key encrypts only one message, so the nonce can be fixed.
+    #[cfg(feature = "controller")]
+    fn encrypt_packed(packed: &[u8], key: Digest) -> Result<(Self, Vec<u8>), FormatError> {
         let kind = ObjectKind::TEXT;
-        let packed = kind.pack(text)?;
-        // Each key encrypts only one message, so the nonce can be fixed.
-        let key = Digest::keyed(&secret.0, &packed);
-        let encrypted = ChaCha20Poly1305::new(&key.0.into()).encrypt(&Nonce::default(), packed.as_slice());
+        let encrypted = ChaCha20Poly1305::new(&key.0.into()).encrypt(&Nonce::default(), packed);
         let encrypted = encrypted.map_err(|error| kind.error(error))?;
         kind.check_size(encrypted.len())?;
         Ok((

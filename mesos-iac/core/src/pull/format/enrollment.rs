@@ -1,6 +1,6 @@
 //! The input and the output of the agent's command `enroll`, which both `enroll` and join scripts call.
 
-use super::{KeyList, PublicKey, Version};
+use super::{Id, KeyList, PublicKey, Version};
 use crate::pull::store::{Address, Login};
 use crate::words::{HostName, HumanDuration};
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,9 @@ pub(crate) struct Enrollment {
     pub(crate) every: HumanDuration,
     pub(crate) drift_every: HumanDuration,
     pub(crate) repairs_drift: bool,
+    /// Row IDs of the removed keys of the host. A host that has one of them makes a new key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) removed_keys: Vec<Id>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

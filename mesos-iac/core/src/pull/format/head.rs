@@ -1,7 +1,7 @@
 //! The head, and the key lists that say who may sign it.
 
 use super::keys::skip_signature;
-use super::{Digest, FormatError, Id, ObjectKind, PublicKey};
+use super::{ApprovalRules, Digest, FORMAT_WITH_APPROVALS, FormatError, Id, ObjectKind, Proposal, PublicKey, Window};
 use crate::state::history::RunOrigin;
 use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,8 @@ pub(crate) struct KeyList {
     pub(crate) publish: PublicKey,
     /// Opens reports.
     pub(crate) read: PublicKey,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) approvals: Option<ApprovalRules>,
 }
 
 impl KeyList {
@@ -36,13 +38,20 @@ impl KeyList {
         previous.sign(kind, &root.sign(kind, &kind.encode(self)?)?)
     }
 
+    /// Reads a list without verifying it.
+    pub(crate) fn peek(signed: &[u8]) -> Result<Self, FormatError> {
+        ObjectKind::KEY_LIST.decode(skip_signature(skip_signature(signed)))
+    }
+
     /// Reads the list that follows this one.
     pub(crate) fn verify_next(&self, signed: &[u8]) -> Result<Self, FormatError> {
         let kind = ObjectKind::KEY_LIST;
         let inner = self.root.verify(kind, signed)?;
         let next: Self = kind.decode(skip_signature(inner))?;
         next.root.verify(kind, inner)?;
-        kind.check_format(next.format)?;
+        if next.format != FORMAT_WITH_APPROVALS {
+            kind.check_format(next.format)?;
+        }
         match next.cluster == self.cluster && Some(next.number) == self.number.checked_add(1) {
             true => Ok(next),
             false => Err(kind.error(format!(
@@ -78,6 +87,17 @@ pub(crate) struct Version {
     pub(crate) step: u64,
 }
 
+#[cfg(feature = "controller")]
+impl std::fmt::Display for Version {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "key list {}, release {}, step {}",
+            self.keys, self.release, self.step
+        )
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) format: u32,
@@ -88,6 +108,25 @@ pub(crate) struct Head {
     pub(crate) release: Option<Release>,
     /// Pauses by row ID.
     pub(crate) pauses: BTreeMap<Id, Pause>,
+    /// A pause of all hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) freeze: Option<Pause>,
+}
+
+impl Head {
+    /// Gives the pause of each first row to the second.
+    #[cfg(feature = "controller")]
+    pub(crate) fn move_pauses(&mut self, rows: &[(Id, Id)]) {
+        for (old, new) in rows {
+            if let Some(pause) = self.pauses.remove(old) {
+                self.pauses.entry(*new).or_insert(pause);
+            }
+        }
+    }
+
+    pub(crate) fn freeze_at(&self, now: u64) -> Option<&Pause> {
+        self.freeze.as_ref().filter(|freeze| freeze.until > now)
+    }
 }
 
 /// A published definition, and the state of its rollout.
@@ -110,6 +149,44 @@ pub(crate) struct Release {
     pub(crate) is_complete: bool,
     /// Time in which a host must reach the store after a new bundle, or else revert it.
     pub(crate) confirm_within: HumanDuration,
+    #[serde(default)]
+    pub(crate) course: Course,
+}
+
+impl Release {
+    pub(crate) const fn is_running(&self) -> bool {
+        !self.is_complete && self.halted.is_none()
+    }
+}
+
+/// The decisions of operators about a release.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Course {
+    /// The selection that the latest rollout has added, if hosts are held.
+    pub(crate) stage: Option<String>,
+    /// Number of hosts and pools that have not got the release, and wait for `promote`.
+    pub(crate) held: usize,
+    /// The state to which `rollback` returns.
+    pub(crate) previous: Option<EarlierRelease>,
+    /// True if the release has the bundles of `previous`.
+    pub(crate) is_rollback: bool,
+    /// True if the rollout passes the freeze and all windows.
+    pub(crate) overrides: bool,
+    /// True if a host that has applied the release checks its resources at each roll call, and repairs nothing.
+    pub(crate) soaks: bool,
+    pub(crate) windows: Vec<Window>,
+    /// The latest grants with enough approvals.
+    pub(crate) approved: Option<Proposal>,
+    /// The grants that wait for approvals.
+    pub(crate) proposal: Option<Proposal>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EarlierRelease {
+    pub(crate) number: u64,
+    pub(crate) index: Digest,
+    pub(crate) manifest: Digest,
 }
 
 /// A time in which a host changes nothing.
@@ -122,6 +199,15 @@ pub(crate) struct Pause {
 
 impl Pause {
     const MAX_REASON_BYTES: usize = 200;
+    /// The end of a freeze that lasts until `unfreeze`.
+    pub(crate) const ENDLESS: u64 = u64::MAX;
+
+    pub(crate) fn check_reason(reason: &str) -> Result<(), String> {
+        match reason.trim().is_empty() || reason.len() > Self::MAX_REASON_BYTES {
+            true => Err(format!("expected 1-{} bytes", Self::MAX_REASON_BYTES)),
+            false => Ok(()),
+        }
+    }
 
     pub(crate) fn parse_length(text: &str) -> Result<HumanDuration, String> {
         match text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
@@ -136,12 +222,7 @@ impl Pause {
         if !(1..=7 * DAY).contains(&length.0.as_secs()) {
             return Err(format!("invalid length of a pause {length}: expected 1s to 7d"));
         }
-        if reason.trim().is_empty() || reason.len() > Self::MAX_REASON_BYTES {
-            return Err(format!(
-                "invalid reason of a pause: expected 1-{} bytes",
-                Self::MAX_REASON_BYTES
-            ));
-        }
+        Self::check_reason(&reason).map_err(|expected| format!("invalid reason of a pause: {expected}"))?;
         Ok(Self {
             author,
             reason,

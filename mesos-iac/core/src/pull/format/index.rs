@@ -1,6 +1,7 @@
 //! The index, which gives each host its bundle and its place in the rollout. A host reads only its own shard.
 
 use super::{Digest, FormatError, Id, ObjectKind, Release};
+use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,9 +25,9 @@ pub(crate) fn shard_number(id: Id, count: usize) -> usize {
     usize::from(u16::from_be_bytes([id.0[0], id.0[1]])) % count.max(1)
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shard {
-    pub(crate) rows: Vec<Row>,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Shard<R = Row> {
+    pub(crate) rows: Vec<R>,
 }
 
 /// A named host, a member of a pool, or a pool. Only a member without a bundle reads the row of its pool.
@@ -42,9 +43,41 @@ pub(crate) struct Row {
     pub(crate) proven: Option<Digest>,
     /// ID of the latest push that the bundle may undo.
     pub(crate) replaces_push: Option<String>,
+    /// Object with the [`resource_mark`] of each orphan that the host removes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) prunes: Option<Digest>,
+    /// True if the host runs the bundle for this rollout even if it has applied it, in order to prune or to reboot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) repeats: bool,
+    /// True if the release has another bundle or further orphans for the host, which `promote` brings into force.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_staged: bool,
+    /// Indices of the host's windows in the release.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) windows: Vec<usize>,
 }
 
 impl Row {
+    /// The place of a host that lacks its bundle, and is outside the stage. No wave opens it.
+    #[cfg(feature = "controller")]
+    pub(crate) const HELD: u32 = u32::MAX;
+
+    #[cfg(feature = "controller")]
+    pub(crate) const fn new(id: Id, bundle: Digest) -> Self {
+        Self {
+            id,
+            bundle,
+            place: 0,
+            is_watched: false,
+            proven: None,
+            replaces_push: None,
+            prunes: None,
+            repeats: false,
+            is_staged: false,
+            windows: Vec::new(),
+        }
+    }
+
     /// Returns whether the host may switch to the bundle. Until then, it keeps the one that it has.
     pub(crate) const fn is_due(&self, release: &Release) -> bool {
         self.place <= release.open && release.halted.is_none()
@@ -58,4 +91,29 @@ impl Row {
             self.proven
         }
     }
+}
+
+/// The first 8 bytes of a digest.
+pub(crate) type Mark = u64;
+
+pub(crate) fn mark(digest: Digest) -> Mark {
+    Mark::from_be_bytes(std::array::from_fn(|index| digest.0[index]))
+}
+
+/// Returns the mark of the name of a resource, which is equal on hosts that differ only in their names.
+pub(crate) fn resource_mark(id: &ResourceId, host: &HostName) -> Mark {
+    mark(Digest::of(mask_name(&id.to_string(), host.as_str()).as_bytes()))
+}
+
+/// Replaces the name of the host, unless it is only a part of a longer word.
+pub(crate) fn mask_name(text: &str, name: &str) -> String {
+    let (mut masked, mut copied) = (String::new(), 0);
+    for (start, _) in text.match_indices(name) {
+        let end = start + name.len();
+        if !text[..start].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric) {
+            masked.extend([&text[copied..start], "HOST"]);
+            copied = end;
+        }
+    }
+    masked + &text[copied..]
 }

@@ -3,6 +3,7 @@
 //! An agent must find its successor in the objects of any later release. Head, key list, index and the header of a
 //! bundle therefore only ever gain fields, and their readers ignore unknown fields.
 
+mod approval;
 mod bundle;
 mod bytes;
 mod enrollment;
@@ -14,8 +15,9 @@ mod report;
 #[cfg(test)]
 #[cfg(feature = "controller")]
 mod tests;
+mod window;
 
-pub(crate) use {bundle::*, bytes::*, enrollment::*, head::*, index::*, keys::*, report::*};
+pub(crate) use {approval::*, bundle::*, bytes::*, enrollment::*, head::*, index::*, keys::*, report::*, window::*};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -41,6 +43,11 @@ impl ObjectKind {
     pub(crate) const AGENT: Self = Self::new("agent", 512 << 20);
     pub(crate) const PACKAGE: Self = Self::new("package", 2 << 30);
     pub(crate) const REPORT: Self = Self::new("report", 256 << 10);
+    pub(crate) const APPROVAL: Self = Self::new("approval", 4 << 10);
+    #[cfg(feature = "controller")]
+    pub(crate) const ENVELOPE: Self = Self::new("envelope for approvers", 16 << 10);
+    pub(crate) const EXEMPT_HOSTS: Self = Self::new("list of hosts without approvals", 16 << 20);
+    pub(crate) const ORPHANS: Self = Self::new("list of orphans", 1 << 20);
     pub(crate) const RUN: Self = Self::new("record of a run", 1 << 20);
 
     pub(crate) const fn new(name: &'static str, max_bytes: usize) -> Self {

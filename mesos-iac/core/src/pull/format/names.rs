@@ -10,6 +10,13 @@ pub(crate) const RUNS: &str = "reports/runs/";
 #[cfg(feature = "controller")]
 pub(crate) const LOG: &str = "log/";
 
+/// Signatures that wait for a publisher to copy them into the head.
+#[cfg(feature = "controller")]
+pub(crate) const APPROVALS: &str = "approvals/";
+/// An empty object for each removed key.
+#[cfg(feature = "controller")]
+pub(crate) const REMOVED: &str = "removed/";
+
 pub(crate) fn key_list(number: u32) -> String {
     format!("keys/{number}")
 }
@@ -32,6 +39,13 @@ pub(crate) fn runs_of_day(time: u64) -> String {
     format!("{RUNS}{}/", time / DAY)
 }
 
-pub(crate) fn run(time: u64, id: Id, number: u64) -> String {
-    format!("{}{id}-{number}", runs_of_day(time))
+/// Returns the name of a run. Agents of the first generation add no tag.
+pub(crate) fn run(time: u64, id: Id, number: u64, tag: Option<Id>) -> String {
+    let tag = tag.map(|tag| format!("-{tag}")).unwrap_or_default();
+    format!("{}{id}-{number}{tag}", runs_of_day(time))
+}
+
+#[cfg(feature = "controller")]
+pub(crate) fn approval(proposal: Digest, approver: super::PublicKey) -> String {
+    format!("{APPROVALS}{}-{}", proposal.shorten(), approver.row_id())
 }

@@ -1,7 +1,9 @@
 //! The reports and runs of a host. They are signed by the host, then by its pool if it has one, and sealed to the read
 //! key.
 
-use super::{Digest, FORMAT, FormatError, ObjectKind, Pause, PrivateKey, PublicKey, Version, default_if_unreadable};
+use super::{
+    Digest, FORMAT, FormatError, ObjectKind, Pause, PrivateKey, PublicKey, Serial, Version, default_if_unreadable,
+};
 use crate::model::run::turns::RoleStatus;
 use crate::plan::Plan;
 use crate::state::history::RunRecord;
@@ -17,7 +19,12 @@ pub(crate) const REPORT_INTERVAL: u64 = 60 * 60;
 #[cfg(feature = "controller")]
 pub(crate) const SILENCE: u64 = 3 * REPORT_INTERVAL;
 
-// Starts of the problems that count as failures. Agents of all releases write the first two.
+/// Generation of the agents that obey approvals, freezes and windows, and take the time from the store.
+pub(crate) const GENERATION: u32 = 1;
+
+// Starts of the problems that count as failures. Agents of all releases write the first three.
+#[cfg(feature = "controller")]
+pub(crate) const REFUSED_OBJECT: &str = "invalid ";
 pub(crate) const NO_DRIFT_CHECK: &str = "cannot check for drift";
 pub(crate) const NO_REPAIR: &str = "cannot repair drift";
 pub(crate) const FAILED_PUSH: &str = "the latest push has not succeeded";
@@ -70,6 +77,24 @@ pub(crate) struct Report {
         deserialize_with = "default_if_unreadable"
     )]
     pub(crate) unmanaged: Option<Survey>,
+    /// [`GENERATION`] of the agent, or 0 for an earlier one.
+    #[serde(default)]
+    pub(crate) generation: u32,
+    /// Seconds that the clock of the host is behind that of the store.
+    #[serde(default)]
+    pub(crate) clock_offset: i64,
+    /// ID of the origin of the rollout for which the host has adopted `bundle`.
+    #[serde(default)]
+    pub(crate) origin: Option<String>,
+    /// The list of orphans that the host has pruned with `bundle`.
+    #[serde(default)]
+    pub(crate) pruned: Option<Digest>,
+    /// True if a reboot of the bundle is due.
+    #[serde(default)]
+    pub(crate) awaits_reboot: bool,
+    /// The newest approvals that the host has seen.
+    #[serde(default)]
+    pub(crate) approved: Serial,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +131,13 @@ pub(crate) struct StoredRun {
     pub(crate) number: u64,
     pub(crate) machine_name: Option<HostName>,
     pub(crate) record: RunRecord,
+}
+
+impl StoredRun {
+    /// Returns the end of its name. A host that was restored from a snapshot uses numbers again.
+    pub(crate) fn tag(&self) -> super::Id {
+        Digest::keyed(self.record.origin.id.as_bytes(), &self.record.started.to_be_bytes()).shorten()
+    }
 }
 
 #[derive(Serialize, Deserialize)]

@@ -25,6 +25,7 @@ fn key_list(number: u8) -> KeyList {
         root: key(number).public(),
         publish: key(PUBLISH).public(),
         read: key(READ).public(),
+        approvals: None,
     }
 }
 

@@ -1,7 +1,8 @@
 //! Seals and stores bundles, and the texts, agents and packages that they name.
 
 use super::drafts::{Definition, Draft};
-use super::manifest::{StoredBundle, Tables, mark};
+use super::manifest::{StoredBundle, Tables};
+use super::proposals::{Envelope, random_digest};
 use super::{Frontend, Publisher, Refusal, timed};
 use crate::agent::blobs::{extract_large_texts, may_have_large_text};
 use crate::agent::{Hello, PROTOCOL, SecretValue, kinds_digest};
@@ -15,7 +16,7 @@ use crate::mirror::{
 use crate::model::run::updates::HostUpdates;
 use crate::model::{Catalog, Entry, registry};
 use crate::pull::format::{
-    Bundle, BundleBody, BundleHeader, Digest, FORMAT, FormatError, ObjectKind, StoredAgent, StoredText,
+    Bundle, BundleBody, BundleHeader, Digest, FORMAT, FormatError, ObjectKind, StoredAgent, StoredText, mark,
 };
 use crate::pull::store::{OperatorStore, StoreError, in_parallel};
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
@@ -152,6 +153,11 @@ impl<F: Frontend> Publisher<'_, F> {
                 reader.store.put_object(object)
             }
         };
+        let needs_copies = indices
+            .iter()
+            .any(|index| definition.drafts[*index].approvers.is_some());
+        let rules = reader.keys().approvals.as_ref().filter(|_| needs_copies);
+        let envelope = rules.map(|rules| Envelope::store(rules, &put)).transpose()?;
         for chunk in indices.chunks(HOSTS_IN_CHUNK) {
             let compiled = timed(&mut self.summary.cpu.compile, || {
                 definition.compiler.compile(&chunk.iter().copied().collect_tree())
@@ -169,18 +175,22 @@ impl<F: Frontend> Publisher<'_, F> {
                         &objects.iter().flat_map(|digest| digest.0).collect::<Vec<u8>>(),
                     ));
                     tables.objects.insert(set, objects);
-                    encoded.push((index, key, plain, set));
+                    encoded.push((index, key, plain, set, draft.approvers));
                 }
                 in_parallel(&shared.unstored, |object| put(object))?;
                 shared.unstored.clear();
                 bundles.extend(in_parallel(
                     &encoded,
-                    |(index, key, plain, objects)| -> Result<_, StoreError> {
+                    |(index, key, plain, objects, rules)| -> Result<_, StoreError> {
+                        let approvers = envelope.as_ref().zip(*rules);
+                        let review = approvers
+                            .map(|(envelope, rules)| envelope.store_copy(plain, &put).map(|review| (review, rules)));
                         Ok((
                             *index,
                             StoredBundle {
                                 digest: put(&key.seal(ObjectKind::BUNDLE, plain)?)?,
                                 objects: *objects,
+                                review: review.transpose()?,
                             },
                         ))
                     },
@@ -250,6 +260,7 @@ impl<F: Frontend> Publisher<'_, F> {
             host: draft.name.clone(),
             agents: agents?,
             login: self.host_login.clone(),
+            salt: draft.approvers.map(|_| random_digest()).transpose()?,
         };
         let body = BundleBody {
             hello: Hello {

@@ -1,6 +1,7 @@
 //! Finds the bundles that hosts cannot run because the store has lost or changed an object.
 
-use super::manifest::{Manifest, Target};
+use super::manifest::Manifest;
+use super::recipients::Sighting;
 use super::{Frontend, Publisher};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, ObjectKind, Progress, Report, names};
@@ -15,7 +16,7 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn find_damaged_bundles(
         &self,
         last: &Manifest,
-        sightings: &[(Target, Option<Report>)],
+        sightings: &[Sighting],
     ) -> Result<BTreeSet<HostName>, StoreError> {
         let mut suspects = BTreeSet::new();
         for (target, report) in sightings {

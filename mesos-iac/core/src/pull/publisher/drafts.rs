@@ -1,9 +1,9 @@
 //! Compiles the definition in chunks, and keeps only the digests of each bundle.
 
-use super::bundles::excerpt;
-use super::groups::{Group, GroupCollector, Membership};
-use super::manifest::{Fingerprint, Mark, mark};
-use super::{Event, Frontend, Publisher, Refusal, Secrets, abridge_names, timed};
+use super::groups::{GroupCollector, Topology};
+use super::manifest::{Fingerprint, Tables};
+use super::survey::Survey;
+use super::{Frontend, Publisher, Refusal, Secrets, timed};
 use crate::collect::CollectTree as _;
 use crate::compile::ChunkCompiler;
 use crate::coordinator::Participant;
@@ -11,8 +11,9 @@ use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::lint::chunks::{CHUNK_HOSTS, check_in_chunks};
 use crate::model::run::exchange::{Reading, ValueId};
 use crate::model::run::updates::{ControllerNeed, HostUpdates};
-use crate::model::{Arch, Catalog, Cluster, Entry};
-use crate::pull::format::{Digest, PublicKey};
+use crate::model::{Arch, Diff, Entry};
+use crate::plan::has_lasting_effect;
+use crate::pull::format::{Digest, Mark, PublicKey, mark, mask_name, resource_mark};
 use crate::words::{HostName, SecretSource, SecretText};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -28,8 +29,11 @@ pub(super) struct Draft {
     pub(super) name: HostName,
     /// Recipient of the bundle. Without one, the host is not enrolled and has no fingerprint.
     pub(super) key: Option<PublicKey>,
-    pub(super) pool_limit: Option<u32>,
-    pub(super) membership: Membership,
+    /// Digest of the rules of approvals, if they apply to the host.
+    pub(super) approvers: Option<Mark>,
+    pub(super) windows: Vec<usize>,
+    /// Digests of the source and of the value of each secret.
+    pub(super) secret_marks: Vec<(Mark, Mark)>,
     pub(super) fingerprint: Fingerprint,
     /// Roles that need a controller, each with the positions of its parts in the fingerprint.
     pub(super) controlled: Vec<(String, ControllerNeed, Vec<usize>)>,
@@ -53,41 +57,51 @@ pub(super) struct Definition<'c> {
     /// Hosts and pools, with the indices of the compiler.
     pub(super) drafts: Vec<Draft>,
     pub(super) indices: BTreeMap<HostName, usize>,
-    pub(super) groups: Vec<Group>,
-    pub(super) names: BTreeMap<Mark, String>,
+    pub(super) topology: Topology,
+    /// The names and the lasting effects of the resources.
+    pub(super) tables: Tables,
+    /// Digests of the definition, and of its secrets and agents.
+    pub(super) survey: Option<(Mark, Mark)>,
     pub(super) secrets: Secrets,
     pub(super) values: BTreeMap<ValueId, Reading>,
     pub(super) agents: AgentPrograms,
 }
 
 impl<F: Frontend> Publisher<'_, F> {
-    pub(super) fn read_definition<'c>(&mut self, cluster: &'c Cluster) -> Result<Definition<'c>, F::Error> {
-        let (mut enrolled, pools) = (self.reader.site.hosts()?, &self.reader.settings.pools);
-        let times = &mut self.summary.cpu;
-        let compiler = timed(&mut times.compile, || {
-            ChunkCompiler::new(cluster, |name| enrolled.contains_key(name))
-        })?;
+    pub(super) fn read_definition<'c>(&mut self, mut survey: Survey<'c>) -> Result<Definition<'c>, F::Error> {
+        let (cluster, pools) = (survey.compiler.cluster(), &self.reader.settings.pools);
+        let (times, coverage) = (&mut self.summary.cpu, self.reader.coverage()?);
         let mut digester = Digester {
             key: self.publish_key.derive("digests").0,
             ..Digester::default()
         };
         let (mut drafts, mut groups, mut digesting) = (Vec::<Draft>::new(), GroupCollector::default(), 0.0);
+        let (compiler, mut topology) = (&survey.compiler, Topology::default());
         let findings = timed(&mut times.compile, || {
-            check_in_chunks::<F::Error>(&compiler, CHUNK_HOSTS, |host, updates| {
+            check_in_chunks::<F::Error>(compiler, CHUNK_HOSTS, |host, updates| {
                 let (name, catalog) = (host.name(), &host.catalog);
                 let pool_limit = cluster.hosts_and_pools()[drafts.len()].pool_limit;
                 let (key, arch) = match pool_limit {
                     Some(_) => (pools.get(name).map(|pool| pool.key), catalog.declared.arch.clone()),
-                    None => enrolled.remove(name).map(|host| (host.key, Arch(host.arch))).unzip(),
+                    None => survey
+                        .enrolled
+                        .remove(name)
+                        .map(|host| (host.key, Arch(host.arch)))
+                        .unzip(),
                 };
                 let controlled = compiler.controlled_roles(name, updates);
                 let roles = updates.map(|updates| updates.roles.as_slice()).unwrap_or_default();
                 let membership = groups.add(catalog, roles, |role| controlled.contains_key(role));
+                if !membership.groups.is_empty() || !membership.mirrors.is_empty() {
+                    topology.memberships.insert(name.clone(), membership);
+                }
+                topology.pools.extend(pool_limit.map(|limit| (name.clone(), limit)));
                 let mut draft = Draft {
                     name: name.clone(),
                     key,
-                    pool_limit,
-                    membership,
+                    approvers: coverage.rules_of(name),
+                    windows: std::mem::take(&mut survey.windows[drafts.len()]),
+                    secret_marks: Vec::new(),
                     fingerprint: Fingerprint::default(),
                     controlled: Vec::new(),
                     imports: catalog.imported_values(),
@@ -106,30 +120,33 @@ impl<F: Frontend> Publisher<'_, F> {
         times.compile -= digesting;
         times.compare += digesting;
         self.frontend.check_lints(findings)?;
-        self.check_enrollment(&drafts, enrolled.into_keys().collect())?;
-        let agents = self
-            .frontend
-            .select_agents(&digester.kinds.iter().map(String::as_str).collect_tree())?;
-        for draft in drafts.iter_mut().filter(|draft| draft.key.is_some()) {
-            draft.membership.groups.extend(groups.servers.get(&draft.name));
-            agents
+        let inputs = self.read_inputs(&mut survey)?;
+        for draft in drafts.iter().filter(|draft| draft.key.is_some()) {
+            if let Some(group) = groups.servers.get(&draft.name) {
+                topology
+                    .memberships
+                    .entry(draft.name.clone())
+                    .or_default()
+                    .groups
+                    .push(*group);
+            }
+            inputs
+                .agents
                 .choose(draft.arch.as_ref())
                 .map_err(|error| Refusal::new(format!("{}: {error}", draft.name), error.hint()))?;
         }
-        let secrets = self
-            .frontend
-            .load_secrets(&digester.first_users.iter().collect::<Vec<_>>())?
-            .clone();
+        topology.groups = groups.finish();
         let indices = drafts.iter().map(|draft| draft.name.clone()).zip(0..).collect_tree();
         let mut definition = Definition {
-            compiler,
+            compiler: survey.compiler,
             drafts,
             indices,
-            groups: groups.finish(),
-            names: BTreeMap::new(),
-            secrets,
+            topology,
+            tables: Tables::default(),
+            survey: survey.digest.map(|digest| (digest, inputs.digest)),
+            secrets: inputs.secrets,
             values: BTreeMap::new(),
-            agents,
+            agents: inputs.agents,
         };
         definition.values = self.read_values(&definition)?;
         timed(&mut self.summary.cpu.compare, || {
@@ -137,46 +154,17 @@ impl<F: Frontend> Publisher<'_, F> {
         })?;
         Ok(definition)
     }
-
-    fn check_enrollment(&mut self, drafts: &[Draft], undefined: Vec<HostName>) -> Result<(), Refusal> {
-        if drafts.iter().all(|draft| draft.key.is_none()) {
-            return Err(Refusal::new(
-                "cannot publish: no host or pool of the definition is enrolled",
-                "run `enroll`, or `enroll --pool NAME -o FILE`",
-            ));
-        }
-        let pools: Vec<HostName> = drafts
-            .iter()
-            .filter(|draft| draft.pool_limit.is_some() && draft.key.is_none())
-            .map(|draft| draft.name.clone())
-            .collect();
-        for (names, text) in [
-            (
-                undefined,
-                "enrolled hosts outside the definition keep their last bundle",
-            ),
-            (pools, "pools get no bundle before `enroll --pool`"),
-        ] {
-            if !names.is_empty() {
-                self.frontend.notify(Event::Warning {
-                    message: format!("{text}: {}", abridge_names(&names)),
-                });
-            }
-        }
-        Ok(())
-    }
 }
+
+/// The digest of a resource, its secrets, and whether its effects last.
+type Digested = (Mark, Sources, bool);
 
 #[derive(Default)]
 struct Digester {
     key: [u8; 32],
-    names: BTreeMap<Mark, String>,
-    kinds: BTreeSet<String>,
-    sources: BTreeSet<SecretSource>,
-    /// The first resource that uses each secret.
-    first_users: Vec<Catalog>,
+    tables: Tables,
     /// Results by the digest of the plain JSON, which is quick to make but may list a map in any order.
-    cache: HashMap<Digest, (Mark, Sources)>,
+    cache: HashMap<Digest, Digested>,
 }
 
 impl Digester {
@@ -184,10 +172,16 @@ impl Digester {
         Ok(mark(Digest::keyed(&self.key, &serde_json::to_vec(content)?)))
     }
 
-    fn add_part(&mut self, draft: &mut Draft, name: &str, content: Mark) {
+    fn add_name(&mut self, name: &str) -> Mark {
         let id = mark(Digest::of(name.as_bytes()));
-        self.names.entry(id).or_insert_with(|| name.to_owned());
+        self.tables.names.entry(id).or_insert_with(|| name.to_owned());
+        id
+    }
+
+    fn add_part(&mut self, draft: &mut Draft, name: &str, content: Mark) -> Mark {
+        let id = self.add_name(name);
         draft.fingerprint.parts.push((id, content));
+        id
     }
 
     fn add_catalog(
@@ -198,11 +192,20 @@ impl Digester {
     ) -> serde_json::Result<()> {
         let (catalog, updates) = (&*host.catalog, host.extras.turns.as_ref());
         for entry in &catalog.entries {
-            let content = self.digest_entry(draft, catalog, entry)?;
-            self.add_part(draft, &mask_name(&entry.id.to_string(), catalog.host.as_str()), content);
+            let (content, lasts) = self.digest_entry(draft, entry)?;
+            let id = self.add_part(draft, &mask_name(&entry.id.to_string(), catalog.host.as_str()), content);
+            if lasts {
+                let triggers = entry
+                    .refresh_on
+                    .iter()
+                    .map(|trigger| resource_mark(&trigger.on, &catalog.host));
+                self.tables
+                    .lasting
+                    .extend(triggers.chain([id]).map(|trigger| (trigger, id)));
+            }
         }
         for entry in updates.into_iter().flat_map(HostUpdates::auxiliary_entries) {
-            self.digest_entry(draft, catalog, entry)?;
+            self.digest_entry(draft, entry)?;
         }
         let mut rules = serde_json::to_value((updates, controlled.keys().collect::<Vec<_>>()))?;
         rules.sort_all_objects();
@@ -230,18 +233,13 @@ impl Digester {
         Ok(())
     }
 
-    /// Returns the digest of a resource, and notes its secrets for the next part of `draft`.
-    fn digest_entry(&mut self, draft: &mut Draft, catalog: &Catalog, entry: &Entry) -> serde_json::Result<Mark> {
+    /// Returns the digest of a resource and whether its effects last. Notes its secrets for the next part of `draft`.
+    fn digest_entry(&mut self, draft: &mut Draft, entry: &Entry) -> serde_json::Result<(Mark, bool)> {
         let quick = Digest::of(&serde_json::to_vec(entry)?);
-        let (content, sources) = match self.cache.get(&quick) {
+        let (content, sources, lasts) = match self.cache.get(&quick) {
             Some(known) => known.clone(),
             None => {
                 let sources = entry.secrets()?;
-                if !sources.is_subset(&self.sources) {
-                    self.sources.extend(sources.iter().cloned());
-                    self.first_users.push(excerpt(catalog, vec![entry.clone()]));
-                }
-                self.kinds.insert(entry.id.kind.as_str().to_owned());
                 if self.cache.len() == MAX_CACHED {
                     self.cache.clear();
                 }
@@ -254,6 +252,7 @@ impl Digester {
                         &entry.retry,
                     ))?,
                     Rc::new(sources),
+                    !entry.is_anchor() && !entry.id.is_observed_value() && has_lasting_effect(entry, &Diff::new()),
                 );
                 self.cache.insert(quick, found.clone());
                 found
@@ -262,7 +261,7 @@ impl Digester {
         if !sources.is_empty() {
             draft.secrets.push((draft.fingerprint.parts.len(), sources));
         }
-        Ok(content)
+        Ok((content, lasts))
     }
 
     /// Adds the parts that are known only after all hosts have compiled.
@@ -273,6 +272,11 @@ impl Digester {
                     .iter()
                     .map(|source| definition.secrets.get(source).map(SecretText::expose).map(Digest::of))
                     .collect();
+                for (source, value) in sources.iter().zip(&values) {
+                    draft
+                        .secret_marks
+                        .push((self.add_name(&source.to_string()), self.digest(value)?));
+                }
                 let (_, content) = &mut draft.fingerprint.parts[*position];
                 *content = self.digest(&(*content, values))?;
             }
@@ -297,6 +301,9 @@ impl Digester {
             ] {
                 self.add_part(draft, name, content);
             }
+            if let Some(approvers) = draft.approvers {
+                self.add_part(draft, "approvers", self.digest(&approvers)?);
+            }
             for (role, _, positions) in &draft.controlled {
                 let parts: BTreeSet<_> = positions
                     .iter()
@@ -310,20 +317,7 @@ impl Digester {
             }
             draft.fingerprint.parts.shrink_to_fit();
         }
-        definition.names = self.names;
+        definition.tables = self.tables;
         Ok(())
     }
-}
-
-/// Replaces the name of the host, unless it is only a part of a longer word.
-pub(super) fn mask_name(text: &str, name: &str) -> String {
-    let (mut masked, mut copied) = (String::new(), 0);
-    for (start, _) in text.match_indices(name) {
-        let end = start + name.len();
-        if !text[..start].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric) {
-            masked.extend([&text[copied..start], "HOST"]);
-            copied = end;
-        }
-    }
-    masked + &text[copied..]
 }

@@ -2,17 +2,19 @@
 
 use super::drafts::Definition;
 use super::inquiries::Obstacles;
-use super::manifest::{Manifest, Root, store_index};
-use super::rollout::{Node, Rollout, Status, Step};
+use super::manifest::{Manifest, Root, Target, store_index};
+use super::rollout::{Node, Opening, Rollout, Status, Step};
 use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
+use crate::model::Diff;
 use crate::plan::{Plan, Planned, PlannedResource};
-use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report};
+use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report, Row, Schedule};
 use crate::pull::reader::reports::{Received, Reporter, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 /// Number of times that a write of the head is repeated because another command was faster.
@@ -33,6 +35,13 @@ pub(super) struct Stored {
     pub(super) manifest: Manifest,
 }
 
+/// The messages about a long wait.
+struct Notices {
+    next: Duration,
+    /// Hosts whose problem was shown.
+    warned: BTreeSet<usize>,
+}
+
 /// Renews the latest head with a change that leaves its release alone, even during a rollout.
 pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut Head)) -> Result<Head, SiteError> {
     for _ in 0..MAX_CONFLICTS {
@@ -42,6 +51,16 @@ pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut
         }
     }
     Err(conflict())
+}
+
+/// Compares two releases, except for the offsets of their windows, which each write of the head renews.
+fn is_same_rollout(one: Option<&Release>, other: Option<&Release>) -> bool {
+    let without_windows = |release: &Release| {
+        let mut release = release.clone();
+        release.course.windows.clear();
+        release
+    };
+    one.map(without_windows) == other.map(without_windows)
 }
 
 fn conflict() -> SiteError {
@@ -66,18 +85,31 @@ pub(super) fn condense(mut report: Report) -> Report {
         .flat_map(|pause| [&mut pause.author, &mut pause.reason]);
     for text in pause
         .chain(&mut report.problem)
+        .chain(&mut report.origin)
         .chain(report.failed_checks.values_mut())
         .chain([&mut report.arch, &mut report.system])
     {
         cut(text, MAX_MESSAGE_CHARACTERS);
     }
-    let mut resources = report.plan.take().into_iter().flat_map(|plan| plan.resources);
-    let failed = resources.find(|resource| matches!(resource.planned, Planned::Failed(_)));
-    report.plan = failed.map(|resource| Plan {
-        resources: vec![PlannedResource {
-            planned: Planned::Failed(String::new()),
-            ..resource
-        }],
+    let service = report.differing_service().map(|resource| PlannedResource {
+        planned: Planned::WouldChange(Diff::new()),
+        ..resource.clone()
+    });
+    let Plan {
+        resources, mut orphans, ..
+    } = report.plan.take().unwrap_or_default();
+    let failed = resources
+        .into_iter()
+        .find(|resource| matches!(resource.planned, Planned::Failed(_)));
+    let failed = failed.map(|resource| PlannedResource {
+        planned: Planned::Failed(String::new()),
+        ..resource
+    });
+    let resources: Vec<_> = failed.into_iter().chain(service).collect();
+    orphans.iter_mut().for_each(|orphan| orphan.removal = Planned::NoChange);
+    report.plan = (!resources.is_empty() || !orphans.is_empty()).then(|| Plan {
+        resources,
+        orphans,
         ..Plan::default()
     });
     report
@@ -90,26 +122,57 @@ pub(super) fn valid_report(received: Received<Report>) -> Option<Report> {
     }
 }
 
-pub(super) fn note_pauses(head: &Head, manifest: &Manifest, rollout: &mut Rollout) {
+/// Notes the pauses and the windows of all hosts.
+pub(super) fn note_holds(head: &Head, release: &Release, manifest: &Manifest, rollout: &mut Rollout) {
     let now = crate::pull::now();
     let is_paused = |id: Id| head.pauses.get(&id).is_some_and(|pause| pause.until > now);
+    let has_windows = !release.course.windows.is_empty() && !release.course.overrides;
+    // A host needs up to two ticks to start.
+    let start = now + 2 * rollout.every.as_secs() + 30;
     for (node, target) in rollout.nodes.iter_mut().zip(&manifest.targets) {
         node.has_pause = !head.pauses.is_empty()
             && manifest
                 .records
                 .get(target.owner())
                 .is_some_and(|record| is_paused(record.id));
+        node.opening = match has_windows {
+            true if manifest.closed_schedule(target, release, now).is_some() => Opening::Closed,
+            true if manifest.closed_schedule(target, release, start).is_some() => Opening::Closing,
+            _ => Opening::Open,
+        };
     }
 }
 
 impl Manifest {
+    /// Returns the windows that keep a host from starting at this time.
+    fn closed_schedule<'r>(&self, target: &Target, release: &'r Release, time: u64) -> Option<Schedule<'r>> {
+        let (all, own) = (&release.course.windows, &self.records.get(target.owner())?.windows);
+        let reboots = target.reboots.then(|| Schedule::of_reboots(all, own));
+        [Schedule::of_changes(all, own)]
+            .into_iter()
+            .chain(reboots)
+            .find(|schedule| !schedule.is_open(time))
+    }
+
+    pub(super) fn describe_window(&self, target: &Target, release: &Release) -> String {
+        let now = crate::pull::now();
+        let closed = self
+            .closed_schedule(target, release, now)
+            .map(|schedule| schedule.describe_closed(now));
+        closed.unwrap_or_else(|| "the window closes before a wave could start".to_owned())
+    }
+
     /// Copies the places of a rollout into the rows, and returns whether a row has changed.
     pub(super) fn update_rows(&mut self, rollout: &Rollout) -> bool {
         let mut has_changed = false;
         for (target, node) in self.targets.iter().zip(&rollout.nodes) {
             if let Some(row) = self.rows.get_mut(&target.key.row_id()) {
-                has_changed |= (row.place, row.is_watched) != (node.place, node.is_watched());
-                (row.place, row.is_watched) = (node.place, node.is_watched());
+                let new = (
+                    if row.place == Row::HELD { Row::HELD } else { node.place },
+                    node.is_watched(),
+                );
+                has_changed |= (row.place, row.is_watched) != new;
+                (row.place, row.is_watched) = new;
             }
         }
         has_changed
@@ -124,12 +187,14 @@ impl<F: Frontend> Publisher<'_, F> {
         number: u64,
         mut release: Release,
         calls_roll: bool,
+        moved_pauses: &[(Id, Id)],
     ) -> Result<Release, SiteError> {
         for _ in 0..MAX_CONFLICTS {
             let written = self.reader.write_head(current, &self.publish_key, |head| {
                 if calls_roll {
                     release.roll_call = head.version.step;
                 }
+                head.move_pauses(moved_pauses);
                 (head.version.release, head.release) = (number, Some(release.clone()));
             });
             let latest = match written {
@@ -140,7 +205,10 @@ impl<F: Frontend> Publisher<'_, F> {
                 }
             };
             // The write may have succeeded although its answer was lost.
-            if latest.head.release != current.head.release && latest.head.release.as_ref() != Some(&release) {
+            let is_own = |own: Option<&Release>| is_same_rollout(latest.head.release.as_ref(), own);
+            if !is_own(current.head.release.as_ref()) && !is_own(Some(&release))
+                || latest.head.freeze.is_some() && latest.head.freeze != current.head.freeze
+            {
                 break;
             }
             *current = latest;
@@ -154,31 +222,33 @@ impl<F: Frontend> Publisher<'_, F> {
             stored.release.index = store_index(self.reader, &mut stored.index, &stored.manifest.rows)?;
         }
         stored.root.checkpoint = rollout.checkpoint.clone();
+        stored.release.course.soaks = rollout.checkpoint.rules.soak.is_some();
         let release = Release {
             manifest: stored.root.store(self.reader)?,
             open: rollout.open,
             confirm_within: rollout.checkpoint.rules.confirm_within(),
             ..stored.release.clone()
         };
-        stored.release = self.write_release(&mut stored.current, self.summary.release, release, calls_roll)?;
+        stored.release = self.write_release(&mut stored.current, self.summary.release, release, calls_roll, &[])?;
         Ok(())
     }
 
     /// Continues a rollout. Its earlier publisher, if it still runs, sees the new head and ends.
     pub(super) fn take_over(
         &mut self,
-        definition: &Definition<'_>,
+        definition: Option<&Definition<'_>>,
         mut stored: Stored,
         mut rollout: Rollout,
     ) -> Result<(), F::Error> {
         self.save(&mut stored, &rollout, true)?;
+        self.summary.has_started = true;
         rollout.note_roll_call(stored.current.head.version);
         self.roll_out(definition, stored, rollout)
     }
 
     pub(super) fn roll_out(
         &mut self,
-        definition: &Definition<'_>,
+        definition: Option<&Definition<'_>>,
         mut stored: Stored,
         mut rollout: Rollout,
     ) -> Result<(), F::Error> {
@@ -186,51 +256,119 @@ impl<F: Frontend> Publisher<'_, F> {
             hosts: rollout.select(Node::is_watched).len(),
             timeout: HumanDuration(rollout.roll_call_timeout()),
         });
-        let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4)
-            .clamp(Duration::from_millis(100), Duration::from_secs(15));
-        let (mut next_notice, mut warned) = (NOTICE_INTERVAL, BTreeSet::new());
+        let mut notices = Notices {
+            next: NOTICE_INTERVAL,
+            warned: BTreeSet::new(),
+        };
         loop {
-            match rollout.step() {
-                Step::Wait(reason, hosts) => {
-                    if rollout.clock >= next_notice {
-                        next_notice = rollout.clock + NOTICE_INTERVAL;
-                        self.frontend.notify(Event::Waiting {
-                            reason,
-                            hosts: rollout.names(&hosts),
-                        });
-                        self.warn_of_problems(&rollout, &hosts, &mut warned);
-                    }
-                    self.frontend.sleep(interval);
-                    // Requests do not advance the clock, so an outage of the store is no silence of a host.
-                    rollout.clock += interval;
-                    self.poll(&mut stored, &mut rollout)?;
-                }
-                Step::Refresh => {
-                    self.plan_peers(definition, &mut rollout, &mut Obstacles::default())?;
-                    self.poll(&mut stored, &mut rollout)?;
-                }
-                Step::RollCall => {
-                    stored.release =
-                        self.write_release(&mut stored.current, self.summary.release, stored.release.clone(), true)?;
-                    rollout.note_roll_call(stored.current.head.version);
-                }
-                Step::Open(wave) => {
-                    stored.release.waves += 1;
-                    self.save(&mut stored, &rollout, false)?;
-                    rollout.note_wave(&wave, stored.current.head.version);
-                    self.frontend.notify(Event::WaveOpened {
-                        wave: stored.release.waves,
-                        hosts: rollout.names(&wave),
-                    });
-                    if self.request.opens_one_wave {
-                        return Ok(());
-                    }
-                    next_notice = rollout.clock + NOTICE_INTERVAL;
-                }
-                Step::Halt(reason) => return Ok(self.conclude(stored, &rollout, Some(reason))?),
-                Step::Complete => return Ok(self.conclude(stored, &rollout, None)?),
+            let step = rollout.step();
+            if step == Step::Refresh {
+                self.plan_peers(definition, &mut rollout, &mut Obstacles::default())?;
+            }
+            match self.take_step(step, &mut stored, &mut rollout, &mut notices) {
+                Ok(ControlFlow::Continue(())) => {}
+                Ok(ControlFlow::Break(())) => return Ok(()),
+                Err(SiteError::Store(StoreError::Conflict(_))) => return Ok(self.accept_halt(&stored, &rollout)?),
+                Err(error) => return Err(error.into()),
             }
         }
+    }
+
+    fn take_step(
+        &mut self,
+        step: Step,
+        stored: &mut Stored,
+        rollout: &mut Rollout,
+        notices: &mut Notices,
+    ) -> Result<ControlFlow<()>, SiteError> {
+        match step {
+            Step::Wait(reason, hosts) => {
+                if rollout.clock >= notices.next {
+                    notices.next = rollout.clock
+                        + if hosts.is_empty() {
+                            10 * NOTICE_INTERVAL
+                        } else {
+                            NOTICE_INTERVAL
+                        };
+                    self.frontend.notify(Event::Waiting {
+                        reason,
+                        hosts: rollout.names(&hosts),
+                    });
+                    self.warn_of_problems(rollout, &hosts, &mut notices.warned);
+                }
+                let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4)
+                    .clamp(Duration::from_millis(100), Duration::from_secs(15));
+                self.frontend.sleep(interval);
+                // Requests do not advance the clock, so an outage of the store is no silence of a host.
+                rollout.clock += interval;
+                self.poll(stored, rollout)?;
+            }
+            Step::Refresh => self.poll(stored, rollout)?,
+            Step::RollCall => {
+                stored.release = self.write_release(
+                    &mut stored.current,
+                    self.summary.release,
+                    stored.release.clone(),
+                    true,
+                    &[],
+                )?;
+                rollout.note_roll_call(stored.current.head.version);
+            }
+            Step::Open(wave) => {
+                stored.release.waves += 1;
+                self.save(stored, rollout, false)?;
+                rollout.note_wave(&wave, stored.current.head.version);
+                self.frontend.notify(Event::WaveOpened {
+                    wave: stored.release.waves,
+                    hosts: rollout.names(&wave),
+                });
+                if self.request.opens_one_wave {
+                    return Ok(ControlFlow::Break(()));
+                }
+                notices.next = rollout.clock + NOTICE_INTERVAL;
+            }
+            Step::Soak(time) => self.frontend.notify(Event::Soaking {
+                wave: stored.release.waves,
+                time,
+            }),
+            Step::Gate => {
+                let hosts: Vec<_> = rollout.latest_wave().map(|node| node.name.clone()).collect();
+                if let Err(reason) = self
+                    .frontend
+                    .check_gate(self.summary.release, stored.release.waves, &hosts)
+                {
+                    // The next rollout starts with these hosts.
+                    let wave = rollout.select(|node| rollout.is_in_latest_wave(node));
+                    stored
+                        .root
+                        .behind
+                        .extend(wave.iter().map(|host| stored.manifest.targets[*host].key.row_id()));
+                    return self.conclude(stored, rollout, Some(reason)).map(ControlFlow::Break);
+                }
+            }
+            Step::Suspend(hosts) => {
+                let reason = stored
+                    .manifest
+                    .describe_window(&stored.manifest.targets[hosts[0]], &stored.release);
+                self.summary.applied = rollout.select(|node| rollout.status(node) == Status::Done).len();
+                self.summary.closed_window = Some(format!("{}: {reason}", abridge_names(&rollout.names(&hosts))));
+                return Ok(ControlFlow::Break(()));
+            }
+            Step::Halt(reason) => return self.conclude(stored, rollout, Some(reason)).map(ControlFlow::Break),
+            Step::Complete => return self.conclude(stored, rollout, None).map(ControlFlow::Break),
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Ends after another command has changed the release. That is a conflict unless it has only halted the rollout.
+    fn accept_halt(&mut self, stored: &Stored, rollout: &Rollout) -> Result<(), SiteError> {
+        let latest = self.reader.head()?.head.release;
+        let own = latest
+            .filter(|latest| latest.origin == stored.release.origin && latest.roll_call == stored.release.roll_call);
+        self.summary.halted = Some(own.and_then(|own| own.halted).ok_or_else(conflict)?);
+        self.summary.applied = rollout.select(|node| rollout.status(node) == Status::Done).len();
+        self.summary.is_halted_by_operator = true;
+        Ok(())
     }
 
     /// Shows the problem of each awaited host once. A problem may pass, so only the timeout makes it a failure.
@@ -252,10 +390,10 @@ impl<F: Frontend> Publisher<'_, F> {
 
     fn poll(&mut self, stored: &mut Stored, rollout: &mut Rollout) -> Result<(), SiteError> {
         let latest = self.reader.head()?;
-        if latest.head.release != stored.current.head.release {
+        if !is_same_rollout(latest.head.release.as_ref(), stored.current.head.release.as_ref()) {
             return Err(conflict());
         }
-        note_pauses(&latest.head, &stored.manifest, rollout);
+        note_holds(&latest.head, &stored.release, &stored.manifest, rollout);
         stored.current = latest;
         let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
         let (reader, keys, nodes) = (self.reader, &self.read_keys, &rollout.nodes);
@@ -294,18 +432,24 @@ impl<F: Frontend> Publisher<'_, F> {
                 lists.entry(reason).or_default().push(host.clone());
             }
         }
-        let tolerated = rules
-            .max_failures
-            .unwrap_or(0)
-            .saturating_add(rules.allowed_down.unwrap_or(0));
-        self.summary.unrepaired = lists.values().map(Vec::len).sum::<usize>().saturating_sub(tolerated);
+        self.summary.unrepaired = lists
+            .values()
+            .map(Vec::len)
+            .sum::<usize>()
+            .saturating_sub(rules.tolerated_hosts());
         for (reason, hosts) in lists {
             self.frontend.notify(Event::HostsFailed { hosts, reason });
         }
     }
 
     /// Like [`Self::report_unrepaired`], at the end of a rollout. After a halt, this names the checks that block it.
-    pub(super) fn report_unrepaired_nodes(&mut self, rollout: &Rollout) {
+    pub(super) fn report_end(&mut self, stored: &Stored, rollout: &Rollout) {
+        let reports = rollout.nodes.iter().map(|node| node.report.as_ref());
+        self.report_due_reboots(
+            stored.manifest.targets.iter().zip(reports),
+            &stored.manifest,
+            &stored.release,
+        );
         let nodes = rollout.nodes.iter().filter(|node| rollout.failure(node).is_none());
         self.report_unrepaired(
             nodes.map(|node| (&node.name, node.report.as_ref())),
@@ -313,7 +457,7 @@ impl<F: Frontend> Publisher<'_, F> {
         );
     }
 
-    fn conclude(&mut self, mut stored: Stored, rollout: &Rollout, halted: Option<String>) -> Result<(), SiteError> {
+    fn conclude(&mut self, stored: &mut Stored, rollout: &Rollout, halted: Option<String>) -> Result<(), SiteError> {
         let mut lists = BTreeMap::<(bool, String), Vec<HostName>>::new();
         for (node, target) in rollout.nodes.iter().zip(&stored.manifest.targets) {
             let (status, failure) = (rollout.status(node), rollout.failure(node));
@@ -325,6 +469,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 (_, Status::Pushed) => {
                     "the release would undo a push; add the pushed change to the definition, or use `--replace-pushed`"
                 }
+                _ if node.problem().is_some() => "the host reports a problem; see `status --from store`",
                 _ if node.place > rollout.open => "silent or paused; run `publish` again when the host is back",
                 _ => "silent or paused; the host catches up by itself",
             };
@@ -341,10 +486,10 @@ impl<F: Frontend> Publisher<'_, F> {
                 Event::HostsBehind { hosts, reason }
             });
         }
-        self.report_unrepaired_nodes(rollout);
+        self.report_end(stored, rollout);
         (stored.release.is_complete, stored.release.halted) = (halted.is_none(), halted);
-        self.save(&mut stored, rollout, false)?;
-        (self.summary.complete, self.summary.halted) = (stored.release.is_complete, stored.release.halted);
+        self.save(stored, rollout, false)?;
+        (self.summary.complete, self.summary.halted) = (stored.release.is_complete, stored.release.halted.clone());
         Ok(())
     }
 }

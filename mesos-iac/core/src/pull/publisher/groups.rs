@@ -5,11 +5,12 @@ use crate::mirror::MirrorPackages;
 use crate::model::Catalog;
 use crate::model::run::updates::RoleUpdate;
 use crate::words::HostName;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The hosts of one rolling update, or one mirror server.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Group {
     /// Identity of the group in the manifest.
     pub(super) key: String,
@@ -25,7 +26,7 @@ pub(super) struct Group {
 }
 
 /// The groups of a host, by index.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Membership {
     /// Groups of its rolling updates in their order, and then its group as a mirror server.
     pub(super) groups: Vec<usize>,
@@ -43,6 +44,27 @@ impl Membership {
             .filter(move |group| !self.groups.contains(group))
             .chain(&self.mirrors)
             .copied()
+    }
+}
+
+/// The groups and pools of a definition.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Topology {
+    pub(super) groups: Vec<Group>,
+    /// The hosts and pools that belong to a group or depend on one, including hosts that do not pull.
+    pub(super) memberships: BTreeMap<HostName, Membership>,
+    /// The limit of each pool.
+    pub(super) pools: BTreeMap<HostName, u32>,
+}
+
+impl Topology {
+    pub(super) fn is_valid(&self) -> bool {
+        let lists = self
+            .memberships
+            .values()
+            .flat_map(|own| [&own.groups, &own.turns, &own.mirrors]);
+        let mut indices = lists.chain(self.groups.iter().map(|group| &group.after)).flatten();
+        indices.all(|index| *index < self.groups.len())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::drafts::Definition;
 use super::manifest::Manifest;
+use super::records::unpushed_roles;
 use super::rollout::Rollout;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
@@ -110,18 +111,13 @@ impl<F: Frontend> Publisher<'_, F> {
         &mut self,
         definition: &Definition<'_>,
         last: &Manifest,
+        held: &BTreeSet<HostName>,
     ) -> Result<Obstacles, F::Error> {
         let mut changed = Vec::new();
-        for draft in &definition.drafts {
-            for (role, need, _) in &draft.controlled {
-                let published = last
-                    .records
-                    .get(&draft.name)
-                    .and_then(|record| record.fingerprint.controlled.get(role));
-                if published != draft.fingerprint.controlled.get(role) {
-                    changed.push((&draft.name, role, need));
-                }
-            }
+        for draft in definition.drafts.iter().filter(|draft| !held.contains(&draft.name)) {
+            let unpushed = unpushed_roles(&draft.fingerprint, last.records.get(&draft.name));
+            let roles = draft.controlled.iter().filter(|(role, ..)| unpushed.contains(&role));
+            changed.extend(roles.map(|(role, need, _)| (&draft.name, role, need)));
         }
         let mut hosts: Vec<HostName> = changed.iter().map(|&(name, ..)| name.clone()).collect();
         hosts.dedup();
@@ -156,10 +152,11 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Plans the hosts that do not pull, if a host with a closed place shares their limit or must follow them.
     pub(super) fn plan_peers(
         &mut self,
-        definition: &Definition<'_>,
+        definition: Option<&Definition<'_>>,
         rollout: &mut Rollout,
         obstacles: &mut Obstacles,
     ) -> Result<(), F::Error> {
+        let Some(definition) = definition else { return Ok(()) };
         let (mut limited, mut earlier) = (BTreeSet::<usize>::new(), BTreeSet::<usize>::new());
         for node in rollout.nodes.iter().filter(|node| node.place > rollout.open) {
             limited.extend(&node.membership.turns);

@@ -2,26 +2,23 @@
 //!
 //! It is sealed to the read key. Its digests are keyed by the publish key, so that a reader cannot guess a secret.
 
+use super::groups::Topology;
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Digest, Id, Index, ObjectKind, PublicKey, Release, Row, Shard, shard_number};
+use crate::pull::format::{
+    Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Review, Row, Shard, mark, shard_number,
+};
 use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
+use crate::pull::site::Removal;
 use crate::pull::store::{Store as _, StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 const MANIFEST: ObjectKind = ObjectKind::new("manifest", 256 << 20);
 const HOSTS_IN_PART: usize = 1000;
 const OBJECTS_IN_LIST: usize = 500_000;
-
-/// The first 8 bytes of a digest.
-pub(super) type Mark = u64;
-
-pub(super) fn mark(digest: Digest) -> Mark {
-    Mark::from_be_bytes(std::array::from_fn(|index| digest.0[index]))
-}
 
 /// The options of a rollout that the operator has given.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -33,6 +30,12 @@ pub(crate) struct Rules {
     pub(crate) confirm: Option<HumanDuration>,
     pub(crate) roll_call: Option<HumanDuration>,
     pub(crate) wave_timeout: Option<HumanDuration>,
+    /// Time for which each wave must stay healthy.
+    #[serde(default)]
+    pub(crate) soak: Option<HumanDuration>,
+    /// True if a command must pass after each wave. The command itself is not stored, or the store could choose it.
+    #[serde(default)]
+    pub(crate) has_gate: bool,
 }
 
 impl Rules {
@@ -44,7 +47,16 @@ impl Rules {
             confirm: self.confirm.or(stored.confirm),
             roll_call: self.roll_call.or(stored.roll_call),
             wave_timeout: self.wave_timeout.or(stored.wave_timeout),
+            soak: self.soak.or(stored.soak),
+            has_gate: self.has_gate,
         }
+    }
+
+    /// Returns the number of hosts that may be unhealthy although the rollout has not changed them.
+    pub(super) fn tolerated_hosts(&self) -> usize {
+        self.max_failures
+            .unwrap_or(0)
+            .saturating_add(self.allowed_down.unwrap_or(0))
     }
 
     pub(super) fn confirm_within(&self) -> HumanDuration {
@@ -72,6 +84,10 @@ pub(super) struct Root {
     /// Rows that had failed at the halt, or lacked the release when it became complete. A `publish` without a change
     /// reads only the reports of the latter.
     pub(super) behind: BTreeSet<Id>,
+    #[serde(default)]
+    staged: Vec<Digest>,
+    #[serde(default)]
+    outline: Option<Digest>,
 }
 
 impl Root {
@@ -80,8 +96,20 @@ impl Root {
     }
 }
 
+/// The data with which a release rolls out without its definition.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Outline {
+    /// `None` if mesos-iac had no `promote` when it wrote the release.
+    pub(super) topology: Option<Topology>,
+    /// Hosts and pools outside of the stage that lack something of the release.
+    pub(super) held: BTreeSet<HostName>,
+    pub(super) removed: BTreeSet<Removal>,
+    /// Digests of the definition, and of its secrets and agents.
+    pub(super) survey: Option<(Mark, Mark)>,
+}
+
 /// Data that many hosts share.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Tables {
     /// IDs of resources, with the name of the host masked.
     pub(super) names: BTreeMap<Mark, String>,
@@ -89,12 +117,27 @@ pub(super) struct Tables {
     pub(super) changes: BTreeMap<Mark, Vec<String>>,
     /// Sets of agents, texts and packages.
     pub(super) objects: BTreeMap<Mark, BTreeSet<Digest>>,
+    /// Pairs of a resource and a resource with lasting effects, which is the same one or watches it.
+    #[serde(default)]
+    pub(super) lasting: BTreeSet<(Mark, Mark)>,
+}
+
+impl Tables {
+    pub(super) fn extend(&mut self, other: Self) {
+        self.names.extend(other.names);
+        self.changes.extend(other.changes);
+        self.objects.extend(other.objects);
+        self.lasting.extend(other.lasting);
+    }
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct StoredBundle {
     pub(super) digest: Digest,
     pub(super) objects: Mark,
+    /// The copy for approvers, and the digest of the rules that name them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) review: Option<(Review, Mark)>,
 }
 
 /// The digests of everything in a bundle.
@@ -123,7 +166,7 @@ pub(super) struct FormerBundle {
 }
 
 /// The bundle of a host or pool.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) id: Id,
     pub(super) bundle: StoredBundle,
@@ -131,6 +174,21 @@ pub(super) struct Record {
     pub(super) former: Option<FormerBundle>,
     pub(super) fingerprint: Fingerprint,
     pub(super) change: Mark,
+    /// Digests of the source and of the value of each secret.
+    #[serde(default)]
+    pub(super) secrets: Vec<(Mark, Mark)>,
+    /// Orphans that the hosts remove.
+    #[serde(default)]
+    pub(super) prunes: BTreeSet<Mark>,
+    /// Indices of its windows in the release.
+    #[serde(default)]
+    pub(super) windows: Vec<usize>,
+    /// True if the host is held, and no complete rollout has had this bundle.
+    #[serde(default)]
+    pub(super) is_unfinished: bool,
+    /// True if the bundle changes a role that needs a controller, and no plan has shown that `apply` has done so.
+    #[serde(default)]
+    pub(super) needs_apply: bool,
 }
 
 /// A named host or a member.
@@ -143,6 +201,9 @@ pub(super) struct Target {
     pub(super) class: Mark,
     /// True if an unfinished release has left the host without a healthy report.
     pub(super) is_suspect: bool,
+    /// True if the host runs its bundle again in order to reboot.
+    #[serde(default)]
+    pub(super) reboots: bool,
 }
 
 impl Target {
@@ -156,7 +217,11 @@ impl Target {
 #[derive(Default)]
 pub(super) struct Manifest {
     pub(super) tables: Tables,
+    /// The bundles that the rows name.
     pub(super) records: BTreeMap<HostName, Record>,
+    /// The bundles that held hosts get when they are promoted.
+    pub(super) staged: BTreeMap<HostName, Record>,
+    pub(super) outline: Outline,
     pub(super) targets: Vec<Target>,
     pub(super) rows: BTreeMap<Id, Row>,
     /// Rows that have halted the rollout. Their last reports may still look healthy.
@@ -166,55 +231,116 @@ pub(super) struct Manifest {
 /// A manifest, and the objects that name its parts.
 pub(super) type Loaded = (Manifest, (Root, Index));
 
+/// Returns the names of the resources of a release by their marks.
+pub(crate) fn read_resource_names(
+    reader: &Reader,
+    keys: &ReadKeys,
+    release: &Release,
+) -> Result<BTreeMap<Mark, String>, StoreError> {
+    let root: Root = open(reader, keys, release.manifest)?;
+    Ok(open::<Tables>(reader, keys, root.tables)?.names)
+}
+
 impl Manifest {
-    pub(super) fn load(reader: &Reader, keys: &ReadKeys, release: &Release) -> Result<Loaded, StoreError> {
-        let root: Root = open(reader, keys, release.manifest)?;
-        let index: Index = reader.decode(release.index, ObjectKind::INDEX)?;
-        let records = in_parallel(&root.records, |part| {
-            open::<Vec<(HostName, Record)>>(reader, keys, *part)
-        })?;
+    pub(super) fn load(
+        reader: &Reader,
+        keys: &ReadKeys,
+        manifest: Digest,
+        index: Digest,
+    ) -> Result<Loaded, StoreError> {
+        let root: Root = open(reader, keys, manifest)?;
+        let index: Index = reader.decode(index, ObjectKind::INDEX)?;
+        let records = |parts: &[Digest]| -> Result<BTreeMap<HostName, Record>, StoreError> {
+            let parts = in_parallel(parts, |part| open::<Vec<(HostName, Record)>>(reader, keys, *part))?;
+            Ok(parts.into_iter().flatten().collect_tree())
+        };
         let targets = in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part))?;
+        let outline: Option<Outline> = root.outline.map(|part| open(reader, keys, part)).transpose()?;
         let manifest = Self {
             tables: open(reader, keys, root.tables)?,
-            records: records.into_iter().flatten().collect_tree(),
+            records: records(&root.records)?,
+            staged: records(&root.staged)?,
+            outline: outline.unwrap_or_default(),
             targets: targets.into_iter().flatten().collect(),
             rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect_tree(),
-            failed: if release.halted.is_some() {
-                root.behind.clone()
-            } else {
-                BTreeSet::new()
-            },
+            failed: BTreeSet::new(),
         };
-        Ok((manifest, (root, index)))
+        match manifest.outline.topology.as_ref().is_none_or(Topology::is_valid) {
+            true => Ok((manifest, (root, index))),
+            false => Err(MANIFEST.error("it names an unknown group").into()),
+        }
+    }
+
+    /// Returns the record that a host or pool has once the release has reached it.
+    pub(super) fn wanted(&self, name: &HostName) -> Option<&Record> {
+        self.staged.get(name).or_else(|| self.records.get(name))
     }
 
     /// Stores the parts. Returns the root and an index without shards, which the caller completes and stores.
     pub(super) fn store_parts(&mut self, reader: &Reader) -> Result<(Root, Index), StoreError> {
-        let bundles = self
-            .records
-            .values()
-            .flat_map(|record| record.proven.into_iter().chain([record.bundle]));
-        let listed: BTreeSet<Mark> = bundles.map(|bundle| bundle.objects).collect_tree();
-        let former = self
-            .records
-            .values()
-            .filter_map(|record| Some(record.former?.bundle.objects));
-        let used: BTreeSet<Mark> = former
-            .chain(listed.iter().copied())
-            .chain(self.records.values().map(|record| record.change))
-            .collect_tree();
+        let records = || self.records.values().chain(self.staged.values());
+        let bundles: Vec<_> = records()
+            .flat_map(|record| record.proven.into_iter().chain([record.bundle]))
+            .collect();
+        let listed: BTreeSet<Mark> = bundles.iter().map(|bundle| bundle.objects).collect_tree();
+        let mut used: HashSet<Mark> = listed.iter().copied().collect();
+        for record in records() {
+            used.extend(
+                record
+                    .former
+                    .map(|former| former.bundle.objects)
+                    .into_iter()
+                    .chain([record.change]),
+            );
+            used.extend(
+                record
+                    .fingerprint
+                    .parts
+                    .iter()
+                    .chain(&record.secrets)
+                    .map(|(name, _)| name)
+                    .chain(&record.prunes),
+            );
+        }
         self.tables.objects.retain(|key, _| used.contains(key));
         self.tables.changes.retain(|key, _| used.contains(key));
+        self.tables.names.retain(|key, _| used.contains(key));
+        self.tables
+            .lasting
+            .retain(|(one, other)| used.contains(one) && used.contains(other));
         let root = Root {
             tables: seal(reader, &self.tables)?,
             records: seal_in_parts(reader, &self.records.iter().collect::<Vec<_>>())?,
             targets: seal_in_parts(reader, &self.targets)?,
             checkpoint: Checkpoint::default(),
             behind: BTreeSet::new(),
+            staged: seal_in_parts(reader, &self.staged.iter().collect::<Vec<_>>())?,
+            outline: Some(seal(reader, &self.outline)?),
         };
-        let parts = root.records.iter().chain(&root.targets).chain([&root.tables]);
+        let parts = [&root.records, &root.targets, &root.staged]
+            .into_iter()
+            .flatten()
+            .chain([&root.tables])
+            .chain(&root.outline);
         let sets = listed.iter().filter_map(|set| self.tables.objects.get(set));
         let mut objects: Vec<Digest> = sets.flatten().chain(parts).copied().collect();
+        let offered: HashSet<Digest> = self.rows.values().map(|row| row.bundle).collect();
+        for bundle in &bundles {
+            objects.extend(Some(bundle.digest).filter(|digest| !offered.contains(digest)));
+            objects.extend(
+                bundle
+                    .review
+                    .iter()
+                    .flat_map(|(review, _)| [review.copy, review.envelope]),
+            );
+        }
+        let lists: BTreeSet<_> = records()
+            .map(|record| &record.prunes)
+            .filter(|list| !list.is_empty())
+            .collect_tree();
+        for list in lists {
+            objects.push(reader.store.put_object(&ObjectKind::ORPHANS.encode(list)?)?);
+        }
         objects.sort_unstable();
         objects.dedup();
         let mut contents = Vec::new();
@@ -232,11 +358,15 @@ impl Manifest {
 }
 
 /// Stores the shards that `index` does not have yet, and then the index.
-pub(super) fn store_index(reader: &Reader, index: &mut Index, rows: &BTreeMap<Id, Row>) -> Result<Digest, StoreError> {
+pub(super) fn store_index<R: Serialize + Sync>(
+    reader: &Reader,
+    index: &mut Index,
+    rows: &BTreeMap<Id, R>,
+) -> Result<Digest, StoreError> {
     let count = rows.len().isqrt() / 2 + 1;
-    let mut shards = vec![Shard::default(); count];
-    for row in rows.values() {
-        shards[shard_number(row.id, count)].rows.push(row.clone());
+    let mut shards = vec![Shard { rows: Vec::new() }; count];
+    for (id, row) in rows {
+        shards[shard_number(*id, count)].rows.push(row);
     }
     index.shards = in_parallel(&shards, |shard| -> Result<Digest, StoreError> {
         let json = ObjectKind::SHARD.encode(shard)?;

@@ -1,7 +1,8 @@
 //! Turns a definition into a release, and rolls it out in waves.
 //!
 //! `drafts` digests the definition, `release` and `records` compare it with the `manifest` of the last release, and
-//! `bundles` seals what has changed. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
+//! `bundles` seals what has changed. `stages` and `rollback` take stored bundles instead. `launch` turns the bundles of
+//! either into a rollout. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
 
 mod bundles;
 mod damage;
@@ -9,15 +10,28 @@ mod drafts;
 mod driver;
 mod groups;
 mod inquiries;
+mod launch;
 mod manifest;
+mod proposals;
+mod pruning;
+mod recipients;
 mod records;
 mod release;
+mod review;
+mod rollback;
 mod rollout;
+mod stages;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod waves;
 
-pub(crate) use {bundles::store_agent, driver::amend_head, inquiries::PlannedHost, manifest::Rules};
+pub(crate) use {
+    bundles::store_agent,
+    driver::amend_head,
+    inquiries::PlannedHost,
+    manifest::{Rules, read_resource_names},
+};
 
 use super::format::{FormatError, PrivateKey};
 use super::reader::{Reader, reports::ReadKeys};
@@ -66,6 +80,9 @@ pub(crate) trait Frontend {
     fn notify(&mut self, event: Event);
 
     fn sleep(&mut self, time: Duration);
+
+    /// Runs the command of `--gate` for the hosts of a wave. The error says why the rollout must halt.
+    fn check_gate(&mut self, release: u64, wave: u32, hosts: &[HostName]) -> Result<(), String>;
 }
 
 /// A reason not to write a release.
@@ -87,13 +104,32 @@ impl Refusal {
     }
 }
 
+/// The hosts and pools that a command selects.
 #[derive(Debug, Clone, Default)]
+pub(crate) struct Stage {
+    pub(crate) text: String,
+    pub(crate) names: BTreeSet<HostName>,
+}
+
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub(crate) struct Request {
+    /// `None` selects all hosts.
+    pub(crate) stage: Option<Stage>,
+    pub(crate) prunes: bool,
+    /// True if the rollout passes the freeze and all windows.
+    pub(crate) overrides: bool,
     pub(crate) rules: Rules,
     pub(crate) is_plan: bool,
     pub(crate) replaces_pushes: bool,
     /// True if the publisher ends once it has opened a wave.
     pub(crate) opens_one_wave: bool,
+}
+
+impl Request {
+    fn selects(&self, name: &HostName) -> bool {
+        self.stage.as_ref().is_none_or(|stage| stage.names.contains(name))
+    }
 }
 
 /// Progress of `publish`. Its texts may come from hosts.
@@ -109,6 +145,23 @@ pub(crate) enum Event {
     Change {
         hosts: Vec<HostName>,
         resources: Vec<String>,
+    },
+    Pruning {
+        hosts: Vec<HostName>,
+        resources: Vec<String>,
+    },
+    /// A limit of the release that concerns these hosts.
+    Note {
+        hosts: Vec<HostName>,
+        message: String,
+    },
+    /// An effect that going back leaves on these hosts.
+    NotUndone {
+        hosts: Vec<HostName>,
+        reason: String,
+    },
+    GoingBack {
+        release: u64,
     },
     WavePlanned {
         wave: usize,
@@ -127,6 +180,10 @@ pub(crate) enum Event {
     WaveOpened {
         wave: u32,
         hosts: Vec<HostName>,
+    },
+    Soaking {
+        wave: u32,
+        time: HumanDuration,
     },
     Waiting {
         reason: &'static str,
@@ -155,6 +212,20 @@ pub(crate) struct Summary {
     pub(crate) bundles: usize,
     pub(crate) complete: bool,
     pub(crate) halted: Option<String>,
+    /// True if `halt` or `freeze` has halted the rollout.
+    #[serde(skip)]
+    pub(crate) is_halted_by_operator: bool,
+    /// The closed window for which the rollout waits.
+    pub(crate) closed_window: Option<String>,
+    /// Number of hosts and pools that wait for `promote`.
+    pub(crate) held: usize,
+    /// Number of selected hosts and pools among these that lack approvals.
+    pub(crate) unapproved: usize,
+    /// Number of hosts and pools that `rollback` cannot take back.
+    pub(crate) stranded: usize,
+    /// True once this command has written a release or continued its rollout.
+    #[serde(skip)]
+    pub(crate) has_started: bool,
     /// Size of the new bundles, each with its large texts.
     pub(crate) plain_bytes: u64,
     /// Size of the new bundles, texts, index and manifest in the store, without agents and packages.

@@ -2,90 +2,64 @@
 
 use super::bundles::Attachments;
 use super::drafts::Definition;
-use super::manifest::{Fingerprint, FormerBundle, Manifest, Mark, Record, StoredBundle, mark};
-use super::release::{Sighting, result_of};
+use super::manifest::{Fingerprint, FormerBundle, Manifest, Record, StoredBundle, Tables};
+use super::recipients::Sighting;
+use super::release::{Past, result_of};
 use super::{Event, Frontend, Publisher, abridge_names};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Digest, Progress, Row};
+use crate::pull::format::{Digest, Mark, Progress, mark};
 use crate::pull::now;
-use crate::pull::reader::CurrentHead;
 use crate::pull::store::RETENTION;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
+
+const HIDDEN_DIFFERENCES: &str = "? the new publish key hides which resources differ; `diff` shows that";
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Seals the bundles that have changed, and keeps the others. Moves the fingerprints out of the definition.
     pub(super) fn make_records(
         &mut self,
         definition: &mut Definition<'_>,
-        current: &CurrentHead,
-        last: &Manifest,
+        past: &Past,
         sightings: &[Sighting],
+        held: &BTreeSet<HostName>,
     ) -> Result<(Manifest, Attachments), F::Error> {
-        let was_complete = current.head.release.as_ref().is_some_and(|release| release.is_complete);
-        let mut bundles = self.keep_bundles(definition, last, sightings, was_complete)?;
+        let last = &past.last;
+        let mut bundles = self.keep_bundles(definition, last, sightings, past.was_complete())?;
         let is_stale = |index: &usize| definition.drafts[*index].key.is_some() && !bundles.contains_key(index);
         let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
-        let mut manifest = Manifest::default();
-        let tables = &mut manifest.tables;
-        tables.names = std::mem::take(&mut definition.names);
-        tables.changes.clone_from(&last.tables.changes);
-        tables.objects.clone_from(&last.tables.objects);
-        let (sealed, attachments) = self.seal_bundles(definition, &stale, tables)?;
+        let mut manifest = Manifest {
+            tables: last.tables.clone(),
+            ..Manifest::default()
+        };
+        manifest.tables.extend(std::mem::take(&mut definition.tables));
+        (manifest.outline.topology, manifest.outline.survey) = (Some(definition.topology.clone()), definition.survey);
+        let (sealed, attachments) = self.seal_bundles(definition, &stale, &mut manifest.tables)?;
         bundles.extend(sealed);
         for (index, draft) in definition.drafts.iter_mut().enumerate() {
-            let Some(id) = draft.key.map(|key| key.row_id()) else {
+            let Some((id, &bundle)) = draft.key.map(|key| key.row_id()).zip(bundles.get(&index)) else {
                 continue;
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
-            let Some(&bundle) = bundles.get(&index) else {
-                continue;
-            };
             let fingerprint = std::mem::take(&mut draft.fingerprint);
             let change = match old {
                 Some(old) if old.fingerprint == fingerprint => old.change,
-                _ => {
-                    let parts = compare(old.map(|old| &old.fingerprint), &fingerprint);
-                    let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
-                    let describe = |(id, sign): (&Mark, &char)| {
-                        let name = tables.names.get(id).or(last.tables.names.get(id))?;
-                        // Every bundle has the parts that are not resources, so only their changes matter.
-                        (old.is_some() || name.ends_with(']')).then(|| format!("{sign} {name}"))
-                    };
-                    tables
-                        .changes
-                        .entry(change)
-                        .or_insert_with(|| parts.iter().filter_map(describe).collect());
-                    change
-                }
+                _ => describe_change(old.map(|old| &old.fingerprint), &fingerprint, &mut manifest.tables)?,
             };
-            let proven = old
-                .filter(|_| draft.pool_limit.is_some())
-                .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
-            if draft.pool_limit.is_some() {
-                manifest.rows.insert(
-                    id,
-                    Row {
-                        id,
-                        bundle: bundle.digest,
-                        place: 0,
-                        is_watched: false,
-                        proven: proven.map(|proven| proven.digest),
-                        replaces_push: None,
-                    },
-                );
-            }
-            manifest.records.insert(
-                draft.name.clone(),
-                Record {
-                    id,
-                    bundle,
-                    proven,
-                    former: old.and_then(|old| former_bundle(old, bundle, was_complete)),
-                    fingerprint,
-                    change,
-                },
-            );
+            let record = Record {
+                id,
+                bundle,
+                proven: None,
+                former: None,
+                needs_apply: held.contains(&draft.name) && !unpushed_roles(&fingerprint, old).is_empty(),
+                fingerprint,
+                change,
+                secrets: std::mem::take(&mut draft.secret_marks),
+                prunes: BTreeSet::new(),
+                windows: draft.windows.clone(),
+                is_unfinished: false,
+            };
+            manifest.records.insert(draft.name.clone(), record);
         }
         Ok((manifest, attachments))
     }
@@ -123,6 +97,13 @@ impl<F: Frontend> Publisher<'_, F> {
             if old.fingerprint == draft.fingerprint {
                 return (!unusable.contains(&draft.name)).then_some((index, old.bundle));
             }
+            if let Some(staged) = last
+                .staged
+                .get(&draft.name)
+                .filter(|staged| staged.fingerprint == draft.fingerprint)
+            {
+                return damaged.is_empty().then_some((index, staged.bundle));
+            }
             let former = reusable.get(&draft.name)?;
             (former.fingerprint == draft.fingerprint.mark()).then_some((index, former.bundle))
         });
@@ -151,6 +132,54 @@ fn find_reusable_bundles<'s>(last: &Manifest, sightings: &'s [Sighting]) -> BTre
     found
 }
 
+/// Returns the roles that need a controller, and that no plan has compared with the host in this form.
+pub(super) fn unpushed_roles<'f>(new: &'f Fingerprint, old: Option<&Record>) -> Vec<&'f String> {
+    let pushed = old
+        .filter(|old| !old.needs_apply)
+        .map(|old| &old.fingerprint.controlled);
+    let roles = new
+        .controlled
+        .iter()
+        .filter(|(role, content)| pushed.and_then(|pushed| pushed.get(*role)) != Some(content));
+    roles.map(|(role, _)| role).collect()
+}
+
+/// Sets the parts of a record that depend on its predecessor.
+pub(super) fn follow(record: &mut Record, old: Option<&Record>, was_complete: bool, is_pool: bool) {
+    let old = old.filter(|old| old.id == record.id);
+    let was_complete = was_complete && old.is_some_and(|old| !old.is_unfinished);
+    record.proven = old
+        .filter(|_| is_pool)
+        .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
+    record.former = old.and_then(|old| former_bundle(old, record.bundle, was_complete));
+    record.is_unfinished = false;
+}
+
+/// Adds the lines of a change to `tables`, and returns their key.
+pub(super) fn describe_change(
+    old: Option<&Fingerprint>,
+    new: &Fingerprint,
+    tables: &mut Tables,
+) -> serde_json::Result<Mark> {
+    let parts = compare(old, new);
+    let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
+    let describe = |(id, sign): (&Mark, &char)| {
+        let name = tables.names.get(id)?;
+        // Every bundle has the parts that are not resources, so only their changes matter.
+        (old.is_some() || name.ends_with(']')).then(|| format!("{sign} {name}"))
+    };
+    // Only another key of the digests changes all parts, including those that are no resources.
+    let is_hidden = old.is_some() && new.parts.iter().all(|(id, _)| parts.contains_key(id));
+    tables.changes.entry(change).or_insert_with(|| {
+        let lines = parts
+            .iter()
+            .filter(|(_, sign)| !is_hidden || **sign != '~')
+            .filter_map(describe);
+        lines.chain(is_hidden.then(|| HIDDEN_DIFFERENCES.to_owned())).collect()
+    });
+    Ok(change)
+}
+
 /// Returns the former bundle of the record that follows `old` with the bundle `new`.
 fn former_bundle(old: &Record, new: StoredBundle, was_complete: bool) -> Option<FormerBundle> {
     let former = old.former.filter(|_| !was_complete).unwrap_or_else(|| FormerBundle {
@@ -162,7 +191,7 @@ fn former_bundle(old: &Record, new: StoredBundle, was_complete: bool) -> Option<
 }
 
 /// Returns the added, changed and removed parts.
-fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char> {
+pub(super) fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<Mark, char> {
     let mut old: BTreeMap<Mark, Mark> = old.into_iter().flat_map(|old| &old.parts).copied().collect_tree();
     let changed = new.parts.iter().filter_map(|(id, content)| match old.remove(id) {
         Some(earlier) => (earlier != *content).then_some((*id, '~')),

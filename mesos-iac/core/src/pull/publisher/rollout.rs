@@ -5,17 +5,29 @@
 
 use super::abridge_names;
 use super::groups::{Group, Membership};
-use super::manifest::{Checkpoint, Mark};
+use super::manifest::Checkpoint;
 use super::waves::Census;
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
-use crate::pull::format::{Digest, Progress, Report, Version};
+use crate::pull::format::{Digest, Mark, NO_DRIFT_CHECK, Progress, Report, Version};
 use crate::words::{HostName, HumanDuration};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Time that the default timeout of a wave allows for the run itself.
 const RUN_TIME: Duration = Duration::from_secs(30 * 60);
+
+/// Time between two runs of the gate while a wave soaks.
+const GATE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The state of the windows of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Opening {
+    Open,
+    /// A host that gets its place now may be too late.
+    Closing,
+    Closed,
+}
 
 /// A named host, a member, or a peer that is not enrolled.
 #[derive(Debug, Clone)]
@@ -34,6 +46,16 @@ pub(super) struct Node {
     /// True if the head pauses the host.
     pub(super) has_pause: bool,
     pub(super) has_left: bool,
+    pub(super) opening: Opening,
+    /// True if the host lacks the release, and is outside of the stage.
+    pub(super) is_held: bool,
+    /// ID of the origin for which the host must run its bundle again.
+    pub(super) call: Option<String>,
+    /// True if the bundle may be older than the groups of the rollout.
+    pub(super) may_lack_roles: bool,
+    was_done: bool,
+    /// The failure that the host has shown after it was done.
+    relapse: Option<String>,
     /// True if the host counts against a limit of this rollout.
     is_counted: bool,
     /// True unless the host has missed the previous roll call.
@@ -58,6 +80,12 @@ impl Node {
             report_digest: None,
             has_pause: false,
             has_left: false,
+            opening: Opening::Open,
+            is_held: false,
+            call: None,
+            may_lack_roles: false,
+            was_done: false,
+            relapse: None,
             is_counted: false,
             is_expected: true,
             opened: Version::default(),
@@ -113,8 +141,10 @@ pub(super) enum Status {
     Waiting,
     /// The place is closed, and the host is silent or paused.
     Absent,
+    /// The place is closed, and so is the window of the host.
+    OutOfWindow,
     Working,
-    /// The host was paused after its place had opened, so it can start at any time.
+    /// The host was paused or its window has closed after its place had opened, so it can start at any time.
     Deferred,
     /// The bundle is applied, but a role is not known to be healthy.
     Unhealthy,
@@ -129,6 +159,7 @@ enum Phase {
     /// The roll call of a publisher that continues, whose predecessor may have left a wave open.
     Takeover,
     Wave,
+    Soak,
     Pause,
     RollCall,
     Choice,
@@ -143,6 +174,12 @@ pub(super) enum Step {
     RollCall,
     /// The places of these hosts are now open. The caller must store that.
     Open(Vec<usize>),
+    /// The latest wave must now stay healthy for this time.
+    Soak(HumanDuration),
+    /// Run the gate for the latest wave.
+    Gate,
+    /// End the command, because only these hosts could go on, and their windows are closed.
+    Suspend(Vec<usize>),
     Halt(String),
     Complete,
 }
@@ -161,6 +198,10 @@ pub(super) struct Rollout {
     latest_call: Version,
     phase: Phase,
     phase_start: Duration,
+    /// Highest place that has soaked under this publisher.
+    soaked: u32,
+    /// Time of the latest run of the gate in this phase.
+    gated: Option<Duration>,
 }
 
 impl Rollout {
@@ -172,7 +213,9 @@ impl Rollout {
             .copied()
             .collect_tree();
         for node in &mut nodes {
-            node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group));
+            // A host that has lost power while it soaks reports nothing, so it must answer each roll call too.
+            node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group))
+                || checkpoint.rules.soak.is_some() && node.place > 0;
         }
         let ticks = nodes
             .iter()
@@ -197,6 +240,8 @@ impl Rollout {
             latest_call: Version::default(),
             phase,
             phase_start: Duration::ZERO,
+            soaked: 0,
+            gated: None,
         }
     }
 
@@ -250,16 +295,23 @@ impl Rollout {
         let report = node
             .report
             .as_ref()
-            .filter(|report| report.bundle == node.bundle && report.seen >= start);
+            .filter(|report| report.bundle == node.bundle && report.seen >= start)
+            .filter(|report| node.call.is_none() || report.origin == node.call);
         let has_tried = is_open && report.is_some_and(|report| report.seen >= node.opened.max(self.first_call));
         // A host whose checks cannot run reports no roles.
-        let has_roles = |report: &Report| {
-            node.membership
+        let has_roles = |report: &Report| match node.may_lack_roles {
+            true => report
+                .problem
+                .as_ref()
+                .is_none_or(|problem| !problem.starts_with(NO_DRIFT_CHECK)),
+            false => node
+                .membership
                 .turns
                 .iter()
-                .all(|group| report.roles.contains_key(&self.groups[*group].role))
+                .all(|group| report.roles.contains_key(&self.groups[*group].role)),
         };
-        let is_well = report.is_some_and(|report| is_healthy(report) && has_roles(report))
+        let is_well = report
+            .is_some_and(|report| is_healthy(report) && has_roles(report) && self.find_relapse(report).is_none())
             && (!node.is_counted || self.answers(node));
         match report.map(|report| &report.progress) {
             _ if node.place == 0 && !node.has_left => Status::Unchanged,
@@ -273,15 +325,26 @@ impl Rollout {
             Some(Progress::Running) if is_open && report.is_some_and(|report| report.pause.is_none()) => {
                 Status::Working
             }
-            _ if is_open && node.is_paused() => Status::Deferred,
+            _ if is_open && (node.is_paused() || node.opening == Opening::Closed) => Status::Deferred,
             _ if is_open => Status::Working,
-            _ if self.answers(node) && !node.is_paused() => Status::Waiting,
-            _ => Status::Absent,
+            _ if !self.answers(node) || node.is_paused() => Status::Absent,
+            _ if node.opening == Opening::Open => Status::Waiting,
+            _ => Status::OutOfWindow,
         }
+    }
+
+    /// Returns why a report ends a soak. Roles without a rolling update have no health checks, so services count too.
+    fn find_relapse(&self, report: &Report) -> Option<String> {
+        self.checkpoint.rules.soak?;
+        let service = || Some(format!("{} differs from the release", report.differing_service()?.id));
+        report.describe_failure().or_else(service)
     }
 
     /// Returns why a host counts against `--max-failures`.
     pub(super) fn failure(&self, node: &Node) -> Option<String> {
+        if let Some(relapse) = &node.relapse {
+            return Some(format!("unhealthy while the release soaked: {relapse}"));
+        }
         let has_waited = |limit: Duration| {
             node.timer
                 .is_some_and(|(_, since)| self.clock.saturating_sub(since) >= limit)
@@ -293,7 +356,11 @@ impl Rollout {
                 format!("no result within {}", HumanDuration(self.wave_timeout()))
             }
             (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => {
-                match node.report.as_ref().and_then(Report::describe_failure) {
+                match node
+                    .report
+                    .as_ref()
+                    .and_then(|report| report.describe_failure().or_else(|| self.find_relapse(report)))
+                {
                     _ if !self.answers(node) => "silent after the change".to_owned(),
                     Some(failure) => format!("unhealthy after the change: {failure}"),
                     None => "unhealthy after the change".to_owned(),
@@ -323,6 +390,7 @@ impl Rollout {
         let is_needed = |node: &Node| match (self.phase, self.status(node)) {
             (_, Status::Working | Status::Unhealthy) => true,
             (Phase::Takeover | Phase::RollCall, _) => node.is_expected && !self.answers(node),
+            (Phase::Soak, Status::Done) => self.is_in_latest_wave(node),
             (Phase::Choice, Status::Waiting | Status::Done) => !node.membership.groups.is_empty(),
             (phase, _) => phase == Phase::Choice,
         };
@@ -334,8 +402,14 @@ impl Rollout {
     }
 
     pub(super) fn step(&mut self) -> Step {
-        let statuses: Vec<Status> = self.nodes.iter().map(|node| self.status(node)).collect();
-        for (node, status) in self.nodes.iter_mut().zip(statuses) {
+        let judge = |node: &Node| {
+            let report = node.report.as_ref().filter(|_| node.was_done);
+            (self.status(node), report.and_then(|report| self.find_relapse(report)))
+        };
+        let statuses: Vec<_> = self.nodes.iter().map(judge).collect();
+        for (node, (status, relapse)) in self.nodes.iter_mut().zip(statuses) {
+            node.relapse = node.relapse.take().or(relapse);
+            node.was_done |= status == Status::Done;
             let since = node
                 .timer
                 .filter(|(earlier, _)| *earlier == status)
@@ -373,7 +447,20 @@ impl Rollout {
                     self.enter(Phase::Wave);
                     return Step::Wait("a healthy report", busy);
                 }
+                Phase::Wave if self.soaked < self.open => {
+                    self.enter(Phase::Soak);
+                    if let Some(time) = self.checkpoint.rules.soak {
+                        return Step::Soak(time);
+                    }
+                }
                 Phase::Wave => self.enter(Phase::Pause),
+                Phase::Soak => {
+                    if let Some(step) = self.soak(elapsed) {
+                        return step;
+                    }
+                    self.soaked = self.open;
+                    self.enter(Phase::Pause);
+                }
                 Phase::Pause => return self.end_wave(elapsed),
                 Phase::Choice => return self.choose(tolerance, elapsed),
             }
@@ -381,13 +468,27 @@ impl Rollout {
     }
 
     fn enter(&mut self, phase: Phase) {
-        (self.phase, self.phase_start) = (phase, self.clock);
+        (self.phase, self.phase_start, self.gated) = (phase, self.clock, None);
+    }
+
+    pub(super) const fn is_in_latest_wave(&self, node: &Node) -> bool {
+        self.checkpoint.closed < node.place && node.place <= self.open
     }
 
     pub(super) fn latest_wave(&self) -> impl Iterator<Item = &Node> {
-        self.nodes
-            .iter()
-            .filter(move |node| self.checkpoint.closed < node.place && node.place <= self.open)
+        self.nodes.iter().filter(|node| self.is_in_latest_wave(node))
+    }
+
+    /// Returns the next step of a soak, or `None` at its end.
+    fn soak(&mut self, elapsed: Duration) -> Option<Step> {
+        let rules = &self.checkpoint.rules;
+        let is_over = rules.soak.is_none_or(|time| elapsed >= time.0);
+        let is_due = is_over || self.clock >= self.gated.unwrap_or(self.phase_start) + GATE_INTERVAL;
+        if rules.has_gate && is_due && self.gated != Some(self.clock) {
+            self.gated = Some(self.clock);
+            return Some(Step::Gate);
+        }
+        (!is_over).then(|| Step::Wait("the end of the soak", Vec::new()))
     }
 
     fn end_wave(&mut self, elapsed: Duration) -> Step {
@@ -405,7 +506,7 @@ impl Rollout {
         {
             return Step::Wait("the pause between two batches", Vec::new());
         }
-        if unfinished.is_empty() {
+        if unfinished.is_empty() && self.checkpoint.rules.soak.is_none() {
             self.enter(Phase::Choice);
             return Step::Refresh;
         }
@@ -419,7 +520,14 @@ impl Rollout {
 
     fn choose(&mut self, tolerance: usize, elapsed: Duration) -> Step {
         let census = Census::new(self);
+        let closed = self.select(|node| match self.status(node) {
+            Status::Deferred => node.opening == Opening::Closed && !node.is_paused(),
+            status => status == Status::OutOfWindow,
+        });
         if census.waiting.is_empty() {
+            if !closed.is_empty() {
+                return Step::Suspend(closed);
+            }
             return match census.latecomers() {
                 Ok(hosts) => {
                     self.open_places(&hosts, &[]);
@@ -431,6 +539,9 @@ impl Rollout {
         let (wave, next) = census.next_wave(tolerance);
         if wave.is_empty() {
             let (reason, obstacles) = census.describe_obstacle();
+            if obstacles.iter().any(|host| closed.contains(host)) {
+                return Step::Suspend(closed);
+            }
             let is_running = obstacles.iter().any(|host| self.nodes[*host].is_running());
             let patience = if is_running {
                 self.wave_timeout()

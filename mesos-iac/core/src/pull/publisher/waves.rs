@@ -2,13 +2,12 @@
 
 use super::abridge_names;
 use super::groups::Group;
-use super::manifest::Mark;
 use super::rollout::{Node, Rollout, Status};
 use crate::collect::CollectTree as _;
 use crate::coordinator::rules::{Rank, Room};
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::short_role_name;
-use crate::pull::format::{Progress, Report};
+use crate::pull::format::{Mark, Progress, Report};
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,13 +77,19 @@ impl<'r> Census<'r> {
         let is_waiting = status == Status::Waiting;
         if is_waiting {
             self.waiting.push(host);
-        } else if matches!(status, Status::Done | Status::Unchanged) && node.bundle.is_some() {
+        } else if matches!(status, Status::Done | Status::Unchanged) && node.bundle.is_some() && !node.is_held {
             self.proven.insert(node.class);
         }
         for &group in &node.membership.groups {
             let rank = self.rank(node, group);
             let is_lagging = match node.bundle {
-                Some(_) => matches!(status, Status::Absent | Status::Deferred | Status::Pushed),
+                Some(_) => {
+                    node.is_held
+                        || matches!(
+                            status,
+                            Status::Absent | Status::OutOfWindow | Status::Deferred | Status::Pushed
+                        )
+                }
                 None => self
                     .role(node, group)
                     .is_none_or(|role| role.progress != RoleProgress::Done),
@@ -113,7 +118,9 @@ impl<'r> Census<'r> {
         let status = self.rollout.status(node);
         // A host that cannot read its row yet still shows the result of an earlier try.
         let has_problem = node.problem().is_some();
-        let may_start = status == Status::Working || has_problem && matches!(status, Status::Failed | Status::Pushed);
+        let may_start = status == Status::Working
+            || status == Status::Deferred && !node.is_paused()
+            || has_problem && matches!(status, Status::Failed | Status::Pushed);
         match self.role(node, group) {
             _ if may_start || node.is_running() || !self.rollout.answers(node) => Rank::Away,
             Some(role) if role.is_new => Rank::New,

@@ -3,8 +3,8 @@
 use crate::fleet::verdict::{HostState, Reason, list_reasons};
 use crate::model::run::turns::Health;
 use crate::model::short_role_name;
-use crate::plan::{Inspection, Planned};
-use crate::pull::format::{FAILED_PUSH, NO_DRIFT_CHECK, NO_REPAIR, Progress, Report, SILENCE};
+use crate::plan::{Inspection, Planned, PlannedResource};
+use crate::pull::format::{FAILED_PUSH, NO_DRIFT_CHECK, NO_REPAIR, Progress, REFUSED_OBJECT, Report, SILENCE};
 
 impl Report {
     /// Returns the reasons other than the plan, the progress and the age.
@@ -28,9 +28,9 @@ impl Report {
         }
         let mut reasons = list_reasons(&inspection);
         if let Some(problem) = &self.problem {
-            let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH];
+            let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH, REFUSED_OBJECT];
             reasons.push(match failures.iter().any(|start| problem.starts_with(start)) {
-                true => Reason::new(HostState::Failed, "failed", problem.clone()),
+                true => Reason::new(HostState::Failed, "failed", with_repair(problem)),
                 false => Reason::new(HostState::Unknown, "problem", problem.clone()),
             });
         }
@@ -58,8 +58,26 @@ impl Report {
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
+    /// Returns the first service that differs from the bundle, for example because it has stopped.
+    pub(crate) fn differing_service(&self) -> Option<&PlannedResource> {
+        let mut resources = self.plan.iter().flat_map(|plan| &plan.resources);
+        resources.find(|it| it.id.kind.as_str() == "core.service" && matches!(it.planned, Planned::WouldChange(_)))
+    }
+
     /// Returns whether the report no longer tells the state of its host.
     pub(crate) const fn is_silent(&self, now: u64) -> bool {
         self.is_farewell || now.abs_diff(self.time) >= SILENCE
     }
+}
+
+/// Adds the repair to the refusal of an object. The host cannot know it, because it sees only a part of the store.
+fn with_repair(problem: &str) -> String {
+    let repair = if problem.starts_with("invalid key list") {
+        "; delete the newest object in `keys/` of the store, or run `store rotate publish --keep-release`"
+    } else if problem.starts_with("invalid head: it is not newer") {
+        "; if the store was restored from a backup, run `store rotate publish` and then `publish`"
+    } else {
+        ""
+    };
+    format!("{problem}{repair}")
 }

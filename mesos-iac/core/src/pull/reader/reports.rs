@@ -3,13 +3,17 @@
 use super::Reader;
 use crate::collect::CollectTree as _;
 use crate::pull::format::{
-    Digest, FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, Report, SILENCE, Sender, names,
+    Digest, FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, REPORT_INTERVAL, Report, SILENCE, Sender,
+    names,
 };
 use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::words::HostName;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
+
+/// Seconds by which clocks may differ, or a report may be late, without a remark.
+pub(crate) const CLOCK_TOLERANCE: u64 = 10 * 60;
 
 /// The read key, and the replaced ones that are at hand.
 #[derive(Debug, Clone)]
@@ -68,6 +72,7 @@ impl Reader {
         match self
             .store
             .get(name, kind)
+            .map_err(|error| blame_object(kind, error))
             .and_then(|sealed| Ok(self.open_signed(keys, kind, &sealed, senders)?))
         {
             Ok((key, content)) => Ok(Received::Valid(key, content)),
@@ -109,7 +114,37 @@ impl Reader {
 
     pub(crate) fn report(&self, keys: &ReadKeys, host: Reporter<'_>) -> Result<Received<Report>, StoreError> {
         let (name, sender) = self.locate_report(host);
-        self.receive(keys, &name, ObjectKind::REPORT, sender.as_slice())
+        self.receive_report(keys, &name, sender)
+    }
+
+    fn receive_report(
+        &self,
+        keys: &ReadKeys,
+        name: &str,
+        sender: Option<Sender>,
+    ) -> Result<Received<Report>, StoreError> {
+        let mut received = self.receive(keys, name, ObjectKind::REPORT, sender.as_slice())?;
+        if let Received::Valid(_, report) = &mut received {
+            self.correct_time(name, report)?;
+        }
+        Ok(received)
+    }
+
+    /// Dates the report of an earlier agent by the clock of the store, if the clock of its host looks wrong.
+    fn correct_time(&self, name: &str, report: &mut Report) -> Result<(), StoreError> {
+        let now = crate::pull::now();
+        let usual = now.saturating_sub(REPORT_INTERVAL + CLOCK_TOLERANCE)..=now + CLOCK_TOLERANCE;
+        if report.generation == 0
+            && !usual.contains(&report.time)
+            && let Some(entry) = self
+                .store
+                .stat(name)?
+                .filter(|entry| entry.time.abs_diff(report.time) > CLOCK_TOLERANCE)
+        {
+            report.clock_offset = entry.time.cast_signed().saturating_sub_unsigned(report.time);
+            report.time = entry.time;
+        }
+        Ok(())
     }
 
     /// Returns a valid report with the digest of its object, unless that digest is `known`. Opening a report takes far
@@ -121,14 +156,19 @@ impl Reader {
         known: Option<Digest>,
     ) -> Result<Option<(Digest, Report)>, StoreError> {
         let (name, sender) = self.locate_report(host);
-        let sealed = if_intact(self.store.get(&name, ObjectKind::REPORT))?;
-        Ok(sealed.and_then(|sealed| {
+        let sealed = self.store.get(&name, ObjectKind::REPORT);
+        let sealed = if_intact(sealed.map_err(|error| blame_object(ObjectKind::REPORT, error)))?;
+        let mut changed = sealed.and_then(|sealed| {
             let digest = Some(Digest::of(&sealed)).filter(|digest| known != Some(*digest))?;
             let (_, report) = self
                 .open_signed(keys, ObjectKind::REPORT, &sealed, sender.as_slice())
                 .ok()?;
             Some((digest, report))
-        }))
+        });
+        if let Some((_, report)) = &mut changed {
+            self.correct_time(&name, report)?;
+        }
+        Ok(changed)
     }
 
     /// Reads many reports, in the order of `hosts`. `condense` can drop the plans, which would fill the memory.
@@ -142,11 +182,10 @@ impl Reader {
     }
 
     fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
-        self.receive(
+        self.receive_report(
             keys,
             &names::report(Some(pool), report_id),
-            ObjectKind::REPORT,
-            self.member_sender(pool, report_id).as_slice(),
+            self.member_sender(pool, report_id),
         )
     }
 
@@ -200,6 +239,14 @@ impl Reader {
             }
         }
         Ok(members)
+    }
+}
+
+/// Turns the refusal of one object of a host, such as an archived one, into a problem of that host alone.
+pub(super) fn blame_object(kind: ObjectKind, error: StoreError) -> StoreError {
+    match error {
+        StoreError::Denied(reason) => kind.error(reason).into(),
+        error => error,
     }
 }
 

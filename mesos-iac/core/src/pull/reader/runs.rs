@@ -1,7 +1,7 @@
 //! Reads the history in a store, newest day first, and finds the runs that it has lost.
 
 use super::Reader;
-use super::reports::{ReadKeys, Received, Reporter};
+use super::reports::{ReadKeys, Received, Reporter, blame_object};
 use super::scope::{Scope, member_name};
 use crate::pull::format::{DAY, FormatError, Id, ObjectKind, PublicKey, Sender, StoredRun, names};
 use crate::pull::site::SiteError;
@@ -24,13 +24,18 @@ struct RunName {
     day: u64,
     id: Id,
     number: u64,
+    tag: Option<Id>,
 }
 
 impl RunName {
     fn parse(name: &str) -> Option<Self> {
         let (day, rest) = name.strip_prefix(names::RUNS)?.split_once('/')?;
         let (id, number) = rest.split_once('-')?;
+        let (number, tag) = number
+            .split_once('-')
+            .map_or((number, None), |(number, tag)| (number, tag.parse().ok()));
         let run = Self {
+            tag,
             day: day.parse::<u32>().ok()?.into(),
             id: id.parse().ok()?,
             number: number.parse().ok()?,
@@ -39,7 +44,7 @@ impl RunName {
     }
 
     fn object(self) -> String {
-        names::run(self.day * DAY, self.id, self.number)
+        names::run(self.day * DAY, self.id, self.number, self.tag)
     }
 }
 
@@ -259,10 +264,20 @@ impl<'s> Search<'s> {
         if senders.is_empty() {
             return Err(error.into());
         }
-        let opened = self.keys.open(kind, &self.reader.store.get(&name.object(), kind)?)?;
+        let sealed = self.reader.store.get(&name.object(), kind);
+        let opened = self
+            .keys
+            .open(kind, &sealed.map_err(|error| blame_object(kind, error))?)?;
         for (owner, sender) in senders {
             match sender.verify::<StoredRun>(kind, &opened, &self.reader.site.cluster) {
-                Ok((key, run)) if names::run(run.record.origin.time / 1000, name.id, run.number) == name.object() => {
+                Ok((key, run))
+                    if names::run(
+                        run.record.origin.time / 1000,
+                        name.id,
+                        run.number,
+                        name.tag.map(|_| run.tag()),
+                    ) == name.object() =>
+                {
                     let pool = matches!(sender, Sender::Member { .. }).then_some(owner);
                     return Ok((owner, Reporter { key, pool }, run));
                 }

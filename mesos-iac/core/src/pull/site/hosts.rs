@@ -16,10 +16,11 @@ impl Site {
         parse(&read_text(&path)?.unwrap_or_default()).map_err(|error| invalid_file(&path, error))
     }
 
-    /// Changes the latest list under a lock. Each call writes the whole file.
+    /// Changes the latest list under a lock. Each call writes the whole file, and records the keys that it loses.
     pub(crate) fn update_hosts(&self, change: impl FnOnce(&mut Hosts)) -> Result<(), SiteError> {
         let _lock = self.lock()?;
         let mut hosts = self.hosts()?;
+        let earlier = hosts.clone();
         change(&mut hosts);
         let mut text = "# Hosts that pull: name, architecture, public key. `enroll` writes this file.\n".to_owned();
         let mut keys = HashSet::new();
@@ -29,6 +30,8 @@ impl Site {
                 .map_err(|error| SiteError::failed(error, "run `enroll --remove` for the host, and enroll it again"))?;
             let _infallible = writeln!(text, "{name} {} {}", host.arch, host.key.0);
         }
+        let lost = earlier.iter().filter(|(_, host)| !keys.contains(&host.key));
+        self.add_removals(&lost.map(|(name, host)| (name, host.key)).collect::<Vec<_>>())?;
         self.write(&self.directory.join(HOSTS_FILE), &text, 0o666)
     }
 }

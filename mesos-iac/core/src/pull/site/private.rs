@@ -16,6 +16,7 @@ pub(crate) enum KeyRole {
     Publish,
     Read,
     Pool,
+    Approver,
 }
 
 impl std::fmt::Display for KeyRole {
@@ -25,6 +26,7 @@ impl std::fmt::Display for KeyRole {
             Self::Publish => "publish",
             Self::Read => "read",
             Self::Pool => "pool",
+            Self::Approver => "approver",
         })
     }
 }
@@ -40,7 +42,7 @@ impl Site {
     }
 
     /// Makes a key, and flushes its file before anything can depend on it.
-    pub(in crate::pull) fn create_key(&self, role: KeyRole) -> Result<PrivateKey, SiteError> {
+    pub(crate) fn create_key(&self, role: KeyRole) -> Result<PrivateKey, SiteError> {
         let key = PrivateKey::generate().map_err(|error| file_error("make a key in", &self.directory, &error))?;
         self.write(&self.key_path(role, key.public()), &(key.expose() + "\n"), 0o600)?;
         Ok(key)

@@ -1,6 +1,6 @@
-//! Parses, checks and prints addresses and logins.
+//! Parses, checks and prints addresses.
 
-use super::{Address, Login};
+use super::Address;
 #[cfg(feature = "controller")]
 use crate::words::url::Url;
 use std::fmt;
@@ -12,12 +12,6 @@ impl fmt::Display for Address {
             Self::Web { url, .. } => f.write_str(url),
             Self::S3 { bucket, prefix, .. } => f.write_str(format!("s3://{bucket}/{prefix}").trim_end_matches('/')),
         }
-    }
-}
-
-impl fmt::Debug for Login {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Login(…)")
     }
 }
 
@@ -35,19 +29,6 @@ fn is_valid_server(server: &str) -> bool {
         None => super::is_plain_name(host),
     };
     is_host && port.is_none_or(|port| !port.starts_with('+') && port.parse::<std::num::NonZeroU16>().is_ok())
-}
-
-#[cfg(feature = "controller")]
-impl Login {
-    /// Parses `USER:PASSWORD`.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (user, password) = text.split_once(':')?;
-        let is_valid = !user.is_empty() && !password.is_empty() && !text.contains(char::is_control);
-        is_valid.then(|| Self {
-            user: user.to_owned(),
-            password: password.to_owned(),
-        })
-    }
 }
 
 #[cfg(feature = "controller")]

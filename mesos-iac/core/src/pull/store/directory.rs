@@ -13,7 +13,7 @@ use rustix::io::Errno;
 use std::fs::{File, Permissions};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub(super) struct Directory(pub(super) PathBuf);
 
@@ -38,6 +38,19 @@ impl Store for Directory {
             .and_then(|(parent, last)| replace(&parent, last, &mut content, true));
         written.map_err(|error| self.error("write", name, &error))
     }
+}
+
+/// Learns the time of the file system from a new file. A file server dates it by its own clock.
+pub(crate) fn read_directory_time(root: &Path) -> io::Result<()> {
+    let name = format!("reports/{}", temporary_name()?);
+    let (parent, last) = Directory(root.to_owned()).open_parent(&name, true)?;
+    let file = open_in(&parent, last, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let time = file.metadata().map(|file| file.mtime());
+    // NFS renames a deleted file that is still open.
+    drop(file);
+    unlinkat(&parent, last, AtFlags::empty())?;
+    super::clock::note(time?.try_into().unwrap_or(0));
+    Ok(())
 }
 
 impl Directory {

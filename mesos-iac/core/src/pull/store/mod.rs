@@ -1,10 +1,14 @@
 //! Object stores: a directory, a web server that serves such a directory to hosts, and S3.
 
 mod address;
+mod answers;
+mod backoff;
+pub(crate) mod clock;
 mod curl;
 mod directory;
 #[cfg(feature = "controller")]
 mod directory_backend;
+mod login;
 #[cfg(feature = "controller")]
 mod operator;
 #[cfg(feature = "controller")]
@@ -18,6 +22,12 @@ mod tests;
 
 #[cfg(feature = "controller")]
 pub(crate) use {directory_backend::create_directory_store, operator::*, parallel::in_parallel};
+
+pub(crate) use {
+    backoff::Backoff,
+    directory::read_directory_time,
+    login::{Credentials, Login},
+};
 
 use super::format::{Bytes, Digest, FormatError, ObjectKind, names};
 use serde::{Deserialize, Serialize};
@@ -49,13 +59,6 @@ pub(crate) enum Address {
     },
 }
 
-/// An access key and its secret for S3, or a user and a password for a web server.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Login {
-    pub(crate) user: String,
-    pub(crate) password: String,
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum StoreError {
     /// A later attempt may succeed.
@@ -70,6 +73,15 @@ pub(crate) enum StoreError {
     Conflict(String),
     #[error(transparent)]
     Invalid(#[from] FormatError),
+    /// The temporary login has ended.
+    #[error("{0}")]
+    Expired(String),
+    /// The store refuses the time of a signature.
+    #[error("{0}")]
+    WrongClock(String),
+    /// The bucket is in the region that the second field names.
+    #[error("{0}; the bucket is in the region {1}")]
+    WrongRegion(String, String),
     #[error("{0}")]
     Other(String),
 }
@@ -97,7 +109,7 @@ pub(crate) trait Store: Sync {
     }
 }
 
-/// Returns a host's access to a store. Each request uses a new connection, and none is repeated.
+/// Returns a host's access to a store. Each request uses a new connection, and none is repeated after an outage.
 ///
 /// `scratch` is a private directory. `timeout` limits connecting and each stall. A request for an object of up to
 /// 1 MiB ends after twice that time. A failed download may have written to its target.
@@ -164,26 +176,4 @@ fn copy_limited(mut source: impl Read, kind: ObjectKind, target: &mut dyn Write)
             .error(format!("it exceeds the limit of {} bytes", kind.max_bytes))
             .into()),
     })
-}
-
-/// Converts an HTTP error. Only the code of the page is shown, because the rest can repeat the signed request.
-fn status_error(action: &str, name: &str, status: u16, page: &[u8]) -> StoreError {
-    let page = String::from_utf8_lossy(page);
-    let code = page.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<'));
-    let code = code.filter(|(code, _)| code.len() < 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
-    let code = code.map_or("", |(code, _)| code);
-    let message = format!("cannot {action} {name} in the store: HTTP status {status} {code}")
-        .trim_end()
-        .to_owned();
-    match (status, code) {
-        (_, "NoSuchBucket" | "RequestTimeTooSkewed") | (501, _) => StoreError::Other(message),
-        (_, "RequestTimeout" | "ConditionalRequestConflict" | "OperationAborted") | (408 | 429 | 500.., _) => {
-            StoreError::Unavailable(message)
-        }
-        (401 | 403 | 405, _) => StoreError::Denied(message),
-        (404, _) => StoreError::Missing(name.to_owned()),
-        (412, _) => StoreError::Conflict(name.to_owned()),
-        (300..=399, _) => StoreError::Other(format!("{message}; redirects are not followed")),
-        _ => StoreError::Other(message),
-    }
 }

@@ -2,7 +2,7 @@
 
 use super::directory_backend::DirectoryBackend;
 use super::s3::S3;
-use super::{Address, Login, Store, StoreError, check_name};
+use super::{Address, Backoff, Credentials, Store, StoreError, check_name};
 use crate::pull::format::{DAY, Digest, ObjectKind, names};
 use crate::words::HumanDuration;
 use serde::Serialize;
@@ -11,13 +11,11 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Age below which `store clean` deletes no object.
 pub(crate) const RETENTION: u64 = 7 * DAY;
-const FIRST_DELAY: Duration = Duration::from_millis(100);
-const MAX_DELAY: Duration = Duration::from_secs(5);
 const NOTICE_INTERVAL: Duration = Duration::from_secs(30);
 /// Limit for a listing. A page of S3 has 1,000 names.
 const MAX_PAGES: usize = 100_000;
@@ -78,11 +76,13 @@ pub(crate) struct Traffic {
     pub(crate) bytes_written: u64,
 }
 
+/// A function that reads the source of a login again.
+pub(crate) type LoginSource = Arc<dyn Fn() -> Result<Credentials, String> + Send + Sync>;
+
 #[derive(Clone, Default)]
 pub(crate) struct StoreOptions {
-    pub(crate) login: Option<Login>,
-    /// Token of a temporary login.
-    pub(crate) session_token: Option<String>,
+    pub(crate) login: Option<Credentials>,
+    pub(crate) login_source: Option<LoginSource>,
     pub(crate) proxy: Option<ureq::Proxy>,
     /// Time for which a request is repeated while the store is unavailable.
     pub(crate) patience: Duration,
@@ -260,25 +260,21 @@ impl OperatorStore {
     }
 
     fn retry<T>(&self, mut attempt: impl FnMut() -> Result<T, StoreError>) -> Result<T, StoreError> {
-        let (mut first_failure, mut delay) = (None, FIRST_DELAY);
+        let mut backoff = None;
         loop {
             let reason = match attempt() {
                 Err(StoreError::Unavailable(reason)) => reason,
                 result => return result,
             };
-            let waited = first_failure.get_or_insert_with(Instant::now).elapsed();
-            let remaining = self.options.patience.saturating_sub(waited);
-            if remaining.is_zero() {
+            let backoff = backoff.get_or_insert_with(|| Backoff::new(self.options.patience));
+            if backoff.has_ended() {
                 return Err(StoreError::Unavailable(reason));
             }
             // A single failure is normal, for example on a connection that the server has closed.
-            if delay > FIRST_DELAY {
+            if backoff.has_paused() {
                 self.announce_outage(&reason);
             }
-            // A random share keeps the threads from returning at the same moment.
-            let [share] = crate::random::bytes().unwrap_or([0]);
-            std::thread::sleep(remaining.min(delay / 2 + delay * u32::from(share) / 512));
-            delay = MAX_DELAY.min(2 * delay);
+            backoff.pause();
             self.count().retries += 1;
         }
     }

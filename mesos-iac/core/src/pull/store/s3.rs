@@ -1,9 +1,11 @@
 //! The requests of operators to S3. A signed URL grants access, so no message contains one.
 
+use super::answers::status_error;
 use super::parallel::THREADS;
+use super::signature::checksum;
 use super::{
-    Address, Backend, Body, ERROR_PAGE_BYTES, Entry, StoreError, StoreOptions, Tag, Visitor, WriteMode, copy_limited,
-    status_error,
+    Address, Backend, Body, ERROR_PAGE_BYTES, Entry, LoginSource, StoreError, StoreOptions, Tag, Visitor, WriteMode,
+    copy_limited,
 };
 use crate::model::loopback_host;
 use crate::pull::format::ObjectKind;
@@ -11,7 +13,7 @@ use crate::system::local::resolver::resolve_host;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use rusty_s3::{Bucket, Credentials, S3Action as _, UrlStyle, actions::ListObjectsV2};
 use std::collections::BTreeMap;
-use std::io::Read as _;
+use std::io::{Read as _, Seek as _};
 use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -28,6 +30,8 @@ const URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
 const STALL_TIME: Duration = Duration::from_secs(30);
 const RESPONSE_TIME: Duration = Duration::from_secs(10 * 60);
 const ADDRESS_LIFETIME: Duration = Duration::from_secs(10);
+/// Shortest time between two readings of the source of a login.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(10);
 const LISTING: ObjectKind = ObjectKind::new("listing of the store", 8 << 20);
 
 /// Certificate bundles of the Debian family, the Red Hat family, SUSE and Alpine.
@@ -44,7 +48,9 @@ pub(super) struct S3 {
     bucket: Bucket,
     /// Prefix of all keys, which is empty or ends with `/`.
     prefix: String,
-    credentials: Option<Credentials>,
+    /// The login, and the time at which it was read again.
+    login: Mutex<(Option<super::Credentials>, Option<Instant>)>,
+    login_source: Option<LoginSource>,
 }
 
 impl S3 {
@@ -99,11 +105,53 @@ impl S3 {
             } else {
                 format!("{prefix}/")
             },
-            credentials: options.login.clone().map(|login| match &options.session_token {
+            login: Mutex::new((options.login.clone(), None)),
+            login_source: options.login_source.clone(),
+        })
+    }
+
+    /// Returns the login. Reads its source again if it is the `refused` one, or ends within a minute.
+    fn login(&self, refused: Option<&super::Credentials>) -> Result<Option<super::Credentials>, StoreError> {
+        let (login, renewed) = &mut *self.login.lock().unwrap_or_else(PoisonError::into_inner);
+        let end = login
+            .as_ref()
+            .and_then(|login| login.expiration.as_ref()?.parse::<Timestamp>().ok());
+        let ends_soon = end.is_some_and(|end| end.as_second() < crate::pull::now().cast_signed() + 60);
+        let is_due = ends_soon || refused.is_some() && refused == login.as_ref();
+        if let Some(read) = &self.login_source
+            && is_due
+            && renewed.is_none_or(|time| time.elapsed() > RENEWAL_INTERVAL)
+        {
+            let failed = |reason| StoreError::Unavailable(format!("cannot renew the login of the store: {reason}"));
+            *login = Some(read().map_err(failed)?);
+            *renewed = Some(Instant::now());
+        }
+        Ok(login.clone())
+    }
+
+    /// Sends a request, and repeats it if the source has a new login for an expired one.
+    fn send(
+        &self,
+        action: &str,
+        name: &str,
+        request: impl Fn(Option<&Credentials>) -> Result<Response, Error>,
+    ) -> Result<Response, StoreError> {
+        let send = |login: Option<super::Credentials>| {
+            let credentials = login.map(|super::Credentials { login, token, .. }| match token {
                 Some(token) => Credentials::new_with_token(login.user, login.password, token),
                 None => Credentials::new(login.user, login.password),
-            }),
-        })
+            });
+            request(credentials.as_ref()).map_err(|error| transport_error(action, name, error))
+        };
+        let login = self.login(None)?;
+        let response = send(login.clone())?;
+        // The answer to HEAD has no code, and servers other than AWS deny an expired token.
+        let may_have_expired = login.as_ref().is_some_and(|login| login.token.is_some())
+            && [400, 403].contains(&response.status().as_u16());
+        match self.login(login.as_ref().filter(|_| may_have_expired))? {
+            renewed if may_have_expired && renewed != login => require_success(action, name, send(renewed)?),
+            _ => require_success(action, name, response),
+        }
     }
 
     fn key(&self, name: &str) -> String {
@@ -113,11 +161,12 @@ impl S3 {
 
 impl Backend for S3 {
     fn get(&self, name: &str, kind: ObjectKind) -> Result<(Vec<u8>, Tag), StoreError> {
-        let url = self
-            .bucket
-            .get_object(self.credentials.as_ref(), &self.key(name))
-            .sign(URL_LIFETIME);
-        let response = require_success("read", name, self.agent.get(url.as_str()).call())?;
+        let key = self.key(name);
+        let response = self.send("read", name, |login| {
+            self.agent
+                .get(self.bucket.get_object(login, &key).sign(URL_LIFETIME).as_str())
+                .call()
+        })?;
         let tag = Tag(header(&response, "etag").to_owned());
         Ok((read_body(name, response, kind)?, tag))
     }
@@ -133,30 +182,39 @@ impl Backend for S3 {
             WriteMode::Durable | WriteMode::Deferred => None,
         };
         let key = self.key(name);
-        let mut action = self.bucket.put_object(self.credentials.as_ref(), &key);
-        if let Some((header, value)) = condition {
-            action.headers_mut().insert(header, value);
-        }
-        let mut request = self.agent.put(action.sign(URL_LIFETIME).as_str());
-        if let Some((header, value)) = condition {
-            request = request.header(header, value);
-        }
-        let sent = match body {
-            Body::Bytes(bytes) => request.send(bytes),
-            Body::File(file) => request.send(file),
+        let sum = match body {
+            Body::Bytes(bytes) => checksum(bytes),
+            Body::File(file) => checksum(file),
         };
-        match require_success("write", name, sent) {
+        let sum = sum.map_err(|error| StoreError::Other(format!("cannot upload {name}: {error}")))?;
+        let headers: Vec<_> = condition.into_iter().chain([("content-md5", sum.as_str())]).collect();
+        let sent = self.send("write", name, |login| {
+            let mut action = self.bucket.put_object(login, &key);
+            for (header, value) in &headers {
+                action.headers_mut().insert(*header, *value);
+            }
+            let request = self.agent.put(action.sign(URL_LIFETIME).as_str());
+            let request = headers
+                .iter()
+                .fold(request, |request, (header, value)| request.header(*header, *value));
+            match body {
+                Body::Bytes(bytes) => request.send(bytes),
+                Body::File(mut file) => file.rewind().map_err(Error::from).and_then(|()| request.send(file)),
+            }
+        });
+        match sent {
             Err(StoreError::Missing(name)) if matches!(mode, WriteMode::If(Some(_))) => Err(StoreError::Conflict(name)),
             response => Ok(Tag(header(&response?, "etag").to_owned())),
         }
     }
 
     fn stat(&self, name: &str) -> Result<Entry, StoreError> {
-        let url = self
-            .bucket
-            .head_object(self.credentials.as_ref(), &self.key(name))
-            .sign(URL_LIFETIME);
-        let response = require_success("read", name, self.agent.head(url.as_str()).call())?;
+        let key = self.key(name);
+        let response = self.send("read", name, |login| {
+            self.agent
+                .head(self.bucket.head_object(login, &key).sign(URL_LIFETIME).as_str())
+                .call()
+        })?;
         Ok(Entry {
             name: name.to_owned(),
             time: seconds(
@@ -169,25 +227,25 @@ impl Backend for S3 {
     }
 
     fn delete(&self, name: &str) -> Result<(), StoreError> {
-        let url = self
-            .bucket
-            .delete_object(self.credentials.as_ref(), &self.key(name))
-            .sign(URL_LIFETIME);
-        require_success("delete", name, self.agent.delete(url.as_str()).call()).map(drop)
+        let key = self.key(name);
+        let sent = self.send("delete", name, |login| {
+            self.agent
+                .delete(self.bucket.delete_object(login, &key).sign(URL_LIFETIME).as_str())
+                .call()
+        });
+        sent.map(drop)
     }
 
     fn list_page(&self, prefix: &str, token: Option<&str>, visit: Visitor<'_>) -> Result<Option<String>, StoreError> {
         let (key, label) = (self.key(prefix), format!("{prefix}*"));
-        let mut action = self.bucket.list_objects_v2(self.credentials.as_ref());
-        action.with_prefix(key.as_str());
-        if let Some(token) = token {
-            action.with_continuation_token(token);
-        }
-        let response = require_success(
-            "list",
-            &label,
-            self.agent.get(action.sign(URL_LIFETIME).as_str()).call(),
-        )?;
+        let response = self.send("list", &label, |login| {
+            let mut action = self.bucket.list_objects_v2(login);
+            action.with_prefix(key.as_str());
+            if let Some(token) = token {
+                action.with_continuation_token(token);
+            }
+            self.agent.get(action.sign(URL_LIFETIME).as_str()).call()
+        })?;
         let xml = read_body(&label, response, LISTING)?;
         let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(&xml))
             .map_err(|_| LISTING.error("unexpected XML"))?;
@@ -230,19 +288,19 @@ fn seconds(time: Option<Timestamp>) -> Result<u64, StoreError> {
     Ok(time.as_second().try_into().unwrap_or(0))
 }
 
-fn require_success(action: &str, name: &str, sent: Result<Response, Error>) -> Result<Response, StoreError> {
-    let response = sent.map_err(|error| transport_error(action, name, error))?;
+fn require_success(action: &str, name: &str, response: Response) -> Result<Response, StoreError> {
     let (status, mut page) = (response.status(), Vec::new());
     if status.is_success() {
         return Ok(response);
     }
+    let region = header(&response, "x-amz-bucket-region").to_owned();
     response
         .into_body()
         .into_reader()
         .take(ERROR_PAGE_BYTES)
         .read_to_end(&mut page)
         .ok();
-    Err(status_error(action, name, status.as_u16(), &page))
+    Err(status_error(action, name, status.as_u16(), &page, &region))
 }
 
 fn read_body(name: &str, response: Response, kind: ObjectKind) -> Result<Vec<u8>, StoreError> {

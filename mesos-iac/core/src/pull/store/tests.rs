@@ -19,7 +19,7 @@ fn operator(address: &Address, patience: Duration) -> OperatorStore {
     OperatorStore::connect(
         address,
         StoreOptions {
-            login: Some(login()),
+            login: Some(login().into()),
             patience,
             ..StoreOptions::default()
         },

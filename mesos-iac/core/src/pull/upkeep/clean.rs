@@ -3,7 +3,7 @@
 //! A running publisher names only objects that the current head reaches, or that were written in the last days. The
 //! time of an object is therefore read again just before it is deleted.
 
-use crate::pull::format::{Digest, Index, ObjectKind, Release, names};
+use crate::pull::format::{Digest, Index, ObjectKind, Proposal, Release, names};
 use crate::pull::reader::{CONTENTS, Reader, runs::HISTORY_RETENTION};
 use crate::pull::site::SiteError;
 use crate::pull::store::{
@@ -21,7 +21,7 @@ const BATCH: usize = 10_000;
 pub(crate) struct Cleaned {
     pub(crate) objects: u64,
     pub(crate) reports: u64,
-    /// Runs, and copies of heads.
+    /// Runs, approvals, and copies of heads.
     pub(crate) history: u64,
     pub(crate) bytes: u64,
 }
@@ -38,8 +38,14 @@ pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError
     reached
         .objects
         .extend(reader.settings.pools.values().flat_map(|pool| &pool.join_objects));
+    reached
+        .objects
+        .extend(reader.keys().approvals.as_ref().and_then(|rules| rules.exempt));
     if let Some(release) = &reader.head()?.head.release {
         reached.add(reader, release)?;
+        if let Some(previous) = release.course.previous {
+            if_intact(reached.add_index(reader, previous.index, previous.manifest))?;
+        }
     }
     let copies = recent_heads(&reader.store, recent)?;
     let releases = in_parallel(&copies, |name| {
@@ -113,7 +119,7 @@ impl Cleaned {
 }
 
 fn is_history(name: &str) -> bool {
-    name.starts_with(names::RUNS) || name.starts_with(names::LOG)
+    name.starts_with(names::RUNS) || name.starts_with(names::LOG) || name.starts_with(names::APPROVALS)
 }
 
 /// Returns the sorted names of the copies of all heads that were in force from `since` on.
@@ -142,9 +148,33 @@ struct Reached {
 
 impl Reached {
     fn add(&mut self, reader: &Reader, release: &Release) -> Result<(), StoreError> {
-        self.objects.extend([release.index, release.manifest]);
-        if self.indexes.insert(release.index) {
-            let index: Index = reader.decode(release.index, ObjectKind::INDEX)?;
+        for proposal in release.course.approved.iter().chain(&release.course.proposal) {
+            if_intact(self.add_grants(reader, proposal))?;
+        }
+        self.add_index(reader, release.index, release.manifest)
+    }
+
+    fn add_grants(&mut self, reader: &Reader, proposal: &Proposal) -> Result<(), StoreError> {
+        if self.indexes.insert(proposal.grants) {
+            self.objects.insert(proposal.grants);
+            self.objects
+                .extend(reader.decode::<Index>(proposal.grants, ObjectKind::INDEX)?.shards);
+            for grant in reader.grants(proposal)?.into_values() {
+                self.objects.extend(
+                    grant
+                        .prunes
+                        .into_iter()
+                        .chain([grant.review.copy, grant.review.envelope]),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn add_index(&mut self, reader: &Reader, index: Digest, manifest: Digest) -> Result<(), StoreError> {
+        self.objects.extend([index, manifest]);
+        if self.indexes.insert(index) {
+            let index: Index = reader.decode(index, ObjectKind::INDEX)?;
             self.objects.extend(index.shards.iter().chain(&index.contents));
             for row in reader.rows(&index)? {
                 self.objects.extend(row.proven.into_iter().chain([row.bundle]));

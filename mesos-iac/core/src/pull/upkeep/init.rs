@@ -13,6 +13,9 @@ use crate::pull::store::{
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+const MOVE_HINT: &str = "to move a store, copy all its objects to the new address first; to start again with new keys, \
+                         delete the directory CLUSTER.pull in `.machines`, and run `store init`, `enroll` and `publish`";
+
 pub(crate) struct InitRequest {
     pub(crate) addresses: Addresses,
     pub(crate) sources: Sources,
@@ -38,6 +41,15 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
     let address = site.store_address(&request.addresses);
     if let (Address::Directory(root), false) = (&address, is_ready) {
         create_directory_store(root)?;
+    }
+    if let (Address::Directory(root), Some(old)) = (&address, existing.as_ref().filter(|_| is_ready))
+        && old.addresses.operators != request.addresses.operators
+        && !root.join(names::HEAD).exists()
+    {
+        return Err(SiteError::usage(
+            format!("{address} does not contain the store of the cluster"),
+            MOVE_HINT,
+        ));
     }
     let store = OperatorStore::connect(&address, request.options.clone())?;
     let first_list = if_intact(store.get(&names::key_list(1), ObjectKind::KEY_LIST))?;
@@ -69,10 +81,7 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
     if is_ready {
         // Only the head shows that a new address leads to the same store.
         reader.head().map_err(|error| match error {
-            SiteError::Failed { message, .. } if own_list != first_list => SiteError::usage(
-                message,
-                "to move a store, copy all its objects to the new address first",
-            ),
+            SiteError::Failed { message, .. } if own_list != first_list => SiteError::usage(message, MOVE_HINT),
             error => error,
         })?;
         probe_conditional_writes(&reader.store)?;
@@ -134,6 +143,7 @@ fn create_keys(site: &Site, request: &InitRequest) -> Result<KeyChain, SiteError
         root: root.public(),
         publish: key(KeyRole::Publish)?.public(),
         read: key(KeyRole::Read)?.public(),
+        approvals: None,
     };
     if keys.root == keys.publish || keys.root == keys.read || keys.publish == keys.read {
         return Err(SiteError::usage(
@@ -201,6 +211,7 @@ pub(super) fn empty_head(reader: &Reader) -> Head {
         expires: 0,
         release: None,
         pauses: BTreeMap::new(),
+        freeze: None,
     }
 }
 

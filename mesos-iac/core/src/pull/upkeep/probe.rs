@@ -17,8 +17,13 @@ const REPORT_PREFIXES: [&str; 3] = ["reports/now/", "reports/pools/", names::RUN
 const PROTECTED_PREFIXES: [&str; 3] = [names::OBJECTS, "keys/", names::LOG];
 
 /// Returns the S3 policy with exactly the rights that hosts need.
-pub(crate) fn host_policy(bucket: &str, prefix: &str) -> Value {
-    let top = format!("arn:aws:s3:::{bucket}/{prefix}");
+pub(crate) fn host_policy(region: &str, bucket: &str, prefix: &str) -> Value {
+    let partitions = [("cn-", "aws-cn"), ("us-gov-", "aws-us-gov"), ("eusc-", "aws-eusc")];
+    let partition = partitions
+        .iter()
+        .find(|(start, _)| region.starts_with(start))
+        .map_or("aws", |(_, name)| name);
+    let top = format!("arn:{partition}:s3:::{bucket}/{prefix}");
     let resource = |name| format!("{}/{name}", top.trim_end_matches('/'));
     let readable = [names::HEAD, "keys/*", "objects/*"].map(resource);
     json!({
@@ -52,7 +57,13 @@ pub(super) fn probe_conditional_writes(store: &OperatorStore) -> Result<(), Site
         Ok(true) => return Ok(store.delete(&name)?),
         Ok(false) => "it ignores their conditions".to_owned(),
         Err(StoreError::Conflict(_)) => "it refuses a condition that holds".to_owned(),
-        Err(StoreError::Other(reason)) => reason,
+        Err(StoreError::Other(reason))
+            if ["status 501", "NotImplemented", "ETag"]
+                .iter()
+                .any(|sign| reason.contains(sign)) =>
+        {
+            reason
+        }
         Err(error) => return Err(error.into()),
     };
     store.delete(&name).ok();
@@ -66,6 +77,10 @@ pub(super) fn probe_conditional_writes(store: &OperatorStore) -> Result<(), Site
 pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result<(), SiteError> {
     let (store, addresses) = (&reader.store, &reader.settings.addresses);
     if matches!(addresses.hosts, Address::Directory(_)) {
+        return Ok(());
+    }
+    if login.and_then(Login::command).is_some() {
+        store.warn("the rights of the hosts' login are untested, because only hosts can run its command");
         return Ok(());
     }
     let mut probe = Probe {
@@ -101,7 +116,14 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
                 "invalid rights of the hosts' login: it {}{refusal}",
                 probe.faults.join(", ")
             ),
-            "check its name and secret; let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3",
+            match refusal.contains("kms:") {
+                true => {
+                    "allow kms:Decrypt and kms:GenerateDataKey on the key of the bucket, in addition to `store policy`"
+                }
+                false => {
+                    "check its name and secret; let it only read head, keys/* and objects/*, and write reports/*; `store policy` prints that for S3"
+                }
+            },
         )),
     }
 }
@@ -109,7 +131,7 @@ pub(crate) fn probe_host_login(reader: &Reader, login: Option<&Login>) -> Result
 /// Keeps an operator's S3 login away from hosts, with one request and no write. The value of a source can change after
 /// the full probe.
 pub(crate) fn refuse_operator_login(reader: &Reader, login: Option<&Login>) -> Result<(), SiteError> {
-    if !matches!(reader.settings.addresses.hosts, Address::S3 { .. }) {
+    if !matches!(reader.settings.addresses.hosts, Address::S3 { .. }) || login.and_then(Login::command).is_some() {
         return Ok(());
     }
     match connect_to_s3(reader, login)?.list("reports/", |_| ControlFlow::Break(())) {
@@ -125,8 +147,8 @@ pub(crate) fn refuse_operator_login(reader: &Reader, login: Option<&Login>) -> R
 /// Uses the hosts' login at the operators' endpoint. This machine may be unable to reach the endpoint of the hosts.
 fn connect_to_s3(reader: &Reader, login: Option<&Login>) -> Result<OperatorStore, StoreError> {
     let options = StoreOptions {
-        login: login.cloned(),
-        session_token: None,
+        login: login.cloned().map(Into::into),
+        login_source: None,
         ..reader.store.options.clone()
     };
     OperatorStore::connect(&reader.settings.addresses.operators, options)

@@ -4,7 +4,9 @@
 //! the newest list in the store, and replaces the key once more.
 
 use super::init::{empty_head, restore_key_lists};
-use crate::pull::format::{DAY, Head, KeyList, ObjectKind, PrivateKey, PublicKey, names};
+use crate::pull::format::{
+    ApprovalRules, DAY, FORMAT, FORMAT_WITH_APPROVALS, Head, KeyList, ObjectKind, PrivateKey, PublicKey, names,
+};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::{KeyRole, SignedList, Site, SiteError};
 use crate::pull::store::{Store as _, StoreError};
@@ -34,7 +36,7 @@ pub(crate) fn rotate_key(
     rotation: Rotation<'_>,
 ) -> Result<(PublicKey, Head), SiteError> {
     // Refuse a bad head before anything changes.
-    let mut kept = head_to_keep(reader, rotation)?;
+    let kept = head_to_keep(reader, rotation)?;
     let mut keys = KeyList {
         number: reader.keys().number.saturating_add(1),
         ..reader.keys().clone()
@@ -52,7 +54,39 @@ pub(crate) fn rotate_key(
         Rotation::Publish { .. } => (root, &new),
     };
     append_key_list(reader, &keys.sign(new_root, root)?)?;
+    Ok((new.public(), sign_head_anew(reader, kept, publish, rotation)?))
+}
 
+/// Puts a key list with other rules of approvals into force.
+pub(crate) fn set_approval_rules(
+    reader: &mut Reader,
+    root: &PrivateKey,
+    publish: &PrivateKey,
+    approvals: Option<ApprovalRules>,
+) -> Result<Head, SiteError> {
+    let rotation = Rotation::Read { publish };
+    let kept = head_to_keep(reader, rotation)?;
+    let keys = KeyList {
+        format: if approvals.is_some() {
+            FORMAT_WITH_APPROVALS
+        } else {
+            FORMAT
+        },
+        number: reader.keys().number.saturating_add(1),
+        approvals,
+        ..reader.keys().clone()
+    };
+    append_key_list(reader, &keys.sign(root, root)?)?;
+    sign_head_anew(reader, kept, publish, rotation)
+}
+
+/// Writes the first head of a new key list, and records that list in the site.
+fn sign_head_anew(
+    reader: &mut Reader,
+    mut kept: Option<CurrentHead>,
+    publish: &PrivateKey,
+    rotation: Rotation<'_>,
+) -> Result<Head, SiteError> {
     let mut conflicts = 0;
     let head = loop {
         let Some(current) = &kept else {
@@ -67,7 +101,7 @@ pub(crate) fn rotate_key(
     reader.settings = reader
         .site
         .update_settings(|settings| settings.key_lists = reader.chain.clone())?;
-    Ok((new.public(), head))
+    Ok(head)
 }
 
 /// Reads the head, which after an interrupted rotation still belongs to the list that the site names.
@@ -112,6 +146,8 @@ fn withdraw_release(reader: &Reader, key: &PrivateKey) -> Result<Head, SiteError
     }
     head = reader.advance(head);
     head.pauses.retain(|_, pause| pause.until <= head.written + 8 * DAY);
+    head.freeze
+        .take_if(|freeze| freeze.author.len() + freeze.reason.len() > 4096);
     if !ObjectKind::HEAD
         .encode(&head)
         .is_ok_and(|json| json.len() < ObjectKind::HEAD.max_bytes - 4096)
@@ -136,6 +172,7 @@ pub(crate) fn rotate_pool(site: &Site, name: &HostName) -> Result<PublicKey, Sit
         )
     })?;
     let key = site.create_key(KeyRole::Pool)?.public();
+    site.add_removals(&[(name, pool.key)])?;
     pool.earlier_keys.push(std::mem::replace(&mut pool.key, key));
     pool.join_objects.clear();
     site.save_settings(&settings).map(|()| key)

@@ -5,8 +5,10 @@ use crate::fleet::verdict::{HostState, Reason, ResourceState, judge};
 use crate::model::run::turns::Health;
 use crate::model::{Diff, short_role_name};
 use crate::plan::{Because, Certainty, Plan, Planned};
-use crate::pull::format::{Head, Id, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row};
-use crate::pull::reader::reports::Received;
+use crate::pull::format::{
+    Head, Id, NO_DRIFT_CHECK, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, Schedule,
+};
+use crate::pull::reader::reports::{CLOCK_TOLERANCE, Received};
 use crate::report::detail::cut_text;
 use crate::report::page::{Label, Tone};
 use crate::report::results::{HostMessage, NOTES, PROBLEMS};
@@ -21,8 +23,6 @@ const SMALL_REPORT_BYTES: usize = 1500;
 const SHORT_TEXT_CHARACTERS: usize = 200;
 /// Length to which an intact agent cuts its messages.
 const MAX_MESSAGE_CHARACTERS: usize = 2000;
-/// Seconds by which clocks may differ, or a report may be late, without a remark.
-const TOLERANCE: u64 = 10 * 60;
 
 const ASK_HOST: &str = "run `mesos-iac-agent status` on the host; if many hosts are affected, check the store";
 
@@ -179,7 +179,7 @@ impl Assessment {
                 Some("select fewer hosts, or omit `--from`"),
             );
         }
-        if report.plan.is_none() && report.progress == Progress::Applied {
+        if report.plan.is_none() && report.progress == Progress::Applied && report.describe_failure().is_none() {
             self.remark(
                 "unchecked",
                 "the report has no result of a drift check".to_owned(),
@@ -288,7 +288,10 @@ impl<'h> Assessor<'h> {
             }
         }
         // The store can withhold a pause, so only the report proves it.
-        let mut pauses = keys.iter().filter_map(|key| self.head.pauses.get(&key.row_id()));
+        let mut pauses = keys
+            .iter()
+            .filter_map(|key| self.head.pauses.get(&key.row_id()))
+            .chain(&self.head.freeze);
         if result.host.pause.is_none()
             && let Some(pause) = pauses.find(|pause| pause.until > now)
         {
@@ -300,7 +303,7 @@ impl<'h> Assessor<'h> {
         result
     }
 
-    fn add_report(&self, result: &mut Assessment, report: Report, row: Option<&Row>, now: u64) {
+    fn add_report(&self, result: &mut Assessment, mut report: Report, row: Option<&Row>, now: u64) {
         let (age, lead) = (now.saturating_sub(report.time), report.time.saturating_sub(now));
         (result.host.age, result.host.reported, result.host.seen_release) =
             (Some(age), Some(report.time), Some(report.seen.release));
@@ -322,14 +325,48 @@ impl<'h> Assessor<'h> {
             result.enter(PullState::Silent, text, Some(ASK_HOST));
             return;
         }
-        if lead > TOLERANCE {
+        if lead > CLOCK_TOLERANCE {
             result.remark("wrong clock", age_text, None);
-        } else if age > report.every.saturating_add(REPORT_INTERVAL + TOLERANCE) {
+        } else if age > report.every.saturating_add(REPORT_INTERVAL + CLOCK_TOLERANCE) {
             result.remark("overdue", age_text, Some(ASK_HOST));
         }
+        if report.clock_offset.unsigned_abs() > CLOCK_TOLERANCE {
+            let side = if report.clock_offset > 0 { "behind" } else { "ahead of" };
+            let text = format!(
+                "the clock of the host is {} {side} the store",
+                format_age(report.clock_offset.unsigned_abs())
+            );
+            result.remark("wrong clock", text, None);
+        }
+        // The plan is that of the last check that has worked.
+        if report
+            .problem
+            .as_ref()
+            .is_some_and(|problem| problem.starts_with(NO_DRIFT_CHECK))
+        {
+            (report.plan, report.unchanged, report.omitted) = (None, 0, 0);
+        }
         result.add_findings(&report);
-        if let Some(reason) = self.explain_delay(&report, row) {
-            result.enter(PullState::Behind, reason.to_owned(), None);
+        let windows = self
+            .head
+            .release
+            .as_ref()
+            .zip(row)
+            .map(|(release, row)| (&release.course.windows, &row.windows));
+        if let Some(reboots) = windows
+            .map(|(all, own)| Schedule::of_reboots(all, own))
+            .filter(|it| report.awaits_reboot && !it.is_empty())
+        {
+            let closed = (!reboots.is_open(now)).then(|| format!("; {}", reboots.describe_closed(now)));
+            let hint = "run `promote --continue` within the reboot window";
+            result.enter(
+                PullState::Behind,
+                format!("a reboot is due{}", closed.unwrap_or_default()),
+                Some(hint),
+            );
+        }
+        if let Some(reason) = self.explain_delay(&report, row, now) {
+            result.enter(PullState::Behind, reason, None);
         }
         result.add_progress(report.progress);
         if let Some(pause) = report.pause.filter(|pause| pause.until > now) {
@@ -340,25 +377,37 @@ impl<'h> Assessor<'h> {
     }
 
     /// Returns why the host has no result for the bundle of its row.
-    fn explain_delay(&self, report: &Report, row: Option<&Row>) -> Option<&'static str> {
+    fn explain_delay(&self, report: &Report, row: Option<&Row>, now: u64) -> Option<String> {
         let Some((release, row)) = self.head.release.as_ref().zip(row) else {
             return Some(match self.head.release {
-                Some(_) => "no release includes the host; run `publish`",
-                None => "the host waits for the first release",
+                Some(_) => "no release includes the host; run `publish`".to_owned(),
+                None => "the host waits for the first release".to_owned(),
             });
         };
-        if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting {
-            return (report.progress == Progress::Running).then_some("the host is applying the release");
+        let must_repeat = row.repeats && report.origin.as_ref() != Some(&release.origin.id);
+        if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting && !must_repeat {
+            let reason = match report.progress {
+                Progress::Running => "the host is applying the release",
+                Progress::Applied if row.is_staged => "the host waits for `promote`",
+                _ => return None,
+            };
+            return Some(reason.to_owned());
         }
-        Some(if release.halted.is_some() {
+        let changes = Schedule::of_changes(&release.course.windows, &row.windows);
+        let reason = if row.place == Row::HELD {
+            "the host waits for `promote`"
+        } else if release.halted.is_some() {
             "the rollout is halted"
+        } else if !changes.is_open(now) && !release.course.overrides {
+            return Some(changes.describe_closed(now));
         } else if !row.is_due(release) {
             "the host waits for its wave"
         } else if row.place == 0 {
             "the host has no place in the rollout; if that lasts, run `publish`"
         } else {
             "the release is due, but the host has not reported it"
-        })
+        };
+        Some(reason.to_owned())
     }
 }
 
@@ -387,7 +436,10 @@ fn choose_section(subject: &str) -> &'static str {
     }
 }
 
-fn describe_pause(pause: &Pause) -> String {
+pub(super) fn describe_pause(pause: &Pause) -> String {
+    if pause.until == Pause::ENDLESS {
+        return format!("by {}: {}", visible(&pause.author), pause.reason);
+    }
     format!(
         "by {} until {}: {}",
         visible(&pause.author),

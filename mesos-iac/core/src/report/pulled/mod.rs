@@ -8,7 +8,7 @@ mod text;
 use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
-use crate::pull::format::{Head, ObjectKind, PublicKey};
+use crate::pull::format::{Head, ObjectKind, PublicKey, Row};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -24,6 +24,8 @@ pub(crate) struct PullStatus {
     /// Numbers of the hosts that have a place in the rollout, and of those whose wave has opened.
     places: usize,
     opened: usize,
+    /// The approvers of the waiting proposal, and the number that it needs.
+    approvals: Option<(Vec<String>, usize)>,
     hosts: Vec<PulledHost>,
     pools: Vec<PoolStatus>,
     unenrolled: Vec<HostName>,
@@ -54,11 +56,27 @@ impl PullStatus {
             ),
             None => (Vec::new(), 0),
         };
+        let proposal = head
+            .release
+            .as_ref()
+            .and_then(|release| release.course.proposal.as_ref());
+        let proposal = proposal.map(|proposal| reader.with_approvals(proposal)).transpose()?;
+        let approvals = proposal.zip(reader.keys().approvals.as_ref()).map(|(proposal, rules)| {
+            (
+                proposal
+                    .approvers(reader.keys())
+                    .into_iter()
+                    .map(str::to_owned)
+                    .collect(),
+                rules.needed,
+            )
+        });
         let assessor = Assessor::new(&head, &rows);
         let mut status = Self {
             head: head.clone(),
-            places: rows.iter().filter(|row| row.place > 0).count(),
+            places: rows.iter().filter(|row| (1..Row::HELD).contains(&row.place)).count(),
             opened: rows.iter().filter(|row| (1..=open).contains(&row.place)).count(),
+            approvals,
             hosts: Vec::new(),
             pools: Vec::new(),
             unenrolled: scope.unenrolled.clone(),
@@ -163,9 +181,14 @@ impl PullStatus {
         self.hosts.push(host);
     }
 
-    /// Returns whether the head has expired, or a pool exceeds its limit.
+    /// Returns whether the head has expired, the rollout has halted, or a pool exceeds its limit.
     pub(crate) fn has_failure(&self) -> bool {
-        self.head.expires <= self.now || self.pools.iter().any(|pool| pool.is_overfull)
+        let is_halted = self
+            .head
+            .release
+            .as_ref()
+            .is_some_and(|release| release.halted.is_some());
+        self.head.expires <= self.now || is_halted || self.pools.iter().any(|pool| pool.is_overfull)
     }
 }
 

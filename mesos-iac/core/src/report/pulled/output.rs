@@ -1,6 +1,6 @@
 //! Prints the status of hosts that pull as text, JSON, Markdown or HTML.
 
-use super::host::PullState;
+use super::host::{PullState, describe_pause};
 use super::{PullStatus, format_age, format_time};
 use crate::fleet::verdict::HostState;
 use crate::plan::Stamp;
@@ -127,6 +127,10 @@ impl PullStatus {
             "origin": release.map(|release| &release.origin),
             "rollout": self.rollout_state(),
             "halted": release.map(|release| &release.halted),
+            "stage": release.and_then(|release| release.course.stage.as_ref()),
+            "held": release.map_or(0, |release| release.course.held),
+            "approvals": self.approvals.as_ref().map(|(names, needed)| json!({ "approvers": names, "needed": needed })),
+            "freeze": self.head.freeze_at(self.now),
             "waves": release.map_or(0, |release| release.waves),
             "places": self.places,
             "opened": self.opened,
@@ -168,18 +172,46 @@ impl PullStatus {
                 describe_origin(&release.origin)
             ));
             notes.extend(release.origin.note.iter().map(|note| format!("release note: {note}")));
+            let course = &release.course;
             let progress = match release.waves {
                 0 => "before the first wave".to_owned(),
                 wave => format!("in wave {wave}, open to {} of {} hosts", self.opened, self.places),
             };
             notes.push(match &release.halted {
                 Some(reason) => format!("rollout: halted {progress}: {reason}"),
+                None if release.is_complete && course.held > 0 => {
+                    let stage = course
+                        .stage
+                        .as_ref()
+                        .filter(|_| release.waves > 0)
+                        .map(|stage| format!("complete for {stage}; "));
+                    format!(
+                        "rollout: {}hosts and pools that wait for `promote`: {}",
+                        stage.unwrap_or_default(),
+                        course.held
+                    )
+                }
                 None if release.is_complete => "rollout: complete".to_owned(),
+                None if course.held > 0 || release.origin.command != "publish" => {
+                    format!("rollout: unfinished {progress}; `promote --continue` continues it")
+                }
                 None => format!("rollout: unfinished {progress}; `publish` continues it"),
             });
+            if let Some((names, needed)) = &self.approvals {
+                let names_text = if names.is_empty() {
+                    String::new()
+                } else {
+                    format!(", by {}", names.join(", "))
+                };
+                notes.push(format!("approvals: {} of {needed}{names_text}", names.len()));
+            }
         } else {
             notes.push("release: none; run `publish`".to_owned());
         }
+        notes.extend(
+            head.freeze_at(self.now)
+                .map(|freeze| format!("all hosts are paused {}", describe_pause(freeze))),
+        );
         match head.expires.saturating_sub(self.now) {
             0 => notes.push(format!(
                 "head: expired at {}, so hosts refuse it; run `publish --renew`",

@@ -28,6 +28,9 @@ pub(crate) struct RunOrigin {
     pub(crate) person: String,
     pub(crate) commit: Option<Commit>,
     pub(crate) note: Option<String>,
+    /// True if the run was allowed to pass pauses, a freeze and closed windows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) overrides: bool,
 }
 
 impl RunOrigin {
@@ -44,6 +47,7 @@ impl RunOrigin {
             person,
             commit: None,
             note: None,
+            overrides: false,
         }
     }
 }

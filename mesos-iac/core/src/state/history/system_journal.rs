@@ -49,6 +49,9 @@ fn encode(record: &RunRecord) -> String {
     if let Some(note) = &origin.note {
         add("MESOS_IAC_NOTE", note);
     }
+    if origin.overrides {
+        add("MESOS_IAC_OVERRIDE", "true");
+    }
     let mut changes: Vec<_> = record.changes.iter().collect();
     changes.sort_by_key(|change| !change.action.is_refresh_or_failure());
     for change in changes.into_iter().take(MAX_RESOURCES) {

@@ -17,13 +17,13 @@ use crate::compile::ChunkCompiler;
 use crate::fleet::{FleetOptions, HostTask, run_agent_command};
 use crate::model::Host;
 use crate::pull::client::ARGUMENT;
-use crate::pull::format::{Enrolled, Report};
+use crate::pull::format::{Enrolled, Id, Report, name_id};
 use crate::pull::reader::reports::{Received, Reporter};
 use crate::pull::site::Site;
 use crate::pull::store::StoreError;
 use crate::transport::SshThreadError;
 use crate::words::{HostName, HostPattern, fold_names};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
 const SITE_HINT: &str = "correct the problem, and repeat the command for this host";
@@ -41,9 +41,16 @@ pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     ChunkCompiler::new(cx.cluster, |name| names.contains(name))?;
     let known = cx.site.hosts()?;
     let (access, mut enrollment) = cx.open_store(first)?;
-    let mut tasks = Vec::new();
+    let (mut tasks, removed) = (Vec::new(), access.reader.merge_removals(BTreeSet::new(), false)?);
+    let mut removed_keys = BTreeMap::<Id, Vec<Id>>::new();
+    for removal in &removed {
+        removed_keys.entry(removal.name).or_default().push(removal.row);
+    }
     for host in &hosts {
         enrollment.host.clone_from(host.name());
+        enrollment.removed_keys = removed_keys
+            .remove(&name_id(cx.cluster.name(), host.name()))
+            .unwrap_or_default();
         tasks.push(HostTask {
             requests: serde_json::to_vec(&enrollment)?,
             ..host_task(host, &cx.arguments.connection)
@@ -57,7 +64,7 @@ pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     }
     // Waiting for an absent store in each batch would delay the recording of later keys.
     let mut store_error: Option<StoreError> = None;
-    let mut progress = Progress::new(cx.terminal, "enrolled");
+    let (mut progress, mut has_replaced_keys) = (Progress::new(cx.terminal, "enrolled"), false);
     let grade = run_client(cx, &hosts, tasks, &[ARGUMENT, "enroll"], |batch| {
         let recorded = record_keys(&cx.site, batch, &mut progress);
         let reporters: Vec<_> = recorded
@@ -77,6 +84,7 @@ pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
         let mut failures = failures.into_iter();
         for (name, host) in &recorded {
             let has_new_key = known.get(name).is_some_and(|old| old.key != host.key);
+            has_replaced_keys |= has_new_key;
             match failures
                 .next()
                 .flatten()
@@ -90,6 +98,9 @@ pub(super) fn enroll_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
             }
         }
     })?;
+    if has_replaced_keys {
+        cx.arguments.store.store_removals(&cx.site);
+    }
     progress.verdict.add(grade);
     progress.finish(
         &cx.describe_next_step(),
@@ -215,6 +226,7 @@ pub(super) fn remove_hosts(cx: &EnrollCx<'_>) -> Result<ExitCode, CliError> {
     let grade = run_client(cx, &hosts, tasks, command, &mut remove_keys)?;
     let not_defined = || Failure::new("the host is no longer in the definition".to_owned(), LEAVE_HINT);
     remove_keys(undefined.into_iter().map(|name| (name, Err(not_defined()))).collect());
+    cx.arguments.store.store_removals(&cx.site);
     progress.verdict.add(grade);
     progress.finish(
         &cx.describe_next_step(),

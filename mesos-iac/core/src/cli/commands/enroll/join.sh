@@ -30,14 +30,34 @@ hmac() {
 
 # Prints the headers of Signature Version 4, which curl has only from release 7.75.
 sign_request() {
-    now=$(date -u +%Y%m%dT%H%M%SZ) empty=$(sha256 </dev/null) key=$signing_key
-    scope=${now%T*}/$region/s3/aws4_request names='host;x-amz-content-sha256;x-amz-date'
-    request=$(printf 'GET\n/%s\n\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%s' \
-        "${url#*://*/}" "$server" "$empty" "$now" "$names" "$empty" | sha256)
+    now=$(date -u ${store_time:+-d "$store_time"} +%Y%m%dT%H%M%SZ) empty=$(sha256 </dev/null) key=$signing_key
+    scope=${now%T*}/$region/s3/aws4_request names="host;x-amz-content-sha256;x-amz-date${token:+;x-amz-security-token}"
+    set -- "host:$server" "x-amz-content-sha256:$empty" "x-amz-date:$now" ${token:+"x-amz-security-token:$token"}
+    request=$({ printf 'GET\n/%s\n\n' "${url#*://*/}"; printf '%s\n' "$@"; printf '\n%s\n%s' "$names" "$empty"; } | sha256)
     request=$(printf 'AWS4-HMAC-SHA256\n%s\n%s\n%s' "$now" "$scope" "$request")
     for part in "${now%T*}" "$region" s3 aws4_request "$request"; do key=$(hmac "$key" "$part"); done
-    printf 'header = "%s"\n' "Host: $server" "x-amz-content-sha256: $empty" "x-amz-date: $now" \
+    printf 'header = "%s"\n' "$@" \
         "Authorization: AWS4-HMAC-SHA256 Credential=$login/$scope, SignedHeaders=$names, Signature=$key"
+}
+
+json_field() {
+    printf %s "$output" | sed -n 's/.*"'"$1"'"[[:space:]]*:[[:space:]]*"\([^"]*\)".*/\1/p' | sed 's,\\/,/,g'
+}
+
+# Reads a login with an optional token in a second line, or the JSON of AWS's `credential_process`.
+run_login_command() {
+    output=$(sh -c "$login_command" </dev/null | tr -d '\r')
+    case $output in
+    *'"AccessKeyId"'*) login=$(json_field AccessKeyId):$(json_field SecretAccessKey) token=$(json_field SessionToken) ;;
+    *:*) login=$(printf '%s\n' "$output" | sed -n 1p) token=$(printf '%s\n' "$output" | sed -n 2p) ;;
+    *) return 1 ;;
+    esac
+    if [ -z "$region" ]; then
+        login=$(printf %s "$login" | sed 's/["\\]/\\&/g')
+        return
+    fi
+    key=AWS4${login#*:} login=${login%%:*}
+    signing_key=$(printf %s "$key" | if [ ${#key} -gt 64 ]; then sha256; else od -An -v -tx1 | tr -d ' \n'; fi)
 }
 
 # User data runs without a login, which would read this file.
@@ -59,10 +79,14 @@ read_object() {
         case ${server%:[0-9]*} in localhost | 127.*[0-9] | '[::1]') echo 'noproxy = "*"' ;; esac
         if [ -n "$ca" ]; then printf '%s\n' "$ca" >ca.pem; echo 'cacert = ca.pem'; fi
         if [ -n "$signing_key" ]; then sign_request; elif [ -n "$login" ]; then printf 'user = "%s"\n' "$login"; fi
-    } | curl -q -fgsS --connect-timeout 20 --speed-time 30 --speed-limit 100 --max-time 3600 --config - "$url"
+    } | curl -q -fgsS --connect-timeout 20 --speed-time 30 --speed-limit 100 --max-time 3600 -D headers --config - "$url"
 }
 
 download() {
+    problem="the command for the login of the store has printed none"
+    [ -z "$login_command" ] || run_login_command || return
+    # The clock of a new machine may be wrong, so a further attempt signs with the time of the last answer.
+    store_time=$([ ! -f headers ] || sed -n 's/^[Dd]ate: \(.*GMT\).*/\1/p' headers | sed -n '$p')
     problem="the agent in $store is unavailable or damaged; check the network, the clock and the free space,"
     problem="$problem or make a new script with 'enroll --pool'"
     read_object | head -c "$size" >agent.gz
@@ -113,10 +137,10 @@ main() {
     set +e -fu
     umask 077
     case $#$* in 0 | 1--template) ;; *) fail 'unknown argument: expected none, or --template' ;; esac
-    attempts=${MESOS_IAC_JOIN_ATTEMPTS:-25} work=
+    attempts=${MESOS_IAC_JOIN_ATTEMPTS:-25} work= token=
     case $attempts in *[!0-9]* | 0* | ???????*) fail 'invalid MESOS_IAC_JOIN_ATTEMPTS: expected 1-999999' ;; esac
     case $store in /*) reader='cat' ;; *) reader='curl' ;; esac
-    for program in "$reader" gzip sha256sum head mktemp; do
+    for program in "$reader" gzip sha256sum head mktemp sed; do
         command -v "$program" >/dev/null || fail "missing program $program; install it"
     done
     select_agent

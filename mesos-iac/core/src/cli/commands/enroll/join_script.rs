@@ -35,6 +35,7 @@ pub(super) fn render(header: &str, enrollment: &Enrollment, agents: &[JoinAgent]
     };
     let (login, signing_key) = match &enrollment.login {
         None => (String::new(), String::new()),
+        Some(login) if login.command().is_some() => (String::new(), String::new()),
         Some(Login { user, password }) if region.is_empty() => (format!("{user}:{password}"), String::new()),
         Some(Login { user, password }) => {
             let key = format!("AWS4{password}").into_bytes();
@@ -59,6 +60,10 @@ pub(super) fn render(header: &str, enrollment: &Enrollment, agents: &[JoinAgent]
         // The script puts the login between double quotes in the configuration of `curl`.
         ("login", quote(&login.replace('\\', r"\\").replace('"', "\\\""))),
         ("signing_key", quote(&signing_key)),
+        (
+            "login_command",
+            quote(enrollment.login.as_ref().and_then(Login::command).unwrap_or_default()),
+        ),
         ("agents", quote(&agents.join("\n"))),
         ("enrollment", quote(&serde_json::to_string(enrollment)?)),
     ];
@@ -107,12 +112,14 @@ mod tests {
                 root: key,
                 publish: key,
                 read: key,
+                approvals: None,
             },
             floor: Version::default(),
             pool_key: None,
             every: "1m".parse().unwrap(),
             drift_every: "1m".parse().unwrap(),
             repairs_drift: true,
+            removed_keys: Vec::new(),
         };
         let agents = ["other", std::env::consts::ARCH].map(|arch| JoinAgent {
             arch: arch.into(),
@@ -152,6 +159,34 @@ mod tests {
                 .unwrap();
             assert_eq!(output.status.success(), code == 0, "{output:?}");
             assert_eq!(fs::read(directory.path().join("calls")).unwrap().len(), calls);
+        }
+    }
+
+    #[test]
+    fn command_gives_the_script_its_login() {
+        let (functions, _) = include_str!("join.sh").split_once("\nmain() {").unwrap();
+        let (short, long) = ("a/b+c".to_owned(), "s".repeat(70));
+        let json = format!(
+            "{{\n \"Version\": 1, \"AccessKeyId\" : \"KEY\",\n\"SecretAccessKey\":\"{}\",\"SessionToken\": \"t=\"}}",
+            short.replace('/', "\\/")
+        );
+        for (output, key) in [
+            (json, hex(format!("AWS4{short}").as_bytes())),
+            (
+                format!("KEY:{long}\r\nt=\n"),
+                Digest::of(format!("AWS4{long}").as_bytes()).to_string(),
+            ),
+        ] {
+            let script = format!(
+                "{functions}\nregion=r login_command={}; run_login_command; echo \"$login $signing_key $token\"",
+                quote(&format!("printf %s {}", quote(&output)))
+            );
+            let found = Command::new("sh").args(["-c", &script]).output().unwrap();
+            assert_eq!(
+                String::from_utf8_lossy(&found.stdout),
+                format!("KEY {key} t=\n"),
+                "{found:?}"
+            );
         }
     }
 

@@ -150,6 +150,7 @@ impl EnrollCx<'_> {
             every: arguments.every(),
             drift_every: arguments.drift_every,
             repairs_drift: arguments.drift == Drift::Repair,
+            removed_keys: Vec::new(),
         };
         Ok((access, enrollment))
     }

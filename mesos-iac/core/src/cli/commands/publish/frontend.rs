@@ -5,6 +5,7 @@ use crate::agent::{Mode, RunOptions};
 use crate::cli::agents::select_agents;
 use crate::cli::args::TargetArguments;
 use crate::cli::error::CliError;
+use crate::cli::hooks::run_hook;
 use crate::cli::host_run::{HostRun, RunRequest, Secrets, load_additional_secrets};
 use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::run_origin::describe_command;
@@ -26,11 +27,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(super) struct CommandFrontend<'e> {
+    pub(super) command: &'static str,
     /// Its compiled hosts are those of the latest plan.
     pub(super) session: Session<'e>,
     pub(super) target: TargetArguments,
     pub(super) secrets: Secrets,
     pub(super) note: Option<String>,
+    pub(super) overrides: bool,
+    pub(super) gate: Option<String>,
     pub(super) output: Output<'e>,
 }
 
@@ -166,12 +170,21 @@ impl Frontend for CommandFrontend<'_> {
     }
 
     fn origin(&self) -> RunOrigin {
-        describe_command(
-            self.session.terminal.environment,
-            "publish",
-            self.note.as_deref(),
-            &self.secrets,
-        )
+        RunOrigin {
+            overrides: self.overrides,
+            ..describe_command(
+                self.session.terminal.environment,
+                self.command,
+                self.note.as_deref(),
+                &self.secrets,
+            )
+        }
+    }
+
+    fn check_gate(&mut self, release: u64, wave: u32, hosts: &[HostName]) -> Result<(), String> {
+        let event = serde_json::json!({ "cluster": self.session.cluster.name(), "release": release, "wave": wave, "hosts": hosts });
+        let result = self.gate.as_ref().map_or(Ok(()), |command| run_hook(command, &event));
+        result.map_err(|reason| format!("the gate {reason} after wave {wave}"))
     }
 
     fn notify(&mut self, event: Event) {

@@ -1,4 +1,4 @@
-//! Prints the progress of `publish`.
+//! Prints the progress of a rollout.
 
 use crate::cli::args::Format;
 use crate::cli::environment::Environment;
@@ -16,6 +16,7 @@ const MAX_LISTED: usize = 20;
 
 pub(super) struct Output<'e> {
     terminal: OutputSettings<'e>,
+    command: &'static str,
     changes: usize,
     failures: usize,
     /// First write error, which must not stop a rollout.
@@ -23,15 +24,16 @@ pub(super) struct Output<'e> {
 }
 
 impl<'e> Output<'e> {
-    pub(super) fn new(terminal: OutputSettings<'e>) -> Self {
+    pub(super) fn new(terminal: OutputSettings<'e>, command: &'static str) -> Self {
         let mut output = Self {
             terminal,
+            command,
             changes: 0,
             failures: 0,
             error: None,
         };
         if terminal.format == Format::Json {
-            output.write_json(json!({ "event": "started", "format": 1, "command": "publish" }));
+            output.write_json(json!({ "event": "started", "format": 1, "command": command }));
         }
         output
     }
@@ -45,10 +47,32 @@ impl<'e> Output<'e> {
                 return Environment::print_to_stderr(&format!("warning: {}\n", visible(message)));
             }
             Event::Change { hosts, resources } => return self.print_change(&abridge_names(hosts), resources),
+            Event::Pruning { hosts, resources } => {
+                // A removal cannot be undone, so the list is never shortened.
+                let lines = resources.iter().map(|resource| format!("  - {}", visible(resource)));
+                let title = format!(
+                    "prune on {}, except for what existed before mesos-iac managed it:",
+                    abridge_names(hosts)
+                );
+                [title].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
+            }
+            Event::Note { hosts, message } => format!("note: {}: {}", abridge_names(hosts), visible(message)),
+            Event::NotUndone { hosts, reason } => format!(
+                "{} {}: {}",
+                self.terminal.stdout_style().yellow("cannot undo on"),
+                abridge_names(hosts),
+                visible(reason)
+            ),
+            Event::GoingBack { release } => format!("going back to release {release}"),
+            Event::Soaking { wave, time } => format!("  wave {wave} must stay healthy for {time}"),
             Event::Planning { hosts } => format!("planning over SSH: {}", abridge_names(hosts)),
             Event::WavePlanned { wave, hosts } => format!("wave {wave} would change {}", abridge_names(hosts)),
+            Event::ReleaseStored { release } if self.command == "promote" => format!("promoting release {release}"),
             Event::ReleaseStored { release } => format!("stored release {release}"),
-            Event::ReleaseContinued { release } => format!("the definition equals the unfinished release {release}"),
+            Event::ReleaseContinued { release } => match self.command {
+                "publish" => format!("the definition equals the unfinished release {release}"),
+                _ => format!("continuing release {release}"),
+            },
             Event::RollCall { hosts, timeout } => format!(
                 "roll call: waiting up to {timeout} for {hosts} host{}",
                 if *hosts == 1 { "" } else { "s" }
@@ -98,7 +122,7 @@ impl<'e> Output<'e> {
 
     pub(super) fn finish(mut self, summary: &Summary, traffic: Traffic, text: &str) -> Result<(), CliError> {
         match self.terminal.format {
-            Format::Human => self.write(&format!("publish: {text}")),
+            Format::Human => self.write(&format!("{}: {text}", self.command)),
             Format::Json => {
                 let mut line = json!(summary);
                 line["event"] = json!("summary");

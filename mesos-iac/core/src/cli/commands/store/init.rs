@@ -194,7 +194,12 @@ pub(super) fn parse_address(text: &str) -> Result<Address, CliError> {
 }
 
 fn aws_endpoint(region: &str) -> String {
-    format!("https://s3.{region}.amazonaws.com")
+    let domain = match region.split('-').next() {
+        Some("cn") => "amazonaws.com.cn",
+        Some("eusc") => "amazonaws.eu",
+        _ => "amazonaws.com",
+    };
+    format!("https://s3.{region}.{domain}")
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, CliError> {

@@ -1,5 +1,6 @@
 //! The command `store`, which sets up and maintains the store of hosts that pull.
 
+mod approvals;
 mod init;
 mod rotate;
 
@@ -7,6 +8,7 @@ use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments};
+use crate::model::Cluster;
 use crate::pull::site::Site;
 use crate::pull::store::Address;
 use crate::pull::upkeep;
@@ -23,6 +25,8 @@ pub(in crate::cli) enum StoreCommand {
     Init(Box<init::InitArguments>),
     /// Replace a key, or the login of the hosts
     Rotate(Box<rotate::RotateArguments>),
+    /// Demand approvals by other keys, or show the rules
+    Approvals(Box<approvals::ApprovalsArguments>),
     /// Delete unused objects after 7 days, and history after 90 days
     Clean {
         /// Count the objects without deleting them
@@ -35,6 +39,9 @@ pub(in crate::cli) enum StoreCommand {
     Policy {
         /// `s3://BUCKET/PREFIX` [default: the store of the cluster]
         address: Option<String>,
+        /// Region of the bucket [default: that of the store, or us-east-1]
+        #[arg(long)]
+        region: Option<String>,
     },
 }
 
@@ -47,15 +54,16 @@ struct Outcome {
 pub(in crate::cli) fn run_store_command(
     terminal: &OutputSettings<'_>,
     machines: &Path,
-    cluster: &str,
+    cluster: &Cluster,
     command: &StoreCommand,
 ) -> Result<ExitCode, CliError> {
-    let site = Site::new(machines, cluster);
+    let site = Site::new(machines, cluster.name());
     let Outcome { lines, json } = match command {
         StoreCommand::Init(arguments) => init::init(&site, arguments)?,
         StoreCommand::Rotate(arguments) => rotate::rotate(&site, arguments)?,
-        StoreCommand::Clean { plan, store } => clean(&store.open(machines, cluster, SHORT_PATIENCE)?, *plan)?,
-        StoreCommand::Policy { address } => policy(&site, address.as_deref())?,
+        StoreCommand::Clean { plan, store } => clean(&store.open(machines, cluster.name(), SHORT_PATIENCE)?, *plan)?,
+        StoreCommand::Approvals(arguments) => approvals::approvals(&site, cluster, arguments)?,
+        StoreCommand::Policy { address, region } => policy(&site, address.as_deref(), region.as_deref())?,
     };
     let mut out = std::io::stdout().lock();
     match terminal.format {
@@ -82,16 +90,19 @@ fn clean(access: &StoreAccess, is_plan: bool) -> Result<Outcome, CliError> {
     })
 }
 
-fn policy(site: &Site, address: Option<&str>) -> Result<Outcome, CliError> {
-    let address = match address {
-        Some(text) => Some(init::parse_address(text)?),
-        None => site.find_settings()?.map(|settings| settings.addresses.hosts),
+fn policy(site: &Site, address: Option<&str>, region: Option<&str>) -> Result<Outcome, CliError> {
+    let own = site.find_settings()?.map(|settings| settings.addresses.hosts);
+    let region = match (region, &own) {
+        (Some(region), _) => region.to_owned(),
+        (None, Some(Address::S3 { region, .. })) => region.clone(),
+        _ => String::new(),
     };
+    let address = address.map(init::parse_address).transpose()?.or(own);
     let Some(Address::S3 { bucket, prefix, .. }) = address else {
         return Err(CliError::usage("missing address in S3: other stores have no policy")
             .with_hint("run `store policy s3://BUCKET/PREFIX`"));
     };
-    let json = upkeep::host_policy(&bucket, &prefix);
+    let json = upkeep::host_policy(&region, &bucket, &prefix);
     Ok(Outcome {
         lines: format!("{json:#}").lines().map(ToOwned::to_owned).collect(),
         json,

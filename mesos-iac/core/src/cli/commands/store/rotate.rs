@@ -40,7 +40,7 @@ pub(super) fn rotate(site: &Site, arguments: &RotateArguments) -> Result<Outcome
         "read" => rotate_key(open()?, KeyRole::Read, true),
         "publish" => rotate_key(open()?, KeyRole::Publish, *keep_release),
         "login" => rotate_login(&open()?, store.sources(keys)?.host_login),
-        pool => rotate_pool(site, pool.strip_prefix("pool=").unwrap_or(pool)),
+        pool => rotate_pool(site, pool.strip_prefix("pool=").unwrap_or(pool)).inspect(|_| store.store_removals(site)),
     }
 }
 

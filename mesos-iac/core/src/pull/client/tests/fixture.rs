@@ -14,7 +14,7 @@ use crate::pull::client::job::{Job, JobResult};
 use crate::pull::client::tick::{Client, TickEnd};
 use crate::pull::client::worker::work;
 use crate::pull::format::{
-    Bundle, BundleBody, BundleHeader, Bytes, DAY, Digest, Enrollment, FORMAT, Head, Index, KeyList, ObjectKind,
+    Bundle, BundleBody, BundleHeader, Bytes, Course, DAY, Digest, Enrollment, FORMAT, Head, Index, KeyList, ObjectKind,
     PrivateKey, Progress, Release, Report, Row, Sender, Shard, StoredAgent, Version, names,
 };
 use crate::pull::store::{Address, Login, Store, StoreError};
@@ -144,6 +144,9 @@ pub(super) struct FakeHost {
     /// Header and row of the next release.
     pub(super) header: BundleHeader,
     pub(super) row: Row,
+    pub(super) course: Course,
+    /// Seconds that `time` is behind the store.
+    pub(super) clock_offset: i64,
     pub(super) has_real_worker: bool,
     /// Results of the next jobs, with `None` for a kill. Further jobs succeed.
     pub(super) results: RefCell<VecDeque<Option<JobResult>>>,
@@ -170,6 +173,7 @@ impl FakeHost {
             root: key(ROOT).public(),
             publish: key(PUBLISH).public(),
             read: key(READ).public(),
+            approvals: None,
         };
         let mut fake = Self {
             directory: PullDirectory::of(&root.path().join("state")),
@@ -184,6 +188,7 @@ impl FakeHost {
                 every: HumanDuration(Duration::from_secs(60)),
                 drift_every: HumanDuration(Duration::from_secs(DRIFT_SECONDS)),
                 repairs_drift: true,
+                removed_keys: Vec::new(),
             },
             root,
             time,
@@ -196,6 +201,7 @@ impl FakeHost {
                 expires: time + DAY,
                 release: None,
                 pauses: BTreeMap::new(),
+                freeze: None,
             },
             header: BundleHeader {
                 format: FORMAT,
@@ -203,15 +209,14 @@ impl FakeHost {
                 host: name,
                 agents: BTreeMap::new(),
                 login: None,
+                salt: None,
             },
             row: Row {
-                id: key(OWN).public().row_id(),
-                bundle: Digest::of(b""),
                 place: 1,
-                is_watched: false,
-                proven: None,
-                replaces_push: None,
+                ..Row::new(key(OWN).public().row_id(), Digest::of(b""))
             },
+            course: Course::default(),
+            clock_offset: 0,
             has_real_worker: false,
             results: RefCell::default(),
             boots: RefCell::default(),
@@ -249,7 +254,7 @@ impl FakeHost {
         self.bucket.lock().unwrap()
     }
 
-    fn add_object(&self, content: Vec<u8>) -> Digest {
+    pub(super) fn add_object(&self, content: Vec<u8>) -> Digest {
         let digest = Digest::of(&content);
         self.bucket().objects.insert(names::object(digest), content);
         digest
@@ -302,6 +307,7 @@ impl FakeHost {
             halted: None,
             is_complete: false,
             confirm_within: HumanDuration(Duration::ZERO),
+            course: self.course.clone(),
         });
         self.sign(PUBLISH);
     }
@@ -387,6 +393,10 @@ impl Host for FakeHost {
         self.time
     }
 
+    fn read_clock_offset(&self, _: &Address, _: bool) -> Option<i64> {
+        Some(self.clock_offset)
+    }
+
     fn machine_id(&self) -> Result<Option<String>> {
         Ok(Some(self.machine.to_owned()))
     }
@@ -415,7 +425,8 @@ impl Host for FakeHost {
                 Ok(serde_json::to_vec(&result)?)
             }
             [agent, _, "try"] if std::fs::read(agent)? == b"broken" => Err("crashed".into()),
-            [_, _, "try"] => self.client().prove_access().map(|()| READY.into()),
+            [agent, _, "try", _] if std::fs::read(agent)? == b"old" => Err("unknown argument".into()),
+            [_, _, "try", ..] => self.client().prove_access().map(|()| READY.into()),
             _ => {
                 *self.boots.borrow_mut() += u32::from(words.contains(&"reboot"));
                 Ok(Vec::new())

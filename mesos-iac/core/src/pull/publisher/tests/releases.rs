@@ -9,10 +9,10 @@ use crate::model::run::turns::{Health, RoleProgress, RoleStatus};
 use crate::model::{Catalog, Cluster, Cx, Declares, MaxUnavailable, RollingUpdate, SecretForm, hosts};
 use crate::pull::format::{
     Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, Pause, PrivateKey, Progress, Push, Release, Report,
-    Row, names,
+    Row, mask_name, names,
 };
 use crate::pull::publisher::{
-    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, drafts::mask_name, driver::condense,
+    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, driver::condense,
 };
 use crate::pull::reader::{
     CONTENTS, Reader,
@@ -248,6 +248,10 @@ impl Frontend for FakeFleet {
     fn notify(&mut self, event: Event) {
         (self.rival)(self, &event);
         self.events.push(event);
+    }
+
+    fn check_gate(&mut self, _: u64, _: u32, _: &[HostName]) -> Result<(), String> {
+        Ok(())
     }
 
     /// Lets each host tick once.

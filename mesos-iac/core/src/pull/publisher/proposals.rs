@@ -1,0 +1,137 @@
+//! Makes the copies and grants that approvers read, and holds the hosts whose grants lack approvals.
+
+use super::launch::Launch;
+use super::manifest::store_index;
+use super::pruning::list_digest;
+use super::{Frontend, Publisher, Refusal, abridge_names};
+use crate::collect::CollectTree as _;
+use crate::pull::format::{ApprovalRules, Bytes, Digest, Grant, Index, ObjectKind, Proposal, Review, StoredText};
+use crate::pull::store::{StoreError, if_intact};
+use crate::words::HostName;
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
+use std::collections::{BTreeMap, BTreeSet};
+
+type Put<'p> = &'p (dyn Fn(&[u8]) -> Result<Digest, StoreError> + Sync);
+
+pub(super) fn random_digest() -> Result<Digest, StoreError> {
+    let failed = |error| StoreError::Other(format!("cannot get random bytes: {error}"));
+    Ok(Bytes(crate::random::bytes().map_err(failed)?))
+}
+
+/// The secret of the copies of one `publish`. Only approvers keep it, so the publish key opens no copy.
+pub(super) struct Envelope {
+    secret: Digest,
+    object: Digest,
+}
+
+impl Envelope {
+    pub(super) fn store(rules: &ApprovalRules, put: Put<'_>) -> Result<Self, StoreError> {
+        let (secret, mut sealed) = (random_digest()?, Vec::new());
+        for key in rules.approvers.values() {
+            sealed.push(BASE64.encode(key.seal(ObjectKind::ENVELOPE, &secret.0)?));
+        }
+        let object = put(&ObjectKind::ENVELOPE.encode(&sealed)?)?;
+        Ok(Self { secret, object })
+    }
+
+    pub(super) fn store_copy(&self, plain: &[u8], put: Put<'_>) -> Result<Review, StoreError> {
+        Ok(Review {
+            content: Digest::of(plain),
+            copy: put(&StoredText::encrypt_copy(plain, self.secret)?)?,
+            envelope: self.object,
+        })
+    }
+}
+
+impl<F: Frontend> Publisher<'_, F> {
+    /// Takes over the approvals in the store, and proposes the release if they do not cover it. Returns the hosts and
+    /// pools that must wait. `pushes` has the pushes that the release may undo.
+    pub(super) fn find_unapproved(
+        &mut self,
+        launch: &mut Launch,
+        pushes: &BTreeMap<HostName, String>,
+    ) -> Result<BTreeSet<HostName>, F::Error> {
+        let (reader, course) = (self.reader, &mut launch.course);
+        let (keys, coverage) = (reader.keys(), reader.coverage()?);
+        let pending = course
+            .proposal
+            .take()
+            .map(|proposal| reader.with_approvals(&proposal))
+            .transpose()?;
+        course.approved = pending
+            .iter()
+            .chain(&course.approved)
+            .find(|it| it.is_approved(keys))
+            .cloned();
+        let approved = course
+            .approved
+            .as_ref()
+            .map(|approved| if_intact(reader.grants(approved)));
+        let approved = approved.transpose()?.flatten().unwrap_or_default();
+        let (mut grants, mut unapproved, mut unreadable) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
+        for (name, record) in &launch.manifest.records {
+            let Some(rules) = coverage.rules_of(name) else { continue };
+            let Some((review, _)) = record.bundle.review.filter(|(_, sealed_for)| *sealed_for == rules) else {
+                unreadable.push(name.clone());
+                continue;
+            };
+            let earlier = approved.get(&record.id);
+            let join = record.proven.and_then(|proven| Some(proven.review?.0.content));
+            let grant = Grant {
+                id: record.id,
+                bundle: record.bundle.digest,
+                review,
+                join: join.filter(|join| earlier.is_some_and(|earlier| earlier.allows_join(*join))),
+                prunes: list_digest(&record.prunes)?,
+                replaces_push: pushes.get(name).cloned(),
+            };
+            if !earlier.is_some_and(|it| it.allows(grant.bundle, grant.prunes, grant.replaces_push.as_ref())) {
+                unapproved.insert(name.clone());
+            }
+            grants.insert(grant.id, grant);
+        }
+        if !unreadable.is_empty() {
+            let message = format!(
+                "the approvers cannot read the bundles of {}",
+                abridge_names(&unreadable)
+            );
+            return Err(Refusal::new(message, "the rules of approvals have changed since; run `publish`").into());
+        }
+        let waits = |name: &&HostName| !launch.manifest.outline.held.contains(*name);
+        let waiting: BTreeSet<HostName> = unapproved.iter().filter(waits).cloned().collect_tree();
+        if !waiting.is_empty() && launch.needs_approvals_first {
+            let needed = keys.approvals.as_ref().map_or(0, |rules| rules.needed);
+            let found = pending
+                .iter()
+                .map(|it| it.approvers(keys).len())
+                .find(|found| *found < needed);
+            let hosts = abridge_names(&waiting.into_iter().collect::<Vec<_>>());
+            let message = format!(
+                "release {} has {} of {needed} approvals for {hosts}",
+                launch.number,
+                found.unwrap_or(0)
+            );
+            let hint = if found.is_some() {
+                "ask an approver to run `approve`"
+            } else {
+                "run `publish`, and then ask an approver to run `approve`"
+            };
+            return Err(Refusal::new(message, hint).into());
+        }
+        if !unapproved.is_empty() && !self.request.is_plan {
+            let mut index = Index {
+                shards: Vec::new(),
+                contents: Vec::new(),
+            };
+            let grants = store_index(reader, &mut index, &grants)?;
+            // Signatures stay valid as long as the grants do.
+            let same = pending.filter(|pending| pending.grants == grants);
+            course.proposal = Some(Proposal {
+                serial: same.map_or((keys.number, launch.number), |same| same.serial),
+                grants,
+                approvals: Vec::new(),
+            });
+        }
+        Ok(waiting)
+    }
+}

@@ -1,0 +1,221 @@
+//! Finds the hosts and members that a release concerns, and compares them with what the store remembers.
+
+use super::driver::{condense, valid_report};
+use super::manifest::{Manifest, Target};
+use super::release::Past;
+use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
+use crate::collect::CollectTree as _;
+use crate::pull::format::{Id, PublicKey, Report, Version, name_id};
+use crate::pull::reader::{REPAIR_HINT, reports::Reporter, scope::member_name};
+use crate::pull::site::SiteError;
+use crate::words::HostName;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// A host or member, and its latest report.
+pub(super) type Sighting = (Target, Option<Report>);
+
+/// An enrolled host or pool.
+pub(super) struct Recipient {
+    pub(super) name: HostName,
+    pub(super) key: PublicKey,
+    pub(super) pool_limit: Option<u32>,
+}
+
+impl Past {
+    pub(super) fn removed_rows(&self) -> HashSet<Id> {
+        self.removed.iter().map(|removal| removal.row).collect()
+    }
+
+    /// Returns the rows of replaced keys that have a pause, each with the row of the new key.
+    pub(super) fn moved_pauses(&self, manifest: &Manifest) -> Vec<(Id, Id)> {
+        let head = &self.current.head;
+        if head.pauses.is_empty() {
+            return Vec::new();
+        }
+        let removed = self.removed.iter().map(|removal| (removal.name, removal.row));
+        let earlier = self
+            .last
+            .records
+            .iter()
+            .map(|(name, old)| (name_id(&head.cluster, name), old.id));
+        let paused: Vec<_> = removed
+            .chain(earlier)
+            .filter(|(_, row)| head.pauses.contains_key(row))
+            .collect();
+        let rows: BTreeMap<_, _> = manifest
+            .records
+            .iter()
+            .map(|(name, record)| (name_id(&head.cluster, name), record.id))
+            .collect_tree();
+        let moved = paused
+            .into_iter()
+            .filter_map(|(name, old)| Some((old, *rows.get(&name)?)));
+        moved.filter(|(old, new)| old != new).collect()
+    }
+}
+
+impl<F: Frontend> Publisher<'_, F> {
+    /// Refuses removed keys, and names the hosts and pools that the release would lose without a removal.
+    pub(super) fn check_recipients(&mut self, recipients: &[Recipient], past: &Past) -> Result<(), Refusal> {
+        let removed = past.removed_rows();
+        let refused = recipients
+            .iter()
+            .filter(|recipient| removed.contains(&recipient.key.row_id()));
+        let refused: Vec<HostName> = refused.map(|recipient| recipient.name.clone()).collect();
+        if !refused.is_empty() {
+            return Err(Refusal::new(
+                format!(
+                    "cannot publish: this checkout has removed keys of {}",
+                    abridge_names(&refused)
+                ),
+                format!(
+                    "get the current {} from Git; `enroll HOST` admits a host again, with a new key",
+                    self.reader.site.directory.display()
+                ),
+            ));
+        }
+        let names: HashSet<&HostName> = recipients.iter().map(|recipient| &recipient.name).collect();
+        let lost = past
+            .last
+            .records
+            .iter()
+            .filter(|(name, old)| !names.contains(name) && !removed.contains(&old.id));
+        let lost: Vec<HostName> = lost.map(|(name, _)| name.clone()).collect();
+        if !lost.is_empty() {
+            self.frontend.notify(Event::Warning {
+                message: format!(
+                    "the last release has hosts that this checkout lacks, and that now get no release: {}; \
+                     update the checkout, or run `enroll HOST --remove`",
+                    abridge_names(&lost)
+                ),
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns the recipients of the last release, without those that were removed since.
+    pub(super) fn stored_recipients(&self, past: &Past) -> Result<Vec<Recipient>, Refusal> {
+        let (last, removed) = (&past.last, past.removed_rows());
+        let named = last.targets.iter().filter(|target| target.pool.is_none());
+        let mut recipients: Vec<_> = named
+            .map(|target| Recipient {
+                name: target.name.clone(),
+                key: target.key,
+                pool_limit: None,
+            })
+            .collect();
+        for (name, limit) in last.outline.topology.iter().flat_map(|topology| &topology.pools) {
+            let Some(record) = last.records.get(name).filter(|record| !removed.contains(&record.id)) else {
+                continue;
+            };
+            let key = self.reader.settings.pools.get(name).map(|pool| pool.key);
+            let key = key.filter(|key| key.row_id() == record.id).ok_or_else(|| {
+                Refusal::new(
+                    format!("this checkout lacks the key that the release has for the pool {name}"),
+                    format!(
+                        "get the current {} from Git, or run `publish`",
+                        self.reader.site.directory.display()
+                    ),
+                )
+            })?;
+            recipients.push(Recipient {
+                name: name.clone(),
+                key,
+                pool_limit: Some(*limit),
+            });
+        }
+        recipients.retain(|recipient| !removed.contains(&recipient.key.row_id()));
+        Ok(recipients)
+    }
+
+    /// Reads the reports of the named hosts, and finds the members of all pools.
+    pub(super) fn find_targets(&mut self, recipients: &[Recipient], past: &Past) -> Result<Vec<Sighting>, SiteError> {
+        let (reader, keys, seconds) = (self.reader, &self.read_keys, &mut self.summary.cpu.reports);
+        let (mut named, mut members) = (Vec::<Target>::new(), Vec::new());
+        for recipient in recipients {
+            let target = Target {
+                name: recipient.name.clone(),
+                pool: None,
+                key: recipient.key,
+                class: 0,
+                is_suspect: false,
+                reboots: false,
+            };
+            let Some(limit) = recipient.pool_limit else {
+                named.push(target);
+                continue;
+            };
+            let pool = &recipient.name;
+            let known = past
+                .last
+                .targets
+                .iter()
+                .filter(|target| target.pool.as_ref() == Some(pool));
+            let known: Vec<_> = known.map(|target| target.key).collect();
+            let found = timed(seconds, || reader.members(keys, pool, limit as usize, &known, condense))?;
+            if found.is_overfull {
+                self.frontend.notify(Event::Warning { message: format!("the pool {pool} has more than {limit} members, and the others get no change; raise `at_most`, or run `store rotate {pool}`") });
+            }
+            if !found.invalid.is_empty() {
+                self.frontend.notify(Event::Warning {
+                    message: format!(
+                        "members of {pool} with an invalid report get no change: {}",
+                        found.invalid.len()
+                    ),
+                });
+            }
+            for (key, report) in found.present {
+                let name = member_name(pool, report.machine_name.as_ref(), key);
+                members.push((
+                    Target {
+                        name,
+                        pool: Some(pool.clone()),
+                        key,
+                        ..target
+                    },
+                    Some(report),
+                ));
+            }
+        }
+        if !members.is_empty() {
+            // A member chooses its own key, and must not take the row of its pool or of another host.
+            let mut taken: BTreeSet<_> = recipients.iter().map(|recipient| recipient.key).collect_tree();
+            members.retain(|(member, _)| taken.insert(member.key));
+        }
+        let reporters: Vec<_> = named
+            .iter()
+            .map(|target| Reporter {
+                key: target.key,
+                pool: None,
+            })
+            .collect();
+        let reports = timed(seconds, || reader.reports(keys, &reporters, valid_report))?;
+        let sightings: Vec<_> = named.into_iter().zip(reports).chain(members).collect();
+        self.refuse_restored_head(&sightings, past.current.head.version)?;
+        Ok(sightings)
+    }
+
+    /// Refuses a head that is older than one that hosts have seen. A fresh checkout has no other way to notice that.
+    fn refuse_restored_head(&self, sightings: &[Sighting], version: Version) -> Result<(), SiteError> {
+        let ahead_of = |version: Version| {
+            let seen = sightings
+                .iter()
+                .filter_map(|(target, report)| Some((&target.name, report.as_ref()?.seen)));
+            seen.filter(move |(_, seen)| *seen > version)
+        };
+        // Another command may have written a head since.
+        if ahead_of(version).next().is_none() {
+            return Ok(());
+        }
+        let version = self.reader.head()?.head.version;
+        let (hosts, seen): (Vec<HostName>, Vec<Version>) =
+            ahead_of(version).map(|(name, seen)| (name.clone(), seen)).unzip();
+        seen.iter().max().map_or(Ok(()), |seen| {
+            let message = format!(
+                "invalid head in the store: it has {version}, but {} have seen {seen}",
+                abridge_names(&hosts)
+            );
+            Err(SiteError::failed(message, REPAIR_HINT))
+        })
+    }
+}

@@ -1,0 +1,209 @@
+//! Shows what a rollout changes, prunes and leaves, and makes the last refusals.
+
+use super::drafts::Definition;
+use super::driver::note_holds;
+use super::inquiries::Obstacles;
+use super::manifest::{Manifest, Target};
+use super::rollout::{Opening, Rollout};
+use super::waves::forecast;
+use super::{Event, Frontend, Publisher};
+use crate::collect::CollectTree as _;
+use crate::pull::format::{Course, Digest, Head, Mark, Release, Report, Schedule, mark};
+use crate::pull::now;
+use crate::words::HostName;
+use std::collections::{BTreeMap, BTreeSet};
+
+const MAX_FORECAST_WAVES: usize = 50;
+
+/// Returns the hosts and pools that the rollout changes, and those that it would change with approvals.
+fn changed_owners<'m>(
+    manifest: &'m Manifest,
+    rollout: &Rollout,
+    unapproved: &'m BTreeSet<HostName>,
+) -> Vec<&'m HostName> {
+    let placed = rollout.select(|node| node.place > 0);
+    let mut owners: Vec<&HostName> = placed.iter().map(|host| manifest.targets[*host].owner()).collect();
+    let pools = manifest
+        .outline
+        .topology
+        .iter()
+        .flat_map(|topology| topology.pools.keys());
+    owners.extend(pools.filter(|name| {
+        let record = manifest
+            .records
+            .get(*name)
+            .filter(|_| !manifest.outline.held.contains(*name));
+        record.is_some_and(|record| record.proven.is_none_or(|proven| proven.digest != record.bundle.digest))
+    }));
+    owners.extend(unapproved.intersection(&manifest.outline.held));
+    let mut seen = BTreeSet::new();
+    owners.retain(|name| seen.insert(*name));
+    owners
+}
+
+impl<F: Frontend> Publisher<'_, F> {
+    pub(super) fn show_changes(
+        &mut self,
+        manifest: &Manifest,
+        rollout: &Rollout,
+        unapproved: &BTreeSet<HostName>,
+        course: &Course,
+    ) {
+        self.summary.changed = rollout.select(|node| node.place > 0).len();
+        let repeating = manifest
+            .targets
+            .iter()
+            .filter(|target| manifest.rows.get(&target.key.row_id()).is_some_and(|row| row.repeats));
+        let repeating: BTreeSet<_> = repeating
+            .map(Target::owner)
+            .filter(|name| {
+                !manifest
+                    .staged
+                    .get(*name)
+                    .is_some_and(|it| it.bundle.digest != manifest.records[*name].bundle.digest)
+            })
+            .collect_tree();
+        let (mut changes, mut prunes) = (
+            BTreeMap::<Mark, Vec<HostName>>::new(),
+            BTreeMap::<_, Vec<HostName>>::new(),
+        );
+        let mut keepers = Vec::new();
+        for name in changed_owners(manifest, rollout, unapproved) {
+            let Some(record) = manifest.wanted(name) else { continue };
+            if !record.prunes.is_empty() {
+                prunes.entry(&record.prunes).or_default().push(name.clone());
+            }
+            let only_prunes = manifest
+                .staged
+                .get(name)
+                .is_some_and(|it| it.bundle.digest == manifest.records[name].bundle.digest);
+            if !repeating.contains(name) && !only_prunes {
+                changes.entry(record.change).or_default().push(name.clone());
+                let lines = manifest.tables.changes.get(&record.change).into_iter().flatten();
+                let mut removed = lines.filter_map(|line| line.strip_prefix("- ").filter(|name| name.ends_with(']')));
+                keepers.extend(
+                    removed
+                        .any(|name| !record.prunes.contains(&mark(Digest::of(name.as_bytes()))))
+                        .then(|| name.clone()),
+                );
+            }
+        }
+        for (change, hosts) in changes {
+            let mut resources = manifest.tables.changes.get(&change).cloned().unwrap_or_default();
+            resources.sort();
+            self.frontend.notify(Event::Change { hosts, resources });
+        }
+        for (orphans, hosts) in prunes {
+            let mut resources: Vec<_> = orphans
+                .iter()
+                .filter_map(|orphan| manifest.tables.names.get(orphan).cloned())
+                .collect();
+            resources.sort();
+            self.frontend.notify(Event::Pruning { hosts, resources });
+        }
+        let rebooting = rollout
+            .select(|node| node.place > 0)
+            .into_iter()
+            .filter(|host| manifest.targets[*host].reboots);
+        self.note(
+            rollout.names(&rebooting.collect::<Vec<_>>()),
+            "a due reboot takes place",
+        );
+        if !course.is_rollback {
+            self.note(keepers, "removed resources stay on the hosts until `publish --prune`");
+        }
+    }
+
+    pub(super) fn show_not_undone(
+        &mut self,
+        manifest: &Manifest,
+        rollout: &Rollout,
+        unapproved: &BTreeSet<HostName>,
+        effects: &BTreeMap<HostName, Vec<String>>,
+    ) {
+        let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
+        for name in changed_owners(manifest, rollout, unapproved) {
+            for effect in effects.get(name).into_iter().flatten() {
+                lists.entry(effect).or_default().push(name.clone());
+            }
+        }
+        for (reason, hosts) in lists {
+            self.frontend.notify(Event::NotUndone {
+                hosts,
+                reason: reason.clone(),
+            });
+        }
+    }
+
+    fn note(&mut self, hosts: Vec<HostName>, message: &str) {
+        if !hosts.is_empty() {
+            self.frontend.notify(Event::Note {
+                hosts,
+                message: message.to_owned(),
+            });
+        }
+    }
+
+    /// Names the hosts that have left a reboot for their window.
+    pub(super) fn report_due_reboots<'t>(
+        &mut self,
+        hosts: impl Iterator<Item = (&'t Target, Option<&'t Report>)>,
+        manifest: &Manifest,
+        release: &Release,
+    ) {
+        let mut lists = BTreeMap::<&[usize], Vec<HostName>>::new();
+        for (target, _) in hosts.filter(|(_, report)| report.is_some_and(|report| report.awaits_reboot)) {
+            if let Some(record) = manifest.records.get(target.owner()) {
+                lists.entry(&record.windows).or_default().push(target.name.clone());
+            }
+        }
+        for (own, hosts) in lists {
+            let schedule = Schedule::of_reboots(&release.course.windows, own);
+            if !schedule.is_empty() {
+                let closed = (!schedule.is_open(now())).then(|| format!("{}; ", schedule.describe_closed(now())));
+                self.note(
+                    hosts,
+                    &format!(
+                        "a reboot is due; {}`promote --continue` makes it within the windows",
+                        closed.unwrap_or_default()
+                    ),
+                );
+            }
+        }
+    }
+
+    /// Makes the last refusals. A plan also shows the waves, and leaves no rollout.
+    pub(super) fn review(
+        &mut self,
+        definition: Option<&Definition<'_>>,
+        head: &Head,
+        release: &Release,
+        manifest: &Manifest,
+        mut rollout: Rollout,
+        mut obstacles: Obstacles,
+    ) -> Result<Option<Rollout>, F::Error> {
+        self.plan_peers(definition, &mut rollout, &mut obstacles)?;
+        note_holds(head, release, manifest, &mut rollout);
+        if !self.request.is_plan {
+            obstacles.check()?;
+            return Ok(Some(rollout));
+        }
+        let mut closed = BTreeMap::<String, Vec<HostName>>::new();
+        for host in rollout.select(|node| node.place > rollout.open && node.opening != Opening::Open) {
+            let reason = manifest.describe_window(&manifest.targets[host], release);
+            closed.entry(reason).or_default().push(rollout.nodes[host].name.clone());
+        }
+        for (reason, hosts) in closed {
+            self.note(hosts, &reason);
+        }
+        let (waves, remark) = forecast(rollout, MAX_FORECAST_WAVES);
+        for (hosts, wave) in waves.into_iter().zip(1..) {
+            self.frontend.notify(Event::WavePlanned { wave, hosts });
+        }
+        if let Some(message) = remark {
+            self.frontend.notify(Event::Warning { message });
+        }
+        obstacles.check()?;
+        Ok(None)
+    }
+}
