@@ -161,11 +161,13 @@ review_step() {
 own_commands() {
     mesos-iac new own
     cd own
-    for name in completions diff enroll history new originals pause publish resume secrets store unmanaged; do
+    local names=(approve completions diff enroll freeze halt history new originals pause promote publish resume rollback
+        secrets store unfreeze unmanaged)
+    for name in "${names[@]}"; do
         echo "mesos_iac::program_command!(|| mesos_iac::cli::clap::Command::new(\"$name\"),
             |_| Ok(mesos_iac::cli::CommandOutput::new(\"own\".into())));" >>src/main.rs
     done
-    for name in completions diff enroll history new originals pause publish resume secrets store unmanaged; do [ "$(cargo run --quiet -- "$name")" = own ]; done
+    for name in "${names[@]}"; do [ "$(cargo run --quiet -- "$name")" = own ]; done
 }
 
 snapshots_and_agents() {

@@ -21,6 +21,10 @@ impl Declares for Simulated {
             return Err(Error::message("the definition is invalid"));
         }
         cx.add(file("/etc/release").content(format!("plain-canary {release}\n")));
+        if release == "extra" {
+            cx.add(file("/etc/extra").content("extra\n"));
+            cx.add(command(["migrate"]).name("migrate").only_if(["true"]));
+        }
         cx.add(file("/etc/large").content("large-canary\n".repeat(5000)));
         cx.add(file("/etc/token").content(Secret::from_env("TOKEN")));
         Ok(())
@@ -32,7 +36,14 @@ pub(crate) fn cluster() -> Result<Cluster> {
 }
 
 pub(crate) fn with_workers(at_most: u32) -> Result<Cluster> {
-    Cluster::new("simulated")
+    let mut cluster = Cluster::new("simulated");
+    if let Ok(window) = std::env::var("CHANGE_WINDOW") {
+        cluster = cluster.change_window("web-[4-7]", &window);
+    }
+    if let Ok(window) = std::env::var("REBOOT_WINDOW") {
+        cluster = cluster.reboot_window("*", &window);
+    }
+    cluster
         .hosts(hosts("web-[0-7]").connect("127.0.0.1").port(1).role(Simulated))
         .pool(pool("workers").at_most(at_most).role(Simulated))
         .pool(pool("builders").at_most(2).role(Simulated))

@@ -1,11 +1,16 @@
 //! Tests of hosts that pull, with a directory as the store and with simulated hosts.
 
+mod approvals;
 mod enroll;
 mod guides;
+mod halts;
 mod output;
+mod past;
 mod pools;
 mod publish;
 mod reports;
 mod simulation;
+mod stages;
 mod store;
 mod waves;
+mod windows;

@@ -15,6 +15,8 @@ pub(super) const PUBLISH: &str = "publish --agent /bin/true --ssh-config none";
 pub(super) struct Simulation {
     pub(super) lab: Lab,
     pub(super) fleet: SimulatedFleet,
+    /// Environment variables of all commands.
+    pub(super) variables: BTreeMap<&'static str, String>,
 }
 
 impl Simulation {
@@ -39,7 +41,11 @@ impl Simulation {
         for pool in ["workers", "builders"] {
             fleet.join(pool, &[]).unwrap();
         }
-        Self { lab, fleet }
+        Self {
+            lab,
+            fleet,
+            variables: BTreeMap::new(),
+        }
     }
 
     pub(super) fn published() -> Self {
@@ -48,16 +54,39 @@ impl Simulation {
         simulation
     }
 
-    /// Runs a command without the secret of the definition.
+    /// Runs a command without the secret of the definition. Single quotes enclose a word with spaces.
     pub(super) fn run(&self, line: &str) -> ProgramOutput {
-        self.lab.run(&line.split_whitespace().collect::<Vec<_>>())
+        self.lab.run_with(&split_words(line), |command| {
+            command.envs(&self.variables);
+        })
     }
 
     pub(super) fn run_with_secret(&self, line: &str) -> ProgramOutput {
-        self.lab
-            .run_with(&line.split_whitespace().collect::<Vec<_>>(), |command| {
-                command.env("TOKEN", SECRET);
-            })
+        self.lab.run_with(&split_words(line), |command| {
+            command.env("TOKEN", SECRET).envs(&self.variables);
+        })
+    }
+
+    /// Runs `publish`, `promote` or `rollback` while the hosts tick. Only `publish` gets the secret.
+    pub(super) fn roll_out(&self, line: &str) -> ProgramOutput {
+        let line = format!("{line} --agent /bin/true --ssh-config none --roll-call 4s --wave-timeout 60s");
+        let run = if line.starts_with("publish") {
+            Self::run_with_secret
+        } else {
+            Self::run
+        };
+        self.fleet.follow(|| run(self, &line)).unwrap()
+    }
+
+    /// Returns the value of `simulated.release` in the bundle that each host has applied.
+    pub(super) fn releases(&self) -> Vec<String> {
+        self.fleet.tick().unwrap();
+        let release = |host| {
+            let plain = String::from_utf8(self.fleet.applied_bundle(host).unwrap()).unwrap();
+            let rest = plain.split_once("plain-canary ").map_or("-", |(_, rest)| rest);
+            rest.split('\\').next().unwrap().to_owned()
+        };
+        (0..self.fleet.hosts.len()).map(release).collect()
     }
 
     /// Publishes while the hosts tick.
@@ -115,6 +144,18 @@ impl Simulation {
         others.iter().for_each(|path| fs::remove_file(path).unwrap());
         kept.remove(0)
     }
+}
+
+fn split_words(line: &str) -> Vec<&str> {
+    let parts = line.split('\'').zip([false, true].into_iter().cycle());
+    let words = parts.map(|(part, is_quoted)| {
+        if is_quoted {
+            vec![part]
+        } else {
+            part.split_whitespace().collect()
+        }
+    });
+    words.flatten().collect()
 }
 
 /// Returns the JSON lines with this `event` or `type`.

@@ -69,17 +69,23 @@ impl ProgramCommand {
 }
 
 /// Built-in commands that are newer than `program_command!`. A program that has registered such a name keeps its command.
-const REPLACEABLE_COMMANDS: [&str; 11] = [
+const REPLACEABLE_COMMANDS: [&str; 17] = [
+    "approve",
     "completions",
     "diff",
     "enroll",
+    "freeze",
+    "halt",
     "history",
     "originals",
     "pause",
+    "promote",
     "publish",
     "resume",
+    "rollback",
     "secrets",
     "store",
+    "unfreeze",
     "unmanaged",
 ];
 

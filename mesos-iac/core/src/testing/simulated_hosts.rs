@@ -238,6 +238,15 @@ impl SimulatedFleet {
         Ok(())
     }
 
+    /// Returns the plain bundle that the host with this index has taken, which is empty if it has none.
+    pub fn applied_bundle(&self, host: usize) -> Result<Vec<u8>> {
+        let (host, read) = (&self.hosts[host], |digest| {
+            self.reader.store.get_object(digest, ObjectKind::BUNDLE)
+        });
+        let sealed = host.report().bundle.map(read).transpose()?;
+        Ok(sealed.and_then(|sealed| host.open_bundle(&sealed)).unwrap_or_default())
+    }
+
     /// Changes and stores the report of the host with this index.
     pub fn report(&self, host: usize, news: SimulatedNews<'_>) -> Result<()> {
         let host = &self.hosts[host];

@@ -312,3 +312,129 @@ fn url_needs_a_valid_host_and_port() {
         assert!(!is_valid(server), "{server}");
     }
 }
+
+/// Returns the address of a fake S3, and its requests in lower case.
+fn recording_s3(answers: Vec<String>) -> (Address, impl Fn() -> Vec<String>) {
+    let (endpoint, requests) = fake_server(answers);
+    let address = Address::S3 {
+        endpoint,
+        region: "r".into(),
+        bucket: "b".into(),
+        prefix: "p".into(),
+        ca: None,
+    };
+    (address, move || {
+        requests.try_iter().map(|request| request.to_lowercase()).collect()
+    })
+}
+
+#[test]
+fn answers_of_aws_name_their_cause() {
+    for (status, page, region, expected) in [
+        (503, "<Code>SlowDown</Code>", "", "Unavailable"),
+        (301, "<Code>PermanentRedirect</Code>", "eu-west-1", "\"eu-west-1\")"),
+        (
+            400,
+            "<Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region>",
+            "",
+            "\"eu-west-1\")",
+        ),
+        (301, "", "`rm -rf`", "redirects are not followed"),
+        (400, "<Code>ExpiredToken</Code>", "", "Expired("),
+        (403, "<Code>RequestTimeTooSkewed</Code>", "", "WrongClock"),
+        (
+            403,
+            "<Code>AccessDenied</Code> not authorized to perform: kms:Decrypt",
+            "",
+            "kms:GenerateDataKey",
+        ),
+    ] {
+        let error = format!(
+            "{:?}",
+            answers::status_error("read", "head", status, page.as_bytes(), region)
+        );
+        assert!(error.contains(expected), "{page}: {error}");
+    }
+}
+
+#[test]
+fn both_clients_send_a_checksum() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (address, requests) = recording_s3(vec![answer(200, ""); 2]);
+    operator(&address, TIMEOUT).put("head", b"abc").unwrap();
+    if has_program("curl") {
+        connect_host(&address, Some(&login()), scratch.path(), TIMEOUT)
+            .put("reports/now/a", b"abc")
+            .unwrap();
+    }
+    for request in requests() {
+        assert!(request.contains("content-md5: kafqmdzst7dwlj99kof/cg=="), "{request}");
+    }
+}
+
+#[test]
+fn operator_reads_an_expired_login_again() {
+    let (address, requests) = recording_s3(vec![answer(400, "<Code>ExpiredToken</Code>"), answer(200, "a")]);
+    let options = StoreOptions {
+        login: Credentials::parse("key:secret\nfirst"),
+        login_source: Some(std::sync::Arc::new(|| {
+            Ok(Credentials::parse("key:secret\nsecond").unwrap())
+        })),
+        ..StoreOptions::default()
+    };
+    assert_eq!(
+        OperatorStore::connect(&address, options)
+            .unwrap()
+            .get("head", SMALL)
+            .unwrap(),
+        b"a"
+    );
+    assert!(requests()[1].contains("x-amz-security-token=second"));
+}
+
+#[test]
+fn host_runs_its_command_again_when_the_login_expires() {
+    if !has_program("curl") {
+        return;
+    }
+    let scratch = tempfile::tempdir().unwrap();
+    let statuses = [(200, "a"), (200, "b"), (400, "<Code>ExpiredToken</Code>"), (200, "c")];
+    let (address, requests) = recording_s3(statuses.map(|(status, body)| answer(status, body)).into());
+    let calls = scratch.path().join("calls").display().to_string();
+    let json = r#"{"AccessKeyId": "key", "SecretAccessKey": "secret", "SessionToken": "t%s"}"#;
+    let login = Login::parse(&format!("on-host:echo >>{calls}; printf '{json}' $(wc -l <{calls})"));
+    for expected in [b"a", b"b", b"c"] {
+        let host = connect_host(&address, login.as_ref(), scratch.path(), TIMEOUT);
+        assert_eq!(host.get("head", SMALL).unwrap(), expected);
+    }
+    for (request, token) in requests().iter().zip(["t1", "t1", "t1", "t2"]) {
+        assert!(
+            request.contains(&format!("x-amz-security-token: {token}\r")),
+            "{request}"
+        );
+    }
+}
+
+#[test]
+fn host_signs_again_with_the_time_of_the_store() {
+    if !has_program("curl") {
+        return;
+    }
+    let scratch = tempfile::tempdir().unwrap();
+    let refusal = "HTTP/1.1 403 X\r\nDate: Sun, 06 Nov 1994 08:00:00 GMT\r\nConnection: close\r\n\r\n<Code>RequestTimeTooSkewed</Code>";
+    let (address, requests) = recording_s3(vec![refusal.to_owned(), answer(200, "a")]);
+    let host = connect_host(&address, Some(&login()), scratch.path(), TIMEOUT);
+    assert_eq!(host.get("head", SMALL).unwrap(), b"a");
+    assert!(requests()[1].contains("x-amz-date: 19941106t08"));
+}
+
+#[test]
+fn dates_of_answers_match_the_calendar() {
+    for time in (0..4_300_000_000).step_by(1_000_003) {
+        let text = jiff::Timestamp::from_second(time)
+            .unwrap()
+            .strftime("%a, %d %b %Y %H:%M:%S GMT")
+            .to_string();
+        assert_eq!(clock::parse_date(&text), Some(time.cast_unsigned()), "{text}");
+    }
+}

@@ -1,7 +1,10 @@
 //! Ticks of a fake host against a store in memory, and workers in a sandbox.
 
+#[cfg(feature = "controller")]
+mod approvals;
 mod first_format;
 mod fixture;
+mod holds;
 mod intervals;
 mod secrets;
 mod stored_hosts;

@@ -169,7 +169,7 @@ impl Simulation {
                 self.tick();
                 self.rollout.clock += Duration::from_secs(1);
             }
-            Step::Refresh => {}
+            Step::Refresh | Step::Soak(_) => {}
             Step::RollCall => self.rollout.note_roll_call(self.version),
             Step::Open(wave) => {
                 self.rollout.note_wave(&wave, self.version);
@@ -408,4 +408,50 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
         );
     }
     assert!((10..90).contains(&halts), "{halts}");
+}
+
+/// Returns ten hosts whose first wave has begun to soak for five minutes.
+fn soaking(has_gate: bool) -> Simulation {
+    let mut simulation = plain(10);
+    let rules = &mut simulation.rollout.checkpoint.rules;
+    (rules.soak, rules.has_gate) = (Some(HumanDuration(Duration::from_secs(300))), has_gate);
+    simulation.restart_publisher();
+    while simulation.rollout.clock < Duration::from_secs(20) {
+        assert_eq!(simulation.step(), None);
+    }
+    simulation
+}
+
+#[test]
+fn each_wave_soaks_and_asks_the_gate() {
+    let (mut simulation, mut gates) = (soaking(true), 0);
+    while simulation.run() == Step::Gate {
+        gates += 1;
+    }
+    assert_eq!((simulation.sizes(), gates), (vec![1, 4, 5], 3 * 10));
+    assert!(simulation.rollout.clock >= Duration::from_secs(3 * 300));
+}
+
+#[test]
+fn failure_or_silence_in_a_soak_halts() {
+    let breaks: [fn(&mut FakeHost); 2] = [
+        |host| host.report.progress = Progress::Failed("late".into()),
+        |host| host.is_off = true,
+    ];
+    for break_host in breaks {
+        let mut simulation = soaking(false);
+        break_host(&mut simulation.hosts[0]);
+        assert!(matches!(simulation.run(), Step::Halt(_)));
+        assert_eq!(simulation.sizes(), [1]);
+    }
+}
+
+#[test]
+fn new_publisher_soaks_the_open_wave_again() {
+    let mut simulation = soaking(false);
+    simulation.restart_publisher();
+    while simulation.waves.len() == 1 {
+        assert_eq!(simulation.step(), None);
+    }
+    assert!(simulation.rollout.clock >= Duration::from_secs(300));
 }

@@ -1,0 +1,127 @@
+//! Freezes, windows and soaks hold a host, by the clock of the store.
+
+use super::fixture::{DRIFT_SECONDS, FakeHost, PUBLISH};
+use crate::pull::client::agents::{MAX_CRASHES, TRIAL_TICKS};
+use crate::pull::client::job::{Job, Task};
+use crate::pull::format::{DAY, Pause, Progress};
+
+fn pause(until: u64) -> Pause {
+    Pause {
+        author: "user".to_owned(),
+        reason: "sale".to_owned(),
+        until,
+    }
+}
+
+fn tasks(jobs: &[Job]) -> Vec<&'static str> {
+    let name = |job: &Job| match &job.task {
+        Task::Release(attempt) if attempt.defers_reboots => "release without a reboot",
+        Task::Release(_) => "release",
+        Task::Repair => "repair",
+        Task::Plan => "plan",
+        Task::Health => "health",
+    };
+    jobs.iter().map(name).collect()
+}
+
+/// Makes the clock of the host lag behind that of the store.
+fn set_back(host: &mut FakeHost, seconds: i64) {
+    (host.time, host.clock_offset) = (host.time.saturating_add_signed(-seconds), seconds);
+}
+
+/// Gives the next release a window that opens two hours after the start of a test.
+#[cfg(feature = "controller")]
+fn add_window(host: &mut FakeHost, is_for_reboots: bool) {
+    let cluster = crate::prelude::Cluster::new("shop").hosts(crate::prelude::host("web"));
+    let cluster = cluster.change_window("web", "02:00-03:00 UTC").build().unwrap();
+    let mut window = crate::pull::format::Window::new(&cluster.windows[0], host.time);
+    window.is_for_reboots = is_for_reboots;
+    (host.course.windows, host.row.windows) = (vec![window], vec![0]);
+}
+
+#[test]
+fn freeze_stops_releases_and_repairs_unless_overridden() {
+    let (mut host, _) = FakeHost::current();
+    host.head.freeze = Some(pause(Pause::ENDLESS));
+    host.row.is_watched = true;
+    host.publish("two");
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+    host.amend(|release| release.course.overrides = true);
+    assert_eq!(tasks(&host.tick()), ["release"]);
+    host.amend(|release| release.is_complete = true);
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+    host.head.freeze = None;
+    host.sign(PUBLISH);
+    assert_eq!(tasks(&host.tick()), ["repair"]);
+}
+
+#[test]
+fn wrong_clock_ends_neither_a_head_nor_a_pause() {
+    for behind in [5 * 3600, -5 * 3600, -40 * DAY.cast_signed()] {
+        let (mut host, _) = FakeHost::current();
+        let start = host.time;
+        host.head.pauses.insert(host.row.id, pause(start + 60));
+        set_back(&mut host, behind);
+        host.publish("two");
+        assert_eq!(tasks(&host.tick()), ["plan"]);
+        let report = host.report();
+        assert_eq!(
+            (report.time, report.clock_offset, report.problem),
+            (start, behind, None)
+        );
+        host.time += 60;
+        assert_eq!(tasks(&host.tick()), ["release"]);
+    }
+}
+
+#[test]
+#[cfg(feature = "controller")]
+fn change_window_follows_the_clock_of_the_store() {
+    let (mut host, _) = FakeHost::current();
+    add_window(&mut host, false);
+    set_back(&mut host, -2 * 3600);
+    host.publish("two");
+    assert_eq!(tasks(&host.tick()), ["plan"]);
+    host.time += 2 * 3600;
+    assert_eq!(tasks(&host.tick()), ["release"]);
+    host.time += 3600 - DRIFT_SECONDS;
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+}
+
+#[test]
+#[cfg(feature = "controller")]
+fn reboot_waits_for_its_window_and_a_new_turn() {
+    let (mut host, _) = FakeHost::current();
+    add_window(&mut host, true);
+    host.publish("two");
+    assert_eq!(tasks(&host.tick()), ["release without a reboot"]);
+    host.time += 2 * 3600;
+    assert_eq!(tasks(&host.tick()), ["repair"]);
+    host.row.repeats = true;
+    host.publish_row();
+    assert_eq!(tasks(&host.tick()), ["release"]);
+    assert!(host.tick().is_empty());
+}
+
+#[test]
+fn soaking_host_repairs_nothing() {
+    let (mut host, _) = FakeHost::current();
+    host.course.soaks = true;
+    host.publish("two");
+    host.tick();
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+}
+
+#[test]
+fn agent_that_has_long_worked_is_not_replaced() {
+    let (mut host, _) = FakeHost::current();
+    let agent = Some(host.use_agent("second agent"));
+    host.publish("two");
+    (0..TRIAL_TICKS).for_each(|_| drop(host.tick()));
+    (0..MAX_CRASHES).for_each(|_| assert!(!host.client().rescue().unwrap()));
+    host.tick();
+    assert_eq!(
+        (host.report().agent, host.report().progress),
+        (agent, Progress::Applied)
+    );
+}

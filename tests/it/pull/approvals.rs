@@ -1,0 +1,208 @@
+//! Approvals, with simulated hosts. The unit tests of `pull::client` show that hosts refuse a release without them.
+
+use super::simulation::{SECRET, Simulation, assert_has, events};
+use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+use serde_json::Value;
+
+fn json(site: &Simulation, line: &str, code: i32) -> Value {
+    site.run(&format!("{line} --format json"))
+        .expect(code)
+        .stdout
+        .parse()
+        .unwrap()
+}
+
+/// Makes the key of an approver in the file `name`, and returns the option that names it to the site.
+fn make_key(site: &Simulation, name: &str) -> String {
+    let key = json(site, "approve --new-key", 0);
+    std::fs::rename(site.lab.path(key["key_file"].as_str().unwrap()), site.lab.path(name)).unwrap();
+    format!("--approver {name}={}", key["public_key"].as_str().unwrap())
+}
+
+/// Reads and signs the plan, and returns its text.
+fn approve(site: &Simulation, name: &str) -> String {
+    let line = format!("approve --approver-key file:{name} --set simulated.release=invalid");
+    let plan = site.run(&line).expect(3).stdout;
+    let (_, code) = plan.rsplit_once("run `approve ").unwrap();
+    site.run(&format!("{line} {}", code.trim_end_matches(['`', '\n'])))
+        .expect(0);
+    plan
+}
+
+/// Returns a site in which `web-0` and `web-1` need no approvals, and `ben` has approved the current release.
+fn guarded() -> Simulation {
+    let site = Simulation::published();
+    let rules = format!("store approvals {} --for 'not web-[0-1]'", make_key(&site, "ben"));
+    assert_has(
+        &site.run(&rules).expect(0).stdout,
+        &["1 of ben", "not needed for: web-[0-1]"],
+    );
+    site.roll_out("publish").expect(3);
+    assert_has(
+        &approve(&site, "ben"),
+        &["compared with nothing", "+ file[/etc/release]"],
+    );
+    site.roll_out("promote * --waves 100%").expect(0);
+    site
+}
+
+#[test]
+fn release_waits_for_its_approval() {
+    let site = guarded();
+    assert_has(
+        &site.run("approve --approver-key file:ben").expect(0).stdout,
+        &["no release waits"],
+    );
+    assert_has(
+        &site.roll_out("publish --set simulated.release=2").expect(3).stdout,
+        &["need approvals: 7", "`approve`"],
+    );
+    assert_has(&site.roll_out("promote *").expect(1).stderr, &["0 of 1 approvals"]);
+    assert_has(&site.status("").stdout, &["approvals: 0 of 1"]);
+    assert_eq!(site.releases(), ["2", "2", "1", "1", "1", "1", "1"]);
+    let plan = approve(&site, "ben");
+    assert_has(
+        &plan,
+        &[
+            "approved by ben",
+            "web-[2-6]",
+            "~ file[/etc/release]",
+            "-plain-canary 1",
+            "+plain-canary 2",
+        ],
+    );
+    assert!(!plan.contains("/etc/large"), "{plan}");
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn approver_sees_that_a_secret_changes_but_not_its_value() {
+    let mut site = guarded();
+    site.variables.insert("TOKEN", "other-canary".to_owned());
+    site.roll_out("publish").expect(3);
+    let plan = approve(&site, "ben");
+    assert_has(&plan, &["~ secret env:TOKEN"]);
+    assert!(!plan.contains("other-canary") && !plan.contains(SECRET), "{plan}");
+}
+
+#[test]
+fn approval_covers_only_the_release_that_was_read() {
+    let site = guarded();
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    let read = json(&site, "approve --approver-key file:ben", 3);
+    site.roll_out("publish --set simulated.release=3").expect(3);
+    let late = format!("approve --approver-key file:ben {}", read["code"].as_str().unwrap());
+    assert_has(&site.run(&late).expect(1).stderr, &["is not the one with the code"]);
+    approve(&site, "ben");
+    site.roll_out("publish --set simulated.release=4").expect(3);
+    site.roll_out("promote *").expect(1);
+    assert_eq!(site.releases()[2..], ["1"; 5]);
+}
+
+#[test]
+fn each_approver_counts_once() {
+    let site = Simulation::published();
+    let approvers = ["ben", "cleo", "dana"].map(|name| make_key(&site, name)).join(" ");
+    site.run(&format!("store approvals {approvers} --needed 2")).expect(0);
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    for _ in 0..2 {
+        approve(&site, "ben");
+    }
+    assert_has(&site.roll_out("promote *").expect(1).stderr, &["1 of 2 approvals"]);
+    approve(&site, "dana");
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn halt_needs_no_approval_but_going_back_and_pruning_do() {
+    let site = guarded();
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    approve(&site, "ben");
+    site.roll_out("promote * --no-wait").expect(3);
+    assert_eq!(site.releases()[2], "2");
+    assert_has(&site.run("halt").expect(0).stdout, &["halted release"]);
+    site.roll_out("rollback").expect(3);
+    assert_eq!(site.releases()[2], "2");
+    assert_has(&approve(&site, "ben"), &["+plain-canary 1"]);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["1"; 7]);
+
+    site.report(3, News::Orphan("file[/etc/extra]"));
+    site.roll_out("publish --prune").expect(3);
+    assert_has(&approve(&site, "ben"), &["web-3", "file[/etc/extra]"]);
+}
+
+#[test]
+fn changed_object_never_changes_the_plan() {
+    let site = guarded();
+    let before = site.objects();
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    let (line, mut refusals) = ("approve --approver-key file:ben --format json", 0);
+    let plan = events(&site.run(line).expect(3), "proposal");
+    let is_new = |path: &std::path::PathBuf| path.starts_with(site.object("objects")) && !before.contains_key(path);
+    for (path, content) in site.objects().into_iter().filter(|(path, _)| is_new(path)) {
+        std::fs::write(&path, [&content[..], b" "].concat()).unwrap();
+        let output = site.run(line);
+        match output.status {
+            4 => refusals += 1,
+            _ => assert_eq!(events(&output, "proposal"), plan),
+        }
+        std::fs::write(&path, content).unwrap();
+    }
+    assert!(refusals >= 7, "each covered host and pool has a copy: {refusals}");
+}
+
+#[test]
+fn site_with_an_old_agent_cannot_demand_approvals() {
+    let mut site = Simulation::published();
+    site.fleet.join("workers", &["one"]).unwrap();
+    let rules = format!("store approvals {}", make_key(&site, "ben"));
+    site.report(3, News::OldAgent(0));
+    site.report(7, News::OldAgent(0));
+    std::fs::remove_file(site.report_file(5)).unwrap();
+    let before = site.objects();
+    assert_has(
+        &site.run(&rules).expect(1).stderr,
+        &["web-[3,5]", "workers.one.", "upgrades the agents"],
+    );
+    assert_eq!(site.objects(), before);
+}
+
+#[test]
+fn rules_need_the_root_key_and_other_keys() {
+    let site = guarded();
+    let (cleo, before) = (make_key(&site, "cleo"), site.objects());
+    let twice = format!("{cleo} {}", cleo.replace("cleo", "dana"));
+    for (options, message) in [
+        ("--approver ben=secret-canary", "invalid `--approver`"),
+        (&format!("{cleo} --needed 2"), "2 of 1"),
+        (&format!("{cleo} --needed 0"), "0 of 1"),
+        (&format!("{cleo} --for db-1"), "matches no host"),
+        (&twice, "no other use"),
+    ] {
+        let error = site.run(&format!("store approvals {options}")).expect(1).stderr;
+        assert!(error.contains(message) && !error.contains("canary"), "{error}");
+    }
+    assert_has(
+        &site.run("approve --approver-key file:cleo").expect(1).stderr,
+        &["found 0 keys"],
+    );
+    site.keep_only_read_key();
+    assert_has(
+        &site.run("store approvals --off").expect(1).stderr,
+        &["missing root key"],
+    );
+    assert_eq!(site.objects(), before);
+}
+
+#[test]
+fn rotation_keeps_the_rules_and_off_ends_them() {
+    let site = guarded();
+    site.run("store rotate publish").expect(0);
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    site.run("store approvals --off").expect(0);
+    site.roll_out("publish --set simulated.release=2").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}

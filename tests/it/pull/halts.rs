@@ -1,0 +1,133 @@
+//! `halt`, `freeze` and `rollback`, with simulated hosts.
+
+use super::simulation::{Simulation, assert_has};
+use std::time::Duration;
+
+#[test]
+fn halt_ends_a_running_publisher() {
+    let site = Simulation::published();
+    assert_has(&site.run("halt").expect(0).stdout, &["no rollout is running"]);
+    let output = std::thread::scope(|scope| {
+        let publisher = scope.spawn(|| site.roll_out("publish --set simulated.release=2 --soak 5m"));
+        let has_first_wave = |release: serde_json::Value| release["release"] == 2 && release["waves"] == 1;
+        while !publisher.is_finished() && !has_first_wave(site.release()) {
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        assert_has(
+            &site.run("halt --reason errors").expect(0).stdout,
+            &["halted release 2"],
+        );
+        publisher.join().unwrap()
+    });
+    assert_has(
+        &output.expect(4).stderr,
+        &["halted by ", ": errors", "promote --continue"],
+    );
+    assert_eq!(site.releases()[1..], ["1"; 6]);
+    site.roll_out("promote --continue").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn halted_rollout_fails_the_status_without_a_failed_host() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --no-wait").expect(3);
+    site.run("halt").expect(0);
+    let status = site.status("").expect(4).stdout;
+    assert!(
+        status.contains("rollout: halted") && !status.contains("failed"),
+        "{status}"
+    );
+}
+
+#[test]
+fn freeze_holds_all_hosts_until_an_override_or_its_end() {
+    let mut site = Simulation::published();
+    site.fleet.join("workers", &["one"]).unwrap();
+    site.run("freeze --reason sale").expect(0);
+    site.fleet.tick().unwrap();
+    assert_eq!(site.column("", "state"), ["paused"; 8]);
+    let before = site.objects();
+    assert_has(
+        &site.roll_out("publish --set simulated.release=2").expect(1).stderr,
+        &["freeze: sale", "--override"],
+    );
+    assert_eq!(site.objects(), before);
+    site.roll_out("publish --set simulated.release=2 --override").expect(0);
+    assert_eq!(site.releases(), ["2"; 8]);
+    assert_has(&site.status("").stdout, &["--override", "8 paused"]);
+    site.roll_out("rollback").expect(1);
+    site.run("unfreeze").expect(0);
+    site.roll_out("rollback").expect(0);
+    assert_eq!(site.releases(), ["1"; 8]);
+}
+
+#[test]
+fn rollback_needs_no_old_checkout_and_repeats_safely() {
+    let mut site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.fleet.failure = Some("no space".to_owned());
+    for release in [3, 4] {
+        site.roll_out(&format!("publish --set simulated.release={release}"))
+            .expect(4);
+    }
+    site.fleet.failure = None;
+    let output = site.roll_out("rollback --set simulated.release=invalid").expect(0);
+    assert_has(&output.stdout, &["going back to release 2", "applied on 1 of 1"]);
+    assert_has(&site.roll_out("rollback").expect(0).stdout, &["is current"]);
+    assert_eq!(site.releases(), ["2"; 7]);
+    site.roll_out("rollback 1 --to web-3").expect(0);
+    assert_eq!(site.releases(), ["2", "2", "2", "1", "2", "2", "2"]);
+}
+
+#[test]
+fn rollback_says_what_it_cannot_undo() {
+    let mut site = Simulation::published();
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.roll_out("publish --set simulated.release=extra --waves 100%")
+        .expect(0);
+    let before = site.objects();
+    let plan = site.roll_out("rollback --plan").expect(0).stdout;
+    assert_has(
+        &plan,
+        &[
+            "stay until `rollback --prune`: command[migrate], file[/etc/extra]",
+            "keep what these have done: command[migrate]",
+            "secrets get their earlier values: env:TOKEN",
+        ],
+    );
+    assert_eq!(site.objects(), before);
+    assert_has(
+        &site.roll_out("rollback --prune --plan").expect(0).stdout,
+        &["prune on ", "  - file[/etc/extra]"],
+    );
+}
+
+#[test]
+fn rollback_to_a_lost_bundle_changes_nothing() {
+    let site = Simulation::published();
+    let objects = site.objects();
+    let (first, _) = objects
+        .iter()
+        .find(|(_, object)| site.fleet.hosts[2].open_bundle(object).is_some())
+        .unwrap();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    std::fs::remove_file(first).unwrap();
+    assert_has(
+        &site.roll_out("rollback").expect(1).stderr,
+        &["has lost a part", "run `publish`"],
+    );
+    assert_eq!(site.release()["release"], 2);
+}
+
+#[test]
+fn rollback_ignores_releases_of_a_replaced_key() {
+    let site = Simulation::published();
+    site.run("store rotate publish").expect(0);
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.roll_out("rollback").expect(1);
+    assert_has(&site.roll_out("rollback 1").expect(1).stderr, &["current publish key"]);
+}

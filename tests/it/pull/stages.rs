@@ -1,0 +1,199 @@
+//! Stages, soaks, gates, notices and pruning, with simulated hosts.
+
+use super::simulation::{Simulation, assert_has};
+use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+use serde_json::{Value, json};
+
+fn staged() -> Simulation {
+    let site = Simulation::published();
+    let output = site
+        .roll_out("publish --set simulated.release=2 --to web-[0-1]")
+        .expect(0);
+    assert_has(
+        &output.stdout,
+        &["the stage of release 2 is complete", "wait for `promote`: 7"],
+    );
+    assert_eq!(site.releases(), ["2", "2", "1", "1", "1", "1", "1"]);
+    site
+}
+
+#[test]
+fn promote_needs_neither_definition_nor_secret() {
+    let site = staged();
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &[
+            "web-[2-6]  behind: the host waits for `promote`",
+            "complete for web-[0-1]",
+        ],
+    );
+    let before = site.objects();
+    assert_has(
+        &site.roll_out("promote web-2 --plan").expect(0).stdout,
+        &["wave 1 would change web-2"],
+    );
+    assert_eq!(site.objects(), before);
+    site.roll_out("promote web-[2-3] --set simulated.release=invalid")
+        .expect(0);
+    assert_eq!(site.releases(), ["2", "2", "2", "2", "1", "1", "1"]);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+    assert_eq!(
+        json!([site.release()["release"], site.release()["held"]]),
+        json!([2, 0])
+    );
+    let output = site.roll_out("publish --set simulated.release=2").expect(0);
+    assert_has(&output.stdout, &["release 2 is current"]);
+}
+
+#[test]
+fn repeated_stage_writes_nothing() {
+    let site = staged();
+    let before = site.objects();
+    site.roll_out("publish --set simulated.release=2 --to web-[0-1]")
+        .expect(0);
+    site.roll_out("promote web-0").expect(0);
+    assert_eq!(site.objects(), before);
+}
+
+#[test]
+fn next_release_replaces_the_one_that_waits() {
+    let site = staged();
+    site.roll_out("publish --set simulated.release=3 --to web-0").expect(0);
+    assert_eq!(site.releases(), ["3", "2", "1", "1", "1", "1", "1"]);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["3"; 7]);
+}
+
+#[test]
+fn new_member_outside_the_stage_gets_the_old_bundle() {
+    let mut site = staged();
+    site.fleet.join("workers", &["one"]).unwrap();
+    assert_eq!(site.releases()[7], "1");
+    site.roll_out("promote workers").expect(0);
+    site.fleet.join("workers", &["two"]).unwrap();
+    assert_eq!(site.releases()[6..], ["1", "2", "2"]);
+}
+
+#[test]
+fn broken_or_halted_stage_is_not_promoted() {
+    let mut site = staged();
+    site.report(1, News::UnhealthyRole("web"));
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["web-1: a health check of web fails"],
+    );
+    site.fleet.failure = Some("no space".to_owned());
+    site.roll_out("publish --set simulated.release=3 --to web-0").expect(4);
+    assert_has(&site.roll_out("promote *").expect(1).stderr, &["its rollout is halted"]);
+    assert_eq!(site.releases()[2..], ["1"; 5]);
+}
+
+#[test]
+fn bad_steering_is_refused_before_anything_is_written() {
+    let site = Simulation::enrolled();
+    let before = site.objects();
+    for (line, message) in [
+        ("publish --to db-1", "matches no host"),
+        ("publish --soak 0s", "--soak"),
+        ("publish --soak 25h", "--soak"),
+        ("publish --gate=", "--gate"),
+        ("promote", "HOST"),
+        ("promote db-1", "matches no host"),
+        ("promote *", "run `publish`"),
+        ("rollback", "no earlier complete release"),
+        ("rollback 7", "release 7"),
+    ] {
+        assert_has(&site.roll_out(line).expect(1).stderr, &[message]);
+    }
+    assert_eq!(site.objects(), before);
+}
+
+#[test]
+fn gate_hears_of_each_wave_and_can_halt() {
+    let site = Simulation::published();
+    let publish = "publish --set simulated.release=2 --waves 1%,30%";
+    let output = site
+        .roll_out(&format!(
+            "{publish} --gate 'cat >>gates; test $MESOS_IAC_WAVE = 1 # canary'"
+        ))
+        .expect(4);
+    assert_has(&output.stderr, &["the gate has failed", "after wave 2"]);
+    assert!(!output.to_string().contains("canary"), "{output}");
+    let gates: Vec<Value> = site
+        .lab
+        .read("gates")
+        .lines()
+        .map(|line| line.parse().unwrap())
+        .collect();
+    assert_eq!(
+        json!([gates.len(), gates[0]["release"], gates[0]["hosts"]]),
+        json!([2, 2, ["web-0"]])
+    );
+    assert_eq!(site.releases()[3..], ["1"; 4]);
+    site.roll_out("promote --continue --gate true").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn interrupted_rollout_keeps_its_gate() {
+    let (site, publish) = (Simulation::published(), "publish --set simulated.release=2");
+    site.roll_out(&format!("{publish} --gate false --no-wait")).expect(3);
+    assert_has(&site.roll_out(publish).expect(1).stderr, &["missing `--gate`"]);
+    site.roll_out(&format!("{publish} --gate false")).expect(4);
+    assert_eq!(site.releases()[1..], ["1"; 6]);
+}
+
+#[test]
+fn notify_hears_of_ends_and_halts_as_text() {
+    let mut site = Simulation::published();
+    site.variables.insert(
+        "MESOS_IAC_NOTIFY",
+        r#"cat >>events; echo "$MESOS_IAC_RESULT $MESOS_IAC_RELEASE" >>results"#.to_owned(),
+    );
+    for _ in 0..2 {
+        site.roll_out("publish --set simulated.release=2 --waves 100%")
+            .expect(0);
+    }
+    site.roll_out("publish --set simulated.release=3 --no-wait").expect(3);
+    site.run("halt --reason '$(touch injected)'").expect(0);
+    site.fleet.failure = Some("no space".to_owned());
+    site.roll_out("publish --set simulated.release=4").expect(4);
+    assert_eq!(site.lab.read("results"), "complete 2\nhalted 3\nhalted 4\n");
+    assert_has(
+        &site.lab.read("events"),
+        &["$(touch injected)", "the release failed on web-"],
+    );
+    assert!(!site.lab.exists("injected"));
+    site.fleet.failure = None;
+    assert_has(
+        &site.roll_out("rollback --notify false").expect(0).stderr,
+        &["warning: the command of `--notify` has failed"],
+    );
+}
+
+#[test]
+fn release_says_what_stays_and_what_it_prunes() {
+    let mut site = Simulation::enrolled();
+    site.fleet.join("workers", &["one"]).unwrap();
+    site.roll_out("publish --set simulated.release=extra --waves 100%")
+        .expect(0);
+    let plan = site.roll_out("publish --prune --plan").expect(0).stdout;
+    assert_has(
+        &plan,
+        &[
+            "prune on ",
+            "workers",
+            "it:\n  - command[migrate]\n  - file[/etc/extra]\n",
+        ],
+    );
+    let kept = site.roll_out("publish --waves 100%").expect(0).stdout;
+    assert_has(&kept, &["stay on the hosts until `publish --prune`"]);
+    site.report(7, News::Orphan("file[/etc/extra]"));
+    let pruned = site.roll_out("publish --prune").expect(0).stdout;
+    assert_has(
+        &pruned,
+        &["prune on workers,", "wave 1: workers.one.", "applied on 1 of 1"],
+    );
+    assert_has(&site.roll_out("publish --prune").expect(0).stdout, &["is current"]);
+}

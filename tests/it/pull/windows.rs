@@ -1,0 +1,95 @@
+//! Windows for changes and for reboots, with simulated hosts.
+
+use super::simulation::{Simulation, assert_has};
+use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+
+const OPEN: &str = "00:00-24:00 Europe/Berlin";
+
+/// Returns a window that stays closed for more than a day.
+fn closed_window() -> String {
+    let days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / (24 * 3600);
+    let day = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"][usize::try_from(days % 7).unwrap()];
+    format!("{day} 09:00-10:00 UTC")
+}
+
+#[test]
+fn rollout_stops_at_a_closed_window() {
+    let (mut site, window) = (Simulation::published(), closed_window());
+    site.variables.insert("CHANGE_WINDOW", window.clone());
+    let closed = format!("the change window `{window}` is closed until ");
+    let publish = "publish --set simulated.release=2";
+    assert_has(
+        &site.roll_out(&format!("{publish} --plan")).expect(0).stdout,
+        &["note: web-[4-6]: ", &closed],
+    );
+    assert_has(
+        &site.roll_out(publish).expect(3).stdout,
+        &["applied on 4 of 7", &closed],
+    );
+    assert_eq!(site.releases(), ["2", "2", "2", "2", "1", "1", "1"]);
+    assert_has(&site.status("web-4").expect(0).stdout, &[&closed]);
+    site.roll_out("promote --continue").expect(3);
+    site.roll_out("promote --continue --override").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn open_window_changes_no_bundle() {
+    let mut site = Simulation::published();
+    site.variables.insert("CHANGE_WINDOW", OPEN.to_owned());
+    assert_has(&site.roll_out("publish").expect(0).stdout, &["no host changes"]);
+    site.roll_out("publish --set simulated.release=2").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn due_reboot_waits_for_its_window() {
+    let mut site = Simulation::enrolled();
+    site.variables.insert("REBOOT_WINDOW", closed_window());
+    site.roll_out("publish --waves 100%").expect(0);
+    site.report(2, News::DueReboot);
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &["a reboot is due; the reboot window"],
+    );
+    assert_has(
+        &site.roll_out("promote --continue").expect(0).stdout,
+        &["note: web-2: a reboot is due", "is current"],
+    );
+    site.variables.insert("REBOOT_WINDOW", OPEN.to_owned());
+    assert_has(
+        &site.roll_out("publish").expect(0).stdout,
+        &["note: web-2: a due reboot takes place", "applied on 1 of 1"],
+    );
+    assert_eq!(site.column("", "state"), ["current"; 7]);
+}
+
+#[test]
+fn apply_names_a_closed_window_before_it_connects() {
+    let mut site = Simulation::enrolled();
+    site.variables.insert("CHANGE_WINDOW", closed_window());
+    let apply = "apply --limit web-[3-4] --agent /bin/true --ssh-config none";
+    assert_has(
+        &site.run_with_secret(apply).expect(1).stderr,
+        &["web-4: the change window", "--override"],
+    );
+    let passed = site.run_with_secret(&format!("{apply} --override")).expect(5);
+    assert_has(&passed.stderr, &["`--override` passes a window: web-4"]);
+}
+
+#[test]
+fn invalid_window_is_an_error_of_the_definition() {
+    let mut site = Simulation::enrolled();
+    for (window, message) in [
+        ("", "expected days, times and a time zone"),
+        ("Mon 09:00-16:00", "expected days, times and a time zone"),
+        ("Mon 09:00-16:00 CEST", "unknown time zone"),
+        ("Mo 09:00-16:00 UTC", "invalid day"),
+        ("Mon 9-16 UTC", "invalid times"),
+        ("Mon 09:00-09:00 UTC", "invalid times"),
+        ("Mon 09:00-24:01 UTC", "invalid times"),
+    ] {
+        site.variables.insert("CHANGE_WINDOW", window.to_owned());
+        assert_has(&site.run("check").expect(1).stderr, &[message, "simulated_pull.rs"]);
+    }
+}
