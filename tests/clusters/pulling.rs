@@ -1,7 +1,7 @@
 //! A cluster for the tests of hosts that pull. The hosts have the program `record` of `tests/hosts/pull/layer.sh`.
 //!
-//! `RELEASES` lists the hosts and the pool `workers` as `NAME=RELEASE`. The release `broken` never becomes healthy, and
-//! `cut` disconnects the store. `CASE` adds the subject of one test.
+//! `RELEASES` lists the hosts and the pool `workers` as `NAME=RELEASE`. The release `broken` never becomes healthy,
+//! `late` ends after two minutes, and `cut` disconnects the store. `CASE` adds the subject of one test.
 
 use mesos_iac::mirror::{Mirror, MirrorServer};
 use mesos_iac::pools::pool;
@@ -58,7 +58,8 @@ impl Declares for App {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let unit = cx.add(file("/etc/systemd/system/app.service").content(UNIT));
+        let life = if cx.get(RELEASE)? == "late" { "120" } else { "infinity" };
+        let unit = cx.add(file("/etc/systemd/system/app.service").content(UNIT.replace("infinity", life)));
         let release = cx.add(file("/etc/app.release").content(cx.get(RELEASE)? + "\n"));
         let written = cx.add(command(["record", "written"]).refresh_only().rerun_on(release));
         if variable("CASE") == "reboot" {
@@ -143,6 +144,9 @@ impl Declares for Base {
                 let tls = cx.add(tls.before(resource::<File>("/etc/nginx/nginx.conf")));
                 cx.add(service("nginx").enabled().running().reload_on(tls));
             }
+            "leaver" => {
+                cx.add(user("leaver"));
+            }
             "extra" | "late-value" => {
                 cx.add(file("/etc/extra").content(variable("CASE")));
             }
@@ -195,6 +199,12 @@ pub(crate) fn cluster() -> Result<Cluster> {
     }
     if variable("CASE") == "unmanaged" {
         cluster = cluster.report_unmanaged();
+    }
+    if let Ok(window) = std::env::var("CHANGE_WINDOW") {
+        cluster = cluster.change_window("node-02", &window);
+    }
+    if let Ok(window) = std::env::var("REBOOT_WINDOW") {
+        cluster = cluster.reboot_window("*", &window);
     }
     cluster.build()
 }

@@ -71,15 +71,21 @@ fn pull_guide_is_current() {
         page.run(shell, command, 0);
     }
 
-    page.run(shell, "publish --lab --set shop.port=8081", 4);
-    lab.assert_greetings(["-", "Welcome", "Welcome", "Welcome"]);
-    page.run(shell, "status", 4);
-    for command in ["history", "publish", "status"] {
+    for command in ["publish --lab --to web-1", "status"] {
         page.run(shell, command, 0);
     }
-    lab.assert_greetings(["Welcome"; 4]);
+    lab.assert_greetings(["Hi", "Welcome", "Welcome", "Welcome"]);
+    page.run(shell, "promote", 0);
 
-    for (command, status) in [("oops", 0), ("publish", 4), ("nginx -t", 1), ("rm", 0), ("publish", 0)] {
+    page.run(shell, "shop.port=8081", 4);
+    lab.assert_greetings(["-", "Hi", "Hi", "Hi"]);
+    page.run(shell, "status", 4);
+    for command in ["history", "rollback", "status"] {
+        page.run(shell, command, 0);
+    }
+    lab.assert_greetings(["Hi"; 4]);
+
+    for (command, status) in [("oops", 0), ("publish", 4), ("nginx -t", 1), ("rm", 0), ("promote", 0)] {
         page.run(shell, command, status);
     }
     lab.assert_greetings(["Hello"; 4]);
@@ -91,6 +97,10 @@ fn pull_guide_is_current() {
     page.run(shell, "publish", 0);
     lab.await_status("hosts: 4 current");
     lab.assert_greetings(["Closed"; 4]);
+
+    for command in ["--remove --force", "publish", "enroll", "publish"] {
+        page.run(shell, command, 0);
+    }
 
     shell.run(
         &format!("rm {LABS}/cluster-shop/pull/shop.pull/private/publish-*.key"),

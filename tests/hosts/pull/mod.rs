@@ -4,10 +4,12 @@
 mod agents;
 mod content;
 mod events;
+mod flaky;
 mod fleet;
 mod guide;
 mod interruptions;
 mod operators;
+mod past;
 mod pools;
 #[expect(dead_code, reason = "the tests in `tools` use the rest")]
 #[path = "../../tools/stores/seaweed.rs"]
@@ -15,6 +17,7 @@ pub(crate) mod seaweed;
 mod servers;
 mod setup;
 mod site;
+mod steering;
 #[path = "../../it/cli/transcript.rs"]
 mod transcript;
 mod upgrades;
@@ -66,6 +69,9 @@ pub(crate) fn groups() -> Vec<Group> {
         group("content", Store::Directory, &hosts(2, &[]), content::TESTS).timed(),
         group("servers", Store::Directory, &hosts(2, &[]), servers::TESTS).timed(),
         group("pools", Store::Directory, &hosts(0, &pools::MEMBERS), pools::TESTS).timed(),
+        group("past", Store::Directory, &hosts(2, &[]), past::TESTS).timed(),
+        group("steering", Store::S3, &hosts(20, &["member-1"]), steering::TESTS).timed(),
+        group("flaky", Store::S3, &hosts(8, &["member-1"]), flaky::TESTS).timed(),
         guide::group(),
         from_old_release("upgrades_s3", Store::S3),
         from_old_release("upgrades_directory", Store::Directory),

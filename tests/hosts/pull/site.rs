@@ -136,8 +136,19 @@ impl<'s> Site<'s> {
 
     /// Starts `publish`. By default, only the limit of the role restricts the waves after the first.
     pub(super) fn start_publisher(&self, options: &str) -> Run<'s> {
+        self.start_rollout("publish", options)
+    }
+
+    /// Starts `publish`, `promote` or `rollback`.
+    pub(super) fn start_rollout(&self, command: &str, options: &str) -> Run<'s> {
         let defaults = "--format=json --waves=1% --confirm=1m --roll-call=1m --wave-timeout=2m";
-        self.start(&format!("publish {}", with_defaults(options, defaults)))
+        self.start(&format!("{command} {}", with_defaults(options, defaults)))
+    }
+
+    /// Makes the key of an approver, and returns the command that demands its approvals.
+    pub(super) fn prepare_approvals(&self) -> String {
+        let key = json_events(&self.run("approve --new-key --format=json", 0), "approver_key").remove(0);
+        format!("store approvals --approver=ben={}", key["public_key"].as_str().unwrap())
     }
 
     #[track_caller]

@@ -106,6 +106,9 @@ fn old_agent_catches_up_in_a_mixed_fleet(site: &mut Site<'_>) {
     site.await_state(&[late], "paused");
     assert_agents(site, &[late], others);
     assert_eq!(site.apps(&[late]), before);
+    let demand = site.prepare_approvals();
+    site.run(&demand, 1)
+        .assert_output_contains(&format!("obeys them on {late}\n"));
 
     site.run(&format!("resume {late}"), 0);
     site.await_local_status(late, "problem: none");
@@ -113,6 +116,7 @@ fn old_agent_catches_up_in_a_mixed_fleet(site: &mut Site<'_>) {
     site.await_state(site.nodes, "current");
     site.assert_rolled_out(site.nodes);
     assert_agents(site, &[], site.nodes);
+    site.run(&demand, 0);
     site.discard();
 }
 

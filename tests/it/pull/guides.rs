@@ -56,6 +56,9 @@ fn rollouts_guide_is_current() {
     fleet.tick().unwrap();
     assert!(page.run(&shell, "status", 0).contains("1 current"));
     fleet.follow(|| page.run(&shell, "publish", 0)).unwrap();
+    for (command, status) in [("freeze", 0), ("publish", 1), ("unfreeze", 0)] {
+        page.run(&shell, command, status);
+    }
     page.run(&shell, "pause", 0);
     fleet.tick().unwrap();
     assert!(page.run(&shell, "status", 0).contains("1 paused"));
@@ -68,5 +71,27 @@ fn stores_guide_is_current() {
     let (shell, mut page) = (shell(), Transcript::open("guide/stores.md", false));
     start_pulling(&shell);
     page.run(&shell, "store rotate publish", 0);
+    page.finish();
+}
+
+#[test]
+fn approvals_guide_is_current() {
+    let (mut shell, mut page) = (shell(), Transcript::open("guide/approvals.md", false));
+    let word_after = |text: String, start: &str| {
+        let (_, rest) = text.split_once(start).unwrap();
+        rest.split(['\n', '`']).next().unwrap().to_owned()
+    };
+    let fleet = start_pulling(&shell);
+    shell.set("BEN", word_after(page.run(&shell, "--new-key", 0), "public key: "));
+    page.run(&shell, "store approvals", 0);
+    fleet.follow(|| shell.run("shop publish", 3)).unwrap();
+    let first = word_after(shell.run("shop approve", 3), "run `approve ");
+    fleet
+        .follow(|| shell.run(&format!("shop approve {first} && shop promote '*'"), 0))
+        .unwrap();
+    fleet.follow(|| page.run(&shell, "publish", 3)).unwrap();
+    shell.set("CODE", word_after(page.run(&shell, "approve", 3), "run `approve "));
+    page.run(&shell, "approve $CODE", 0);
+    fleet.follow(|| page.run(&shell, "promote", 0)).unwrap();
     page.finish();
 }

@@ -220,7 +220,12 @@ impl Budgets {
             storing,
             0.1,
         );
-        self.compare("no change: seconds / one compilation", again.seconds, first.number("/cpu/compile") / COMPILATIONS, 1.3);
+        self.compare(
+            "no change: seconds / one compilation",
+            again.seconds,
+            first.number("/cpu/compile") / COMPILATIONS,
+            1.3,
+        );
         self.compare("no change: PUTs / hosts", again.number("/traffic/puts"), hosts, 0.0);
         self.compare("status: seconds / storing", status.seconds, storing, 1.0);
         self.compare("status: GETs / hosts", status.number("/traffic/gets"), hosts, 1.02);

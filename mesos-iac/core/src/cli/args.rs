@@ -31,7 +31,7 @@ const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in thi
   2  with --detailed-exitcode: success, with changes made, planned or possible
      with --drift-exitcode: a resource has drifted
   3  a rolling update was paused, or `import` could not convert everything
-     with a store: `publish --no-wait` left the rollout unfinished
+     with a store: the rollout is unfinished, or waits for approvals
   1  invalid definition or command line; no host was changed
   6  a host is locked by another run, or the machine directory is locked
      with a store: another publisher has written to the store
@@ -40,7 +40,8 @@ const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in thi
      `diff --fail-on` rejected the change, or `history` found a damaged record
      with a store: `publish` halted or left a host unhealthy,
      the store is invalid or refuses the login,
-     or `status` found a failed host, an expired release or an overfull pool
+     or `status` found a failed host, a halt, an expired release
+     or an overfull pool
   5  a host is unreachable, the connection was lost, or the agent did not start
      with a store: the store is unreachable, or `status` found a silent host
 130  interrupted by a signal";

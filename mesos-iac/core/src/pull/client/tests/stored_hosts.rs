@@ -58,6 +58,10 @@ impl Host for StoredHost {
         self.directory.load::<State>(STATE).unwrap().outbox.time
     }
 
+    fn read_clock_offset(&self, _: &Address, _: bool) -> Option<i64> {
+        None
+    }
+
     fn machine_id(&self) -> Result<Option<String>> {
         Ok(self.directory.load::<Identity>(IDENTITY).unwrap().machine)
     }

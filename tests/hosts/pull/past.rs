@@ -1,0 +1,70 @@
+//! Tests hosts that were reinstalled, restored or moved to a new store, and reboots outside of their window.
+
+use super::site::Site;
+use super::steering::closed_window;
+use super::{Test, tests};
+use mesos_iac::lab::Lab;
+use serde_json::Value;
+
+pub(super) const TESTS: &[Test] = tests![
+    restored_host_overwrites_no_run,
+    pause_outlasts_a_new_key,
+    host_follows_a_new_store,
+    reboot_waits_for_its_window,
+];
+
+const HOST: &str = "node-01";
+
+fn restored_host_overwrites_no_run(site: &mut Site<'_>) {
+    let repair = "printf drift >/etc/password && mesos-iac-agent pull";
+    site.bed.run_on(HOST, "systemctl stop mesos-iac-pull.timer");
+    site.await_success(HOST, "! systemctl is-active mesos-iac-pull");
+    site.bed
+        .run_on(HOST, &format!("cp -a /var/lib/mesos-iac /root/snapshot && {repair}"));
+    site.bed.run_on(
+        HOST,
+        &format!("rm -r /var/lib/mesos-iac && mv /root/snapshot /var/lib/mesos-iac && {repair}"),
+    );
+    site.bed.run_on(HOST, "systemctl start mesos-iac-pull.timer");
+    let line = "history --from=store --person=mesos-iac-pull.service --format=json";
+    let history: Value = site.run(line, 0).stdout.parse().unwrap();
+    assert_eq!(history["runs"].as_array().unwrap().len(), 2, "{history}");
+}
+
+fn pause_outlasts_a_new_key(site: &mut Site<'_>) {
+    site.run(&format!("pause {HOST} --for=1h --reason=reinstall"), 0);
+    site.bed.operate(Lab::reset, &[HOST]);
+    site.enroll(&[HOST], "");
+    site.publish("--allow-down=1 --roll-call=8s", 0);
+    site.await_local_status(HOST, "reinstall");
+    site.bed.run_on(HOST, "test ! -e /etc/password");
+    site.run(&format!("resume {HOST}"), 0);
+    site.publish("", 0);
+    site.await_release(HOST);
+}
+
+fn host_follows_a_new_store(site: &mut Site<'_>) {
+    site.roll_out("");
+    std::fs::remove_dir_all(site.bed.path(".machines/pulling.pull")).unwrap();
+    site.run("store init share/new --host-address=/mnt/share/new", 0);
+    site.enroll(site.nodes, "");
+    site.roll_out("--wave-timeout=1m");
+    site.discard();
+}
+
+fn reboot_waits_for_its_window(site: &mut Site<'_>) {
+    site.bed.run_on(HOST, "touch /run/not-rebooted");
+    site.set("CASE", "reboot");
+    site.set("REBOOT_WINDOW", &closed_window());
+    site.raise(&[HOST]);
+    site.publish("", 0).assert_output_contains("a reboot is due");
+    site.await_tick(&[HOST]);
+    site.bed.run_on(HOST, "test -e /run/not-rebooted");
+
+    site.set("REBOOT_WINDOW", "00:00-24:00 UTC");
+    site.publish("", 0);
+    site.bed.run_on(HOST, "test ! -e /run/not-rebooted");
+    site.assert_released(site.nodes);
+    site.assert_turns_within(1);
+    site.discard();
+}
