@@ -4,8 +4,9 @@ use crate::support::Lab;
 use std::collections::BTreeMap;
 
 /// Headings of the options that several commands share.
-const SHARED_HEADINGS: [&str; 7] = [
+const SHARED_HEADINGS: [&str; 8] = [
     "Targets:",
+    "Rollout:",
     "Connection:",
     "Identity of a host:",
     "Store:",

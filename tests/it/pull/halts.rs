@@ -24,7 +24,7 @@ fn halt_ends_a_running_publisher() {
         &["halted by ", ": errors", "promote --continue"],
     );
     assert_eq!(site.releases()[1..], ["1"; 6]);
-    site.roll_out("promote --continue").expect(0);
+    site.roll_out("promote --continue --soak 1s").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
 }
 

@@ -5,6 +5,8 @@ use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
 use std::fs;
 use std::process::Command;
 
+const REMOVAL: &str = "enroll web-4 --remove --force --ssh-config none";
+
 fn copy_checkout(site: &Simulation) {
     let copy = Command::new("cp")
         .args(["-a", ".machines", "old"])
@@ -15,16 +17,10 @@ fn copy_checkout(site: &Simulation) {
 
 #[test]
 fn old_checkout_cannot_publish_to_a_removed_key() {
-    for (removal, name) in [
-        (
-            "enroll web-4 --remove --force --agent /bin/true --ssh-config none",
-            "web-4",
-        ),
-        ("store rotate workers", "workers"),
-    ] {
+    for (removal, name) in [(REMOVAL, "web-4"), ("store rotate workers", "workers")] {
         let mut site = Simulation::published();
         copy_checkout(&site);
-        site.run(removal);
+        site.run(removal).expect(0);
         site.variables.insert("TOKEN", "new-token".to_owned());
         // The store knows the removal before the next release, and after it.
         for _ in 0..2 {
@@ -42,7 +38,7 @@ fn rollback_and_promote_leave_out_a_removed_host() {
     let site = Simulation::published();
     site.roll_out("publish --set simulated.release=2 --to web-0").expect(0);
     copy_checkout(&site);
-    site.run("enroll web-4 --remove --force --agent /bin/true --ssh-config none");
+    site.run(REMOVAL).expect(0);
     site.roll_out("promote * --machines old").expect(0);
     assert_eq!(site.releases(), ["2", "2", "2", "2", "1", "2", "2"]);
     assert_has(

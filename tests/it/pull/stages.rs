@@ -131,8 +131,24 @@ fn gate_hears_of_each_wave_and_can_halt() {
         json!([2, 2, ["web-0"]])
     );
     assert_eq!(site.releases()[3..], ["1"; 4]);
+    assert_has(
+        &site.roll_out("promote --continue").expect(1).stderr,
+        &["missing `--gate`"],
+    );
     site.roll_out("promote --continue --gate true").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn halted_rollout_continues_with_its_soak() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --soak 1s --waves 100% --no-wait")
+        .expect(3);
+    site.run("halt").expect(0);
+    assert_has(
+        &site.roll_out("promote --continue").expect(0).stdout,
+        &["healthy for 1s"],
+    );
 }
 
 #[test]

@@ -124,6 +124,7 @@ impl Head {
         }
     }
 
+    #[cfg(feature = "controller")]
     pub(crate) fn freeze_at(&self, now: u64) -> Option<&Pause> {
         self.freeze.as_ref().filter(|freeze| freeze.until > now)
     }

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A release before its rollout.
 pub(super) struct Launch {
     pub(super) number: u64,
-    /// Its records are those that all hosts should have in the end.
+    /// Its records are those that all hosts have after the last stage.
     pub(super) manifest: Manifest,
     pub(super) course: Course,
     pub(super) origin: RunOrigin,

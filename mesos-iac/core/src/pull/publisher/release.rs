@@ -4,7 +4,7 @@ use super::drafts::Definition;
 use super::driver::{Stored, amend_head};
 use super::inquiries::Obstacles;
 use super::launch::{Launch, build_rollout};
-use super::manifest::{Manifest, Root, Target};
+use super::manifest::{Manifest, Root, Rules, Target};
 use super::pruning::{must_prune, reported_orphans};
 use super::recipients::{Recipient, Sighting};
 use super::survey::Survey;
@@ -148,7 +148,10 @@ impl<F: Frontend> Publisher<'_, F> {
         let Some(freeze) = past.current.head.freeze_at(now()) else {
             return Ok(());
         };
-        let message = visible(&format!("all hosts are paused by {}: {}", freeze.author, freeze.reason));
+        let message = visible(&format!(
+            "{} has paused all hosts for a {}",
+            freeze.author, freeze.reason
+        ));
         if !self.request.is_plan && !self.request.overrides {
             return Err(Refusal::new(message, "run `unfreeze`, or add `--override`"));
         }
@@ -234,17 +237,7 @@ impl<F: Frontend> Publisher<'_, F> {
             manifest.outline.topology = Some(definition.topology.clone());
         }
         let mut checkpoint = root.checkpoint.clone();
-        if checkpoint.rules.has_gate && !self.request.rules.has_gate && !self.request.is_plan {
-            return Err(Refusal::new(
-                format!(
-                    "missing `--gate`, with which the rollout of release {} has started",
-                    self.summary.release
-                ),
-                "give the command again; `--gate true` continues without a check",
-            )
-            .into());
-        }
-        checkpoint.rules = self.request.rules.clone().or(checkpoint.rules);
+        checkpoint.rules = self.continue_rules(checkpoint.rules)?;
         release.course.overrides = self.request.overrides;
         let mut reports: BTreeMap<_, _> = sightings
             .into_iter()
@@ -277,6 +270,20 @@ impl<F: Frontend> Publisher<'_, F> {
             Some(rollout) => self.take_over(definition, stored, rollout),
             None => Ok(()),
         }
+    }
+
+    /// Returns the options of the request, and for the others those with which the rollout has started.
+    pub(super) fn continue_rules(&self, stored: Rules) -> Result<Rules, Refusal> {
+        if stored.has_gate && !self.request.rules.has_gate && !self.request.is_plan {
+            return Err(Refusal::new(
+                format!(
+                    "missing `--gate`, with which the rollout of release {} has started",
+                    self.summary.release
+                ),
+                "give the command again; `--gate true` continues without a check",
+            ));
+        }
+        Ok(self.request.rules.clone().or(stored))
     }
 
     fn keep_release(&mut self, past: &Past, sightings: &[Sighting]) -> Result<(), F::Error> {

@@ -1,4 +1,4 @@
-//! Makes a new release from the bundles of an earlier one, and says what that cannot undo.
+//! Makes a new release from the bundles of an earlier one, and lists the effects that stay.
 
 use super::launch::Launch;
 use super::manifest::{Manifest, Record, Tables};

@@ -79,6 +79,9 @@ impl<F: Frontend> Publisher<'_, F> {
             return self.resume(definition.as_ref(), past, sightings);
         }
         self.refuse_freeze(&past)?;
+        if let Some((root, _)) = past.parts.as_ref().filter(|_| !release.is_complete) {
+            self.request.rules = self.continue_rules(root.checkpoint.rules.clone())?;
+        }
         let records = recipients
             .iter()
             .filter_map(|it| Some((it.name.clone(), past.last.wanted(&it.name)?.clone())));

@@ -409,7 +409,7 @@ fn host_runs_its_command_again_when_the_login_expires() {
     }
     for (request, token) in requests().iter().zip(["t1", "t1", "t1", "t2"]) {
         assert!(
-            request.contains(&format!("x-amz-security-token: {token}\r")),
+            request.contains(&format!("x-amz-security-token:{token}\r")),
             "{request}"
         );
     }
@@ -425,7 +425,7 @@ fn host_signs_again_with_the_time_of_the_store() {
     let (address, requests) = recording_s3(vec![refusal.to_owned(), answer(200, "a")]);
     let host = connect_host(&address, Some(&login()), scratch.path(), TIMEOUT);
     assert_eq!(host.get("head", SMALL).unwrap(), b"a");
-    assert!(requests()[1].contains("x-amz-date: 19941106t08"));
+    assert!(requests()[1].contains("x-amz-date:19941106t08"));
 }
 
 #[test]

@@ -148,7 +148,11 @@ fn other_rotations_keep_release_and_reports() {
     let (_top, mut reader) = new_store();
     fake_publish(&reader, "ci");
     let ([_, publish, old_read], release) = (private_keys(&reader), reader.head().unwrap().head.release);
-    let (key, report) = (host_key(1).public(), Report::default());
+    let key = host_key(1).public();
+    let report = Report {
+        generation: GENERATION,
+        ..Report::default()
+    };
     let sealed = HostKeys {
         own: host_key(1),
         pool: None,
@@ -203,6 +207,7 @@ fn members_leave_and_survive_a_flood() {
             time: now() - age,
             is_farewell,
             progress,
+            generation: GENERATION,
             ..Report::default()
         };
         let sealed = HostKeys {

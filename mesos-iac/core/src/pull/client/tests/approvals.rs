@@ -116,7 +116,7 @@ fn release_needs_enough_different_approvers() {
 #[test]
 fn approvals_cover_no_other_bundle_host_or_right() {
     let changes: [fn(&mut FakeHost); 4] = [
-        |host| drop(host.publish("three")),
+        |host| _ = host.publish("three"),
         |host| host.row.prunes = Some(Digest::of(b"[]")),
         |host| host.row.replaces_push = Some("push".to_owned()),
         |host| approve(host, &[BEN, CLEO], |grant| grant.id = key(BEN).public().row_id()),
