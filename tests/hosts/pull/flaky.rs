@@ -137,6 +137,13 @@ fn hosts_get_their_login_from_a_command(site: &mut Site<'_>) {
         site.bed.run_on(host, "rm -f /run/asked /run/mesos-iac-pull/login-*");
         site.await_success(host, "test -e /run/asked");
     }
+
+    // The stored login still works, but would be the last one.
+    std::fs::write(site.shared("login"), "exit 1").unwrap();
+    site.raise(site.nodes);
+    site.publish("--confirm=5s", 4)
+        .assert_output_contains("cannot get the login");
+    site.discard();
 }
 
 fn refusal_of_one_object_stops_no_rollout(site: &mut Site<'_>) {

@@ -37,10 +37,21 @@ fn pause_outlasts_a_new_key(site: &mut Site<'_>) {
     site.enroll(&[HOST], "");
     site.publish("--allow-down=1 --roll-call=8s", 0);
     site.await_local_status(HOST, "reinstall");
+    let refusal = site.run(&format!("apply --limit={HOST}"), 4);
+    refusal.assert_output_contains("it is paused by ");
+    refusal.assert_output_contains(": reinstall");
     site.bed.run_on(HOST, "test ! -e /etc/password");
     site.run(&format!("resume {HOST}"), 0);
     site.publish("", 0);
     site.await_release(HOST);
+
+    site.run(&format!("pause {HOST} --for=1h --reason=reinstall"), 0);
+    site.bed.operate(Lab::reset, &[HOST]);
+    site.enroll(&[HOST], "");
+    site.run(&format!("resume {HOST}"), 0)
+        .assert_output_contains("resumed node-01");
+    site.publish("", 0);
+    site.assert_released(&[HOST]);
 }
 
 fn host_follows_a_new_store(site: &mut Site<'_>) {
@@ -59,6 +70,8 @@ fn reboot_waits_for_its_window(site: &mut Site<'_>) {
     site.raise(&[HOST]);
     site.publish("", 0).assert_output_contains("a reboot is due");
     site.await_tick(&[HOST]);
+    site.run(&format!("apply --limit={HOST}"), 1)
+        .assert_output_contains("a reboot may be due");
     site.bed.run_on(HOST, "test -e /run/not-rebooted");
 
     site.set("REBOOT_WINDOW", "00:00-24:00 UTC");

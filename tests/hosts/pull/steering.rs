@@ -47,9 +47,9 @@ fn freeze_stops_releases_repairs_and_pushes(site: &mut Site<'_>) {
     site.bed
         .run_on(host, "printf drift >/etc/password; mesos-iac-agent pull; true");
     site.publish("--set=release=frozen", 1)
-        .assert_output_contains("freeze: sale");
+        .assert_output_contains("has frozen all hosts: sale");
     site.run(&format!("apply --limit={host}"), 4)
-        .assert_output_contains("freeze: sale");
+        .assert_output_contains("it is frozen by ");
     site.assert_file(&[host], "/etc/password", "drift");
 
     site.run(&format!("apply --limit={host} --override"), 0);
@@ -87,7 +87,7 @@ fn leaver_loses_the_account_without_ssh(site: &mut Site<'_>) {
     site.publish("", 0);
     site.set("CASE", "");
     site.publish("--prune --plan --format=human", 0)
-        .assert_output_contains("it:\n  - user[leaver]");
+        .assert_output_contains("them:\n  - user[leaver]");
     for host in hosts {
         site.bed.run_on(host, "id leaver");
     }

@@ -2,7 +2,8 @@
 
 use super::simulation::{SECRET, Simulation, assert_has, events};
 use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
-use serde_json::Value;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 fn json(site: &Simulation, line: &str, code: i32) -> Value {
     site.run(&format!("{line} --format json"))
@@ -71,7 +72,8 @@ fn release_waits_for_its_approval() {
             "+plain-canary 2",
         ],
     );
-    assert!(!plan.contains("/etc/large"), "{plan}");
+    assert!(!plan.contains("/etc/large") && !plan.contains("warning"), "{plan}");
+    site.clean_after_a_month();
     site.roll_out("promote *").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
 }
@@ -205,4 +207,115 @@ fn rotation_keeps_the_rules_and_off_ends_them() {
     site.run("store approvals --off").expect(0);
     site.roll_out("publish --set simulated.release=2").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
+}
+
+/// Replaces the JSON of the object that `digest` names.
+fn edit_object(site: &Simulation, digest: &mut Value, edit: &dyn Fn(&mut Value)) {
+    let path = |digest: &str| site.object(&format!("objects/{digest}"));
+    let mut object = serde_json::from_slice(&std::fs::read(path(digest.as_str().unwrap())).unwrap()).unwrap();
+    edit(&mut object);
+    let new: Vec<_> = Sha256::digest(object.to_string())
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    std::fs::write(path(&new.concat()), object.to_string()).unwrap();
+    *digest = new.concat().into();
+}
+
+#[test]
+fn publish_key_cannot_show_approvers_another_plan() {
+    let site = guarded();
+    let mut first = Value::Null;
+    site.fleet
+        .edit_head(|head| first = head["release"]["course"]["approved"].clone())
+        .unwrap();
+    site.roll_out("publish --set simulated.release=2").expect(3);
+    approve(&site, "ben");
+    site.roll_out("promote * --waves 100%").expect(0);
+    site.roll_out("publish --set simulated.release=3").expect(3);
+    let mut honest = Value::Null;
+    site.fleet
+        .edit_head(|head| honest = head["release"]["course"].clone())
+        .unwrap();
+    let examine = |code: i32, forge: &dyn Fn(&mut Value)| {
+        let mut course = honest.clone();
+        forge(&mut course);
+        site.fleet.edit_head(|head| head["release"]["course"] = course).unwrap();
+        site.run("approve --approver-key file:ben").expect(code).to_string()
+    };
+    let edit_rows = |course: &mut Value, edit: &dyn Fn(&mut Vec<Value>)| {
+        edit_object(&site, &mut course["proposal"]["grants"], &|index| {
+            for shard in index["shards"].as_array_mut().unwrap() {
+                edit_object(&site, shard, &|shard| edit(shard["rows"].as_array_mut().unwrap()));
+            }
+        });
+    };
+    let name_older_base = |course: &mut Value| {
+        course["approved"] = first.clone();
+        edit_rows(course, &|rows| {
+            for row in rows {
+                row["join"] = Value::Null;
+            }
+        });
+    };
+    let other = json!("0".repeat(64));
+    for (output, reason) in [
+        (
+            examine(4, &|course| course["proposal"]["serial"][1] = json!(9999)),
+            "a later release",
+        ),
+        (
+            examine(4, &|course| {
+                course["proposal"]["serial"] = course["approved"]["serial"].clone()
+            }),
+            "not the newest",
+        ),
+        (examine(3, &name_older_base), "compared with nothing"),
+        (
+            examine(4, &|course| edit_rows(course, &|rows| rows.extend(rows.clone()))),
+            "a host twice",
+        ),
+        (
+            examine(4, &|course| {
+                edit_rows(course, &|rows| {
+                    for row in rows {
+                        row["join"] = other.clone();
+                    }
+                })
+            }),
+            "without an approval",
+        ),
+        (
+            examine(4, &|course| {
+                edit_rows(course, &|rows| {
+                    for row in rows {
+                        row["review"]["content"] = other.clone();
+                    }
+                })
+            }),
+            "cannot verify",
+        ),
+    ] {
+        assert_has(&output, &[reason]);
+    }
+    std::fs::remove_dir_all(site.object("reports/now")).unwrap();
+    assert_has(&examine(3, &name_older_base), &["this plan hides changes"]);
+}
+
+#[test]
+fn approvals_do_not_return_after_a_break() {
+    let site = Simulation::published();
+    let rules = format!("store approvals {}", make_key(&site, "ben"));
+    site.run(&rules).expect(0);
+    site.roll_out("publish").expect(3);
+    approve(&site, "ben");
+    site.roll_out("promote * --no-wait").expect(3);
+    assert_has(&site.run(&rules).expect(1).stderr, &["during a rollout"]);
+    site.run("halt").expect(0);
+    site.run("store approvals --off").expect(0);
+    site.run(&rules).expect(0);
+    assert_has(
+        &site.roll_out("promote --continue").expect(1).stderr,
+        &["0 of 1 approvals"],
+    );
 }

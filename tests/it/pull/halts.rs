@@ -1,6 +1,7 @@
 //! `halt`, `freeze` and `rollback`, with simulated hosts.
 
 use super::simulation::{Simulation, assert_has};
+use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews as News};
 use std::time::Duration;
 
 #[test]
@@ -8,7 +9,8 @@ fn halt_ends_a_running_publisher() {
     let site = Simulation::published();
     assert_has(&site.run("halt").expect(0).stdout, &["no rollout is running"]);
     let output = std::thread::scope(|scope| {
-        let publisher = scope.spawn(|| site.roll_out("publish --set simulated.release=2 --soak 5m"));
+        let publisher =
+            scope.spawn(|| site.roll_out("publish --set simulated.release=2 --soak 5m --notify 'cat >notice'"));
         let has_first_wave = |release: serde_json::Value| release["release"] == 2 && release["waves"] == 1;
         while !publisher.is_finished() && !has_first_wave(site.release()) {
             std::thread::sleep(Duration::from_millis(100));
@@ -23,6 +25,7 @@ fn halt_ends_a_running_publisher() {
         &output.expect(4).stderr,
         &["halted by ", ": errors", "promote --continue"],
     );
+    assert_has(&site.lab.read("notice"), &[r#""result":"halted""#]);
     assert_eq!(site.releases()[1..], ["1"; 6]);
     site.roll_out("promote --continue --soak 1s").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
@@ -50,7 +53,7 @@ fn freeze_holds_all_hosts_until_an_override_or_its_end() {
     let before = site.objects();
     assert_has(
         &site.roll_out("publish --set simulated.release=2").expect(1).stderr,
-        &["freeze: sale", "--override"],
+        &["has frozen all hosts: sale", "--override"],
     );
     assert_eq!(site.objects(), before);
     site.roll_out("publish --set simulated.release=2 --override").expect(0);
@@ -93,7 +96,7 @@ fn rollback_says_what_it_cannot_undo() {
         &plan,
         &[
             "stay until `rollback --prune`: command[migrate], file[/etc/extra]",
-            "keep what these have done: command[migrate]",
+            "and data stay: command[migrate]",
             "secrets get their earlier values: env:TOKEN",
         ],
     );
@@ -130,4 +133,78 @@ fn rollback_ignores_releases_of_a_replaced_key() {
         .expect(0);
     site.roll_out("rollback").expect(1);
     assert_has(&site.roll_out("rollback 1").expect(1).stderr, &["current publish key"]);
+}
+
+#[test]
+fn freeze_hides_no_failure_and_no_old_agent() {
+    let site = Simulation::published();
+    site.run("freeze --reason sale --for 14d").expect(0);
+    site.fleet.tick().unwrap();
+    site.report(1, News::OldAgent(0));
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &["in a freeze by", "the agent ignores a freeze"],
+    );
+    site.report(2, News::UnhealthyRole("web"));
+    site.status("").expect(4);
+}
+
+#[test]
+fn freeze_with_a_length_ends_by_itself() {
+    let site = Simulation::published();
+    site.run("freeze --for 1s").expect(0);
+    std::thread::sleep(Duration::from_secs(1));
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+}
+
+#[test]
+fn rollback_skips_a_release_without_new_bundles() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.report(1, News::Orphan("file[/etc/extra]"));
+    site.roll_out("publish --set simulated.release=2 --prune").expect(0);
+    site.roll_out("rollback --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["1"; 7]);
+}
+
+#[test]
+fn new_member_joins_with_the_bundle_of_a_rollback() {
+    let mut site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.roll_out("rollback --no-wait").expect(3);
+    site.fleet.join("workers", &["one"]).unwrap();
+    assert_eq!(site.releases()[7], "1");
+}
+
+#[test]
+fn host_that_cannot_go_back_is_never_promoted() {
+    let mut site = Simulation::published();
+    let new = SimulatedFleet::enroll(&site.lab.path(".machines"), "simulated", None, &["web-7".to_owned()]);
+    site.fleet.hosts.extend(new.unwrap().hosts);
+    site.roll_out("publish --set simulated.release=2 --to web-0").expect(0);
+    assert_has(
+        &site.roll_out("rollback").expect(3).stdout,
+        &["cannot undo on web-7", "cannot go back: 1"],
+    );
+    assert_has(&site.roll_out("promote *").expect(3).stdout, &["cannot undo on web-7"]);
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &["web-7      behind: the host cannot go back"],
+    );
+    assert_eq!(site.releases(), ["1", "1", "1", "1", "1", "1", "1", "-"]);
+    site.roll_out("publish").expect(0);
+    assert_eq!(site.releases(), ["1"; 8]);
+}
+
+#[test]
+fn cleaning_keeps_the_release_of_a_rollback() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.clean_after_a_month();
+    site.roll_out("rollback --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["1"; 7]);
 }

@@ -27,6 +27,8 @@ fn old_checkout_cannot_publish_to_a_removed_key() {
             let before = site.objects();
             let refusal = site.roll_out("publish --machines old").expect(1).stderr;
             assert_has(&refusal, &[&format!("removed keys of {name}")]);
+            site.run(&format!("pause {name} --for 1h --reason swap --machines old"))
+                .expect(1);
             assert_eq!(site.objects(), before);
             site.roll_out("publish --waves 100%").expect(0);
         }
@@ -93,6 +95,11 @@ fn host_that_cannot_plan_or_refuses_an_object_has_failed() {
             "{status}"
         );
         assert_has(&site.roll_out("publish").expect(4).stdout, &[problem]);
+        assert_eq!(
+            status.contains("delete the newest object in `keys/`"),
+            problem.starts_with("invalid")
+        );
+        site.roll_out("publish --set simulated.release=2").expect(4);
     }
 }
 
@@ -150,4 +157,12 @@ fn lost_keys_have_a_way_out() {
         &site.run("store init new").expect(1).stderr,
         &["to start again with new keys"],
     );
+}
+
+#[test]
+fn publish_that_renews_an_expired_head_succeeds() {
+    let site = Simulation::published();
+    site.fleet.expire_head(0).unwrap();
+    site.report(1, News::Problem("invalid head: it has expired; run `publish --renew`"));
+    site.roll_out("publish").expect(0);
 }

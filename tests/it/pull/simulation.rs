@@ -134,6 +134,19 @@ impl Simulation {
         files
     }
 
+    /// Makes all objects and the log a month old, and runs `store clean`.
+    pub(super) fn clean_after_a_month(&self) {
+        let time = std::time::SystemTime::now() - std::time::Duration::from_secs(30 * DAY);
+        for path in self
+            .objects()
+            .keys()
+            .filter(|path| !path.starts_with(self.object("reports")))
+        {
+            fs::File::open(path).unwrap().set_modified(time).unwrap();
+        }
+        self.run("store clean").expect(0);
+    }
+
     /// Deletes all private keys except the read key, and returns its file.
     pub(super) fn keep_only_read_key(&self) -> PathBuf {
         let files = fs::read_dir(self.lab.path(".machines/simulated.pull/private"))

@@ -200,7 +200,7 @@ fn release_says_what_stays_and_what_it_prunes() {
         &[
             "prune on ",
             "workers",
-            "it:\n  - command[migrate]\n  - file[/etc/extra]\n",
+            "them:\n  - command[migrate]\n  - file[/etc/extra]\n",
         ],
     );
     let kept = site.roll_out("publish --waves 100%").expect(0).stdout;
@@ -212,4 +212,109 @@ fn release_says_what_stays_and_what_it_prunes() {
         &["prune on workers,", "wave 1: workers.one.", "applied on 1 of 1"],
     );
     assert_has(&site.roll_out("publish --prune").expect(0).stdout, &["is current"]);
+}
+
+#[test]
+fn stage_narrows_an_unfinished_rollout() {
+    let (site, publish) = (Simulation::published(), "publish --set simulated.release=2");
+    site.roll_out(&format!("{publish} --no-wait")).expect(3);
+    assert_has(
+        &site.roll_out("promote web-1").expect(1).stderr,
+        &["it includes web-[0,2-6]"],
+    );
+    site.roll_out(&format!("{publish} --to web-1")).expect(0);
+    assert_eq!(site.releases(), ["2", "2", "1", "1", "1", "1", "1"]);
+}
+
+#[test]
+fn publish_widens_only_a_stage_that_has_succeeded() {
+    let (site, publish) = (Simulation::published(), "publish --set simulated.release=2");
+    site.roll_out(&format!("{publish} --to web-[0-1] --no-wait")).expect(3);
+    assert_has(&site.roll_out(publish).expect(1).stderr, &["its rollout is unfinished"]);
+    site.roll_out("promote --continue").expect(0);
+    assert_eq!(site.releases()[1..3], ["2", "1"]);
+    site.roll_out(publish).expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn silent_failed_or_untried_stage_is_not_promoted() {
+    for (news, reason) in [
+        (News::Age(4 * 3600), "silent since"),
+        (News::Failure("no space"), "no space"),
+    ] {
+        let site = staged();
+        site.report(1, news);
+        assert_has(
+            &site.roll_out("promote *").expect(1).stderr,
+            &[&format!("web-1: {reason}")],
+        );
+    }
+    let site = Simulation::published();
+    site.run("pause web-0 --for 1h --reason swap").expect(0);
+    site.roll_out("publish --set simulated.release=2 --to web-0").expect(0);
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["web-0: the release is not applied"],
+    );
+}
+
+#[test]
+fn gate_that_has_halted_a_wave_judges_it_again() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --to web-[0-1] --gate false")
+        .expect(4);
+    site.roll_out("promote --continue --gate false").expect(4);
+    assert_eq!(site.releases()[..2], ["2", "1"]);
+    site.roll_out("promote --continue --gate 'test $MESOS_IAC_WAVE = 1'")
+        .expect(4);
+    site.roll_out("promote --continue --gate false").expect(4);
+    site.roll_out("promote --continue --gate true").expect(0);
+}
+
+#[test]
+fn scheduled_job_ends_no_halt() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --no-wait").expect(3);
+    site.roll_out("promote --continue --unless-halted --no-wait").expect(3);
+    site.run("halt --reason errors").expect(0);
+    assert_has(
+        &site.roll_out("promote --continue --unless-halted").expect(1).stderr,
+        &["is halted", "errors"],
+    );
+    assert_eq!(site.release()["rollout"], "halted");
+}
+
+#[test]
+fn pruning_stays_in_its_stage_and_its_release() {
+    let site = Simulation::published();
+    site.report(5, News::Orphan("file[/etc/extra]"));
+    let has_pruning = |line: &str| site.roll_out(line).expect(0).stdout.contains("prune on");
+    assert!(!has_pruning("publish --prune --to web-0"));
+    assert!(has_pruning("promote * --plan"));
+    assert!(!has_pruning("publish --set simulated.release=2 --waves 100%"));
+    site.report(5, News::Orphan("file[/etc/extra]"));
+    assert!(!has_pruning("publish --set simulated.release=2 --prune --to web-0"));
+    assert!(!has_pruning("rollback"));
+}
+
+#[test]
+fn pruning_covers_hosts_that_have_skipped_a_release() {
+    let mut site = Simulation::enrolled();
+    site.roll_out("publish --set simulated.release=extra --waves 100%")
+        .expect(0);
+    site.fleet.failure = Some("no space".to_owned());
+    site.roll_out("publish --set simulated.release=2").expect(4);
+    let plan = |site: &Simulation, options: &str| {
+        site.roll_out(&format!("publish --plan --set simulated.release={options}"))
+            .expect(0)
+            .stdout
+    };
+    assert_has(
+        &plan(&site, "3 --prune"),
+        &["prune on web-[0-6]", "  - file[/etc/extra]"],
+    );
+    site.roll_out("publish --set simulated.release=3 --prune").expect(4);
+    assert_has(&plan(&site, "4"), &["prune on web-[0-6]"]);
+    assert!(!plan(&site, "extra").contains("prune on"));
 }

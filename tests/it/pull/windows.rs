@@ -28,9 +28,11 @@ fn rollout_stops_at_a_closed_window() {
     );
     assert_eq!(site.releases(), ["2", "2", "2", "2", "1", "1", "1"]);
     assert_has(&site.status("web-4").expect(0).stdout, &[&closed]);
-    site.roll_out("promote --continue").expect(3);
+    site.roll_out("promote --continue --notify 'cat >notice'").expect(3);
+    assert_has(&site.lab.read("notice"), &[r#""result":"waiting""#]);
     site.roll_out("promote --continue --override").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
+    assert_has(&site.status("").stdout, &["promote", "--override"]);
 }
 
 #[test]
@@ -61,6 +63,11 @@ fn due_reboot_waits_for_its_window() {
         &site.roll_out("publish").expect(0).stdout,
         &["note: web-2: a due reboot takes place", "applied on 1 of 1"],
     );
+    site.report(3, News::DueReboot);
+    assert_has(
+        &site.roll_out("promote --continue").expect(0).stdout,
+        &["note: web-3: a due reboot takes place"],
+    );
     assert_eq!(site.column("", "state"), ["current"; 7]);
 }
 
@@ -74,7 +81,7 @@ fn apply_names_a_closed_window_before_it_connects() {
         &["web-4: the change window", "--override"],
     );
     let passed = site.run_with_secret(&format!("{apply} --override")).expect(5);
-    assert_has(&passed.stderr, &["`--override` passes a window: web-4"]);
+    assert_has(&passed.stderr, &["`--override` ignores a window: web-4"]);
 }
 
 #[test]
@@ -92,4 +99,34 @@ fn invalid_window_is_an_error_of_the_definition() {
         site.variables.insert("CHANGE_WINDOW", window.to_owned());
         assert_has(&site.run("check").expect(1).stderr, &[message, "simulated_pull.rs"]);
     }
+}
+
+#[test]
+fn publish_restores_windows_that_the_head_has_lost() {
+    let mut site = Simulation::enrolled();
+    site.variables.insert("CHANGE_WINDOW", OPEN.to_owned());
+    site.roll_out("publish --waves 100%").expect(0);
+    site.fleet
+        .edit_head(|head| head["release"]["course"] = serde_json::json!({}))
+        .unwrap();
+    site.roll_out("publish").expect(0);
+    assert_has(
+        &String::from_utf8_lossy(&std::fs::read(site.object("head")).unwrap()),
+        &[OPEN],
+    );
+}
+
+#[test]
+fn wave_soaks_once_although_the_window_is_closed() {
+    let mut site = Simulation::published();
+    site.variables.insert("CHANGE_WINDOW", closed_window());
+    site.roll_out("publish --set simulated.release=2 --soak 1s --waves 100%")
+        .expect(3);
+    assert!(
+        !site
+            .roll_out("promote --continue")
+            .expect(3)
+            .stdout
+            .contains("stay healthy")
+    );
 }

@@ -300,7 +300,7 @@ impl From<StoreError> for CliError {
                 "renew the login, and run the command again; a source such as `--login 'command:…'` renews it by itself",
             ),
             StoreError::WrongClock(_) => Self::failed(message).with_hint("correct the clock of this machine"),
-            StoreError::WrongRegion(_, region) => Self::usage(message).with_hint(format!("use `store init --region {region}`")),
+            StoreError::WrongRegion(_, region) => Self::failed(message).with_hint(format!("use `store init --region {region}`")),
             StoreError::Denied(_) if message.contains("kms:") => Self::failed(message).with_hint("allow these actions on the key of the bucket"),
             StoreError::Denied(_) => Self::failed(message)
                 .with_hint("check the login, its rights in the store, and the clock of this machine"),

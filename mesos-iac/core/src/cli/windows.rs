@@ -77,7 +77,7 @@ pub(super) fn check_windows(
             .with_hint("wait for the window, select other hosts with `--limit`, or add `--override`, which the history records"));
     }
     for line in lines {
-        Environment::print_to_stderr(&format!("warning: `--override` passes a window: {line}\n"));
+        Environment::print_to_stderr(&format!("warning: `--override` ignores a window: {line}\n"));
     }
     Ok(())
 }

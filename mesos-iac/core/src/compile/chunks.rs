@@ -40,7 +40,7 @@ impl<'c> ChunkCompiler<'c> {
         Self::visiting(cluster, is_enrolled, |_, _| {})
     }
 
-    /// Like [`Self::new`], and passes each host to `visit`. Only [`Self::links`] can still change its result.
+    /// Works like [`Self::new`], and passes each host to `visit`. Only [`Self::links`] can still change its result.
     pub(crate) fn visiting(
         cluster: &'c Cluster,
         is_enrolled: impl Fn(&HostName) -> bool,

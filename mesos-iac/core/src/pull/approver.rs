@@ -3,22 +3,22 @@
 //! The publisher may be a thief, so nothing that it says about the release counts. The plan comes from the copies of
 //! the bundles, whose digests the hosts compare with their own bundles, and from the last approved copies.
 
-mod outline;
+mod fields;
 
 use super::format::{
-    Bundle, Digest, Grant, Id, Mark, ObjectKind, PrivateKey, Proposal, Release, Review, Serial, StoredText, mark,
-    mask_name, names,
+    ApproverCopy, Bundle, Digest, Grant, Id, Mark, ObjectKind, PrivateKey, Proposal, Release, Report, Serial,
+    StoredText, mark, mask_name, names,
 };
 use super::publisher::read_resource_names;
 use super::reader::Reader;
-use super::reader::reports::{ReadKeys, Received, Reporter};
+use super::reader::reports::ReadKeys;
 use super::site::SiteError;
 use super::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::collect::CollectTree as _;
 use crate::state::history::RunOrigin;
 use crate::words::{HostName, visible};
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
-use outline::Outline;
+use fields::BundleFields;
 use std::collections::{BTreeMap, BTreeSet};
 
 const DISTRUST_HINT: &str = "do not approve; run `publish` again, and if this lasts, run `store rotate publish`";
@@ -31,6 +31,8 @@ pub(crate) struct Examination {
     pub(crate) origin: RunOrigin,
     /// The approved proposal with which the plan compares.
     pub(crate) base: Option<Proposal>,
+    /// False if no report shows that `base` has the newest approvals.
+    pub(crate) is_base_confirmed: bool,
     /// The hosts and pools that have each list of lines.
     pub(crate) changes: BTreeMap<Vec<String>, Vec<HostName>>,
 }
@@ -58,7 +60,7 @@ impl Approver<'_> {
             }
             error => error.into(),
         };
-        if proposal.serial > (head.version.keys, head.version.release) {
+        if proposal.serial > (head.version.keys, head.version.step) {
             return Err(refuse(
                 ObjectKind::HEAD
                     .error("it asks for the approval of a later release")
@@ -71,11 +73,19 @@ impl Approver<'_> {
             .clone()
             .filter(|base| base.is_approved(reader.keys()));
         let newest = self.find_newest_approvals()?;
+        if proposal.serial <= base.as_ref().map_or(newest, |base| newest.max(base.serial)) {
+            return Err(refuse(
+                ObjectKind::HEAD
+                    .error("it asks for an approval that is not the newest")
+                    .into(),
+            ));
+        }
         if base.take_if(|base| base.serial < newest).is_some() {
             reader
                 .store
                 .warn("hosts have seen newer approvals than the release names, so all resources are shown as new");
         }
+        let is_base_confirmed = base.as_ref().is_none_or(|base| base.serial == newest);
         let earlier = base
             .as_ref()
             .map(|base| if_intact(reader.grants(base)))
@@ -113,6 +123,7 @@ impl Approver<'_> {
             proposal: reader.with_approvals(proposal)?,
             origin: release.origin.clone(),
             base: base.filter(|_| !earlier.is_empty()),
+            is_base_confirmed,
             changes,
         }))
     }
@@ -132,27 +143,12 @@ impl Approver<'_> {
         self.reader.with_approvals(proposal)
     }
 
-    /// Asks the reports. An older base would hide a return to its content.
+    /// Returns the newest approvals that hosts report. An older base would hide a return to its content.
     fn find_newest_approvals(&self) -> Result<Serial, SiteError> {
-        let (reader, keys) = (self.reader, &self.read_keys);
-        let hosts: Vec<_> = reader
-            .site
-            .hosts()?
-            .values()
-            .map(|host| Reporter {
-                key: host.key,
-                pool: None,
-            })
-            .collect();
-        let mut serials = reader.reports(keys, &hosts, |received| match received {
-            Received::Valid(_, report) => report.approved,
-            _ => Serial::default(),
-        })?;
-        for pool in reader.settings.pools.keys() {
-            let members = reader.members(keys, pool, 1000, &[], |report| report.approved)?;
-            serials.extend(members.present.into_iter().map(|(_, serial)| serial));
-        }
-        Ok(serials.into_iter().max().unwrap_or_default())
+        let now = super::now();
+        let read = |report: &Report| (!report.is_silent(now)).then_some(report.approved);
+        let reports = self.reader.all_reports(&self.read_keys, read)?.into_iter();
+        Ok(reports.filter_map(|(_, serial)| serial?).max().unwrap_or_default())
     }
 
     fn open_envelope(&self, envelope: Digest) -> Result<Digest, StoreError> {
@@ -175,9 +171,9 @@ impl Approver<'_> {
 
     fn open_copy(
         &self,
-        review: &Review,
+        review: &ApproverCopy,
         secrets: &BTreeMap<Digest, Digest>,
-    ) -> Result<(HostName, Outline), StoreError> {
+    ) -> Result<(HostName, BundleFields), StoreError> {
         let (store, kind) = (&self.reader.store, ObjectKind::BUNDLE);
         let secret = secrets
             .get(&review.envelope)
@@ -191,8 +187,8 @@ impl Approver<'_> {
                 .error("its copy differs from the content that hosts would accept")
                 .into());
         }
-        let outline = Outline::of(&plain, &read)?;
-        Ok((Bundle::decode(plain)?.header.host, outline))
+        let parts = BundleFields::of(&plain, &read)?;
+        Ok((Bundle::decode(plain)?.header.host, parts))
     }
 
     fn describe(

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 /// The kind of the objects in [`Index::contents`], which are JSON arrays of digests.
 pub(crate) const CONTENTS: ObjectKind = ObjectKind::new("list of objects", 64 << 20);
 
-pub(super) const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
+const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
                            run `store rotate publish` and then `publish`";
 
 /// A verified head, and the condition for replacing it.
@@ -168,6 +168,7 @@ impl Reader {
         self.rows_of(index)
     }
 
+    /// Reads the rows of an index whose shards have another type of row, such as grants.
     fn rows_of<R: DeserializeOwned + Send>(&self, index: &Index) -> Result<Vec<R>, StoreError> {
         let shards = in_parallel(&index.shards, |digest| {
             self.decode::<Shard<R>>(*digest, ObjectKind::SHARD)

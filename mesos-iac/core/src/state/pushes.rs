@@ -8,7 +8,6 @@ use crate::file_lock::FileLock;
 use crate::model::Ledger;
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -48,6 +47,22 @@ impl PushRecord {
     }
 }
 
+/// The fields of [`PULL_STATE_FILE`] that concern a push.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PauseState {
+    pause: Option<StoredPause>,
+    freeze: Option<StoredPause>,
+    clock_offset: i64,
+}
+
+#[derive(Deserialize)]
+struct StoredPause {
+    author: String,
+    reason: String,
+    until: u64,
+}
+
 #[derive(Debug)]
 pub(crate) struct PushLog {
     state: PathBuf,
@@ -82,20 +97,15 @@ impl PushLog {
 
     /// Describes the pause or the freeze of the host, as its latest tick or `mesos-iac-agent pause` has stored it.
     pub(crate) fn describe_pause(&self) -> Option<String> {
-        let read = |name: &str| serde_json::from_slice::<Json>(&fs::read(self.directory.join(name)).ok()?).ok();
-        let (state, own) = (
-            read(PULL_STATE_FILE).unwrap_or_default(),
-            read(PAUSE_FILE).unwrap_or_default(),
-        );
-        let now = (super::history::now() / 1000).saturating_add_signed(state["clock_offset"].as_i64().unwrap_or(0));
-        let pause = [&state["pause"], &own]
-            .into_iter()
-            .find(|pause| pause["until"].as_u64() > Some(now))?;
-        Some(format!(
-            "paused by {}: {}",
-            pause["author"].as_str()?,
-            pause["reason"].as_str()?
-        ))
+        let read = |name: &str| fs::read(self.directory.join(name)).unwrap_or_default();
+        let state: PauseState = serde_json::from_slice(&read(PULL_STATE_FILE)).unwrap_or_default();
+        let own = serde_json::from_slice(&read(PAUSE_FILE)).ok();
+        let now = (super::history::now() / 1000).saturating_add_signed(state.clock_offset);
+        let mut pauses = [("frozen", state.freeze), ("paused", state.pause), ("paused", own)].into_iter();
+        pauses.find_map(|(verb, pause)| {
+            let StoredPause { author, reason, .. } = pause.filter(|pause| pause.until > now)?;
+            Some(format!("{verb} by {author}: {reason}"))
+        })
     }
 
     /// Keeps pushes and other pulls out. Returns `None` if one is in progress.

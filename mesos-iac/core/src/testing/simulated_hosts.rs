@@ -158,7 +158,7 @@ impl SimulatedFleet {
                             .reader
                             .store
                             .get(&names::key_list(keys.number + 1), ObjectKind::KEY_LIST)?,
-                    )?
+                    )?;
                 }
             }
         }
@@ -195,16 +195,17 @@ impl SimulatedFleet {
             [&host.keys.own, bundle_key].map(|key| key.public().row_id()),
         );
         report.pause = ids.iter().find_map(|id| head.pauses.get(id)).cloned();
-        let is_passed = head
+        let is_overridden = head
             .release
             .as_ref()
             .is_some_and(|it| it.is_running() && it.course.overrides);
         report.pause = report
             .pause
             .take()
-            .or_else(|| head.freeze.clone().filter(|_| !is_passed));
+            .or_else(|| head.freeze.clone().filter(|_| !is_overridden));
         let mut is_called = report.number == 0;
         if let Some(release) = &head.release {
+            report.approved = release.course.approved.as_ref().map_or(report.approved, |it| it.serial);
             let [own, pool] = ids.map(|id| rows.get(&id));
             is_called |= own.is_some_and(|row| row.is_watched)
                 && (report.seen.release != head.version.release || report.seen.step < release.roll_call);
@@ -331,6 +332,19 @@ impl SimulatedFleet {
         let key = self.key(KeyRole::Publish, self.reader.keys().publish)?;
         self.reader
             .write_head(&self.reader.head()?, &key, |head| head.expires = now() + seconds)?;
+        Ok(())
+    }
+
+    /// Changes the release in the JSON of the head, as the holder of the publish key can.
+    pub fn edit_head(&self, edit: impl FnOnce(&mut serde_json::Value)) -> Result<()> {
+        let (site, settings) = (self.reader.site.clone(), self.reader.site.settings()?);
+        let store = OperatorStore::connect(&site.store_address(&settings.addresses), StoreOptions::default())?;
+        let reader = Reader::open(site, settings, store)?;
+        let (key, current) = (self.key(KeyRole::Publish, reader.keys().publish)?, reader.head()?);
+        let mut json = serde_json::to_value(&current.head)?;
+        edit(&mut json);
+        let edited: Head = serde_json::from_value(json)?;
+        reader.write_head(&current, &key, |head| head.release = edited.release)?;
         Ok(())
     }
 

@@ -39,7 +39,7 @@ pub(in crate::cli) struct ApplyArguments {
     /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
     #[arg(long)]
     pub(in crate::cli) prune: bool,
-    /// Pass closed windows, pauses and a freeze; the history records that
+    /// Ignore closed windows, pauses and a freeze; the history records that
     #[arg(long = "override")]
     pub(in crate::cli) overrides: bool,
     /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts

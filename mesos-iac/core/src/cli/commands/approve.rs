@@ -1,17 +1,16 @@
 //! The command `approve`, with which a second person reads and signs a release.
 
-use crate::cli::args::Format;
+use super::pause::print;
 use crate::cli::error::CliError;
 use crate::cli::exit_code;
 use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments, read_private_keys};
 use crate::pull::approver::{Approver, Examination};
-use crate::pull::format::{Id, KeyList, PrivateKey, Proposal};
+use crate::pull::format::{Id, KeyList, PrivateKey};
 use crate::pull::site::{KeyRole, Site};
 use crate::report::history::describe_origin;
 use crate::words::{fold_names, visible};
 use serde_json::{Value, json};
-use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -51,24 +50,19 @@ pub(in crate::cli) fn approve(
         let message = "no release waits for approvals";
         return match arguments.code {
             Some(_) => Err(CliError::usage(message).with_hint("`status --from store` shows the release")),
-            None => print(
-                terminal,
-                &[message.to_owned()],
-                &json!({ "event": "proposal", "release": null }),
-            )
-            .map(|()| ExitCode::SUCCESS),
+            None => print(terminal, message, &json!({ "event": "proposal", "release": null })),
         };
     };
     let (keys, code, release) = (
         access.reader.keys(),
         approver.code(&examination),
-        examination.proposal.serial.1,
+        examination.proposal.release,
     );
     match arguments.code {
         None => {
             let mut lines = describe(&examination, keys);
             lines.extend([
-                count_approvals(&examination.proposal, keys),
+                visible(&examination.proposal.count_approvals(keys)),
                 format!("to approve exactly this, run `approve {code}`"),
             ]);
             let changes = examination
@@ -80,11 +74,12 @@ pub(in crate::cli) fn approve(
                 "release": release,
                 "code": code,
                 "origin": examination.origin,
-                "compared_with": examination.base.as_ref().map(|base| base.serial.1),
+                "compared_with": examination.base.as_ref().map(|base| base.release),
+                "is_comparison_confirmed": examination.is_base_confirmed,
                 "changes": changes.collect::<Value>(),
                 "approvers": examination.proposal.approvers(keys),
             });
-            print(terminal, &lines, &json).map(|()| ExitCode::from(exit_code::INCOMPLETE))
+            print(terminal, &lines.join("\n"), &json).map(|_| ExitCode::from(exit_code::INCOMPLETE))
         }
         Some(given) if given != code => Err(CliError::usage(format!(
             "cannot approve: release {release} is not the one with the code {given}"
@@ -92,14 +87,17 @@ pub(in crate::cli) fn approve(
         .with_hint("run `approve` without a code, and read the current plan")),
         Some(_) => {
             let proposal = approver.sign(&examination)?;
-            let mut lines = vec![format!("approved release {release}"), count_approvals(&proposal, keys)];
+            let mut lines = vec![
+                format!("approved release {release}"),
+                visible(&proposal.count_approvals(keys)),
+            ];
             lines.extend(
                 proposal
                     .is_approved(keys)
-                    .then(|| "next: run `promote`, which needs the publish key".to_owned()),
+                    .then(|| "next: run `promote '*'`, which needs the publish key".to_owned()),
             );
             let json = json!({ "event": "approved", "release": release, "approvers": proposal.approvers(keys), "is_approved": proposal.is_approved(keys) });
-            print(terminal, &lines, &json).map(|()| ExitCode::SUCCESS)
+            print(terminal, &lines.join("\n"), &json)
         }
     }
 }
@@ -109,18 +107,15 @@ fn make_key(terminal: OutputSettings<'_>, site: &Site) -> Result<ExitCode, CliEr
     let key = site.create_key(KeyRole::Approver)?.public();
     let file = site.key_path(KeyRole::Approver, key).display().to_string();
     let lines = [
-        visible(&format!(
-            "your key is in {file}; keep it from the machines that publish"
-        )),
+        visible(&format!("your key is in {file}; keep it off the machines that publish")),
         format!("public key: {}", key.0),
         "next: the holder of the root key runs `store approvals --approver NAME=KEY`".to_owned(),
     ];
     print(
         terminal,
-        &lines,
+        &lines.join("\n"),
         &json!({ "event": "approver_key", "key_file": file, "public_key": key }),
     )
-    .map(|()| ExitCode::SUCCESS)
 }
 
 fn find_key(access: &StoreAccess, source: Option<&str>) -> Result<PrivateKey, CliError> {
@@ -149,11 +144,12 @@ fn describe(examination: &Examination, keys: &KeyList) -> Vec<String> {
         proposal,
         origin,
         base,
+        is_base_confirmed,
         changes,
     } = examination;
     let mut lines = vec![format!(
         "release {}, as the publisher names it: {}",
-        proposal.serial.1,
+        proposal.release,
         describe_origin(origin)
     )];
     lines.extend(
@@ -165,11 +161,15 @@ fn describe(examination: &Examination, keys: &KeyList) -> Vec<String> {
     lines.push(match base {
         Some(base) => visible(&format!(
             "compared with release {}, approved by {}",
-            base.serial.1,
+            base.release,
             base.approvers(keys).join(", ")
         )),
         None => "compared with nothing, because no earlier release has valid approvals".to_owned(),
     });
+    lines.extend((!is_base_confirmed).then(|| {
+        "warning: no host reports that release as the newest approved one; if it is not, this plan hides changes"
+            .to_owned()
+    }));
     for (change, hosts) in changes {
         lines.push(format!("change on {}:", fold_names(hosts)));
         lines.extend(change.iter().map(|line| format!("  {line}")));
@@ -180,25 +180,4 @@ fn describe(examination: &Examination, keys: &KeyList) -> Vec<String> {
             .then(|| "the bundles are new, but their content is the same".to_owned()),
     );
     lines
-}
-
-fn count_approvals(proposal: &Proposal, keys: &KeyList) -> String {
-    let (names, needed) = (
-        proposal.approvers(keys),
-        keys.approvals.as_ref().map_or(0, |rules| rules.needed),
-    );
-    let list = if names.is_empty() {
-        String::new()
-    } else {
-        format!(", by {}", names.join(", "))
-    };
-    visible(&format!("approvals: {} of {needed}{list}", names.len()))
-}
-
-fn print(terminal: OutputSettings<'_>, lines: &[String], json: &Value) -> Result<(), CliError> {
-    match terminal.format {
-        Format::Human => writeln!(std::io::stdout(), "{}", lines.join("\n"))?,
-        Format::Json => writeln!(std::io::stdout(), "{json}")?,
-    }
-    Ok(())
 }

@@ -51,7 +51,7 @@ fn parse_reason(text: &str) -> Result<String, String> {
 }
 
 impl HaltArguments {
-    /// Halts a running rollout, and sets `freeze`. Returns the release, and whether this command has halted it.
+    /// Halts a running rollout, and sets `freeze`. Returns the new head, and whether this command has halted it.
     fn write(
         &self,
         terminal: OutputSettings<'_>,
@@ -116,10 +116,11 @@ pub(in crate::cli) fn freeze(
     }
     let freeze = Pause {
         author: person(terminal.environment),
-        reason: format!("freeze: {}", arguments.halt.reason),
-        until: arguments
-            .length
-            .map_or(Pause::ENDLESS, |length| now().saturating_add(length.0.as_secs())),
+        reason: arguments.halt.reason.clone(),
+        is_freeze: true,
+        until: arguments.length.map_or(Pause::ENDLESS, |length| {
+            Pause::ENDLESS.min(now().saturating_add(length.0.as_secs()))
+        }),
     };
     let (head, has_halted) = arguments.halt.write(terminal, machines, cluster, Some(&freeze))?;
     let end = arguments.length.map_or_else(
@@ -130,7 +131,8 @@ pub(in crate::cli) fn freeze(
     let rest = halted
         .map(|release| format!(", and halted release {release}"))
         .unwrap_or_default();
-    let text = format!("froze all hosts from the next tick until {end}{rest}");
+    let text =
+        format!("froze all hosts from the next tick until {end}{rest}; `status --from store` shows which hosts obey");
     print(
         terminal,
         &text,

@@ -8,11 +8,13 @@ use crate::cli::selection::matching_hosts_and_pools;
 use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments};
 use crate::model::Cluster;
-use crate::pull::format::{Head, Id, ObjectKind, Pause};
+use crate::pull::format::{Head, Id, ObjectKind, Pause, name_id};
 use crate::pull::publisher::{abridge_names, amend_head};
+use crate::pull::site::Removal;
 use crate::report::history::format_time;
 use crate::words::{HostName, HumanDuration};
 use serde_json::{Value, json};
+use std::collections::{BTreeSet, HashSet};
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
@@ -43,9 +45,15 @@ pub(in crate::cli) struct ResumeArguments {
     store: StoreArguments,
 }
 
+struct Selected {
+    access: StoreAccess,
+    rows: Vec<(HostName, Id)>,
+    removed: BTreeSet<Removal>,
+}
+
 impl ResumeArguments {
     /// Opens the store, and returns the selected hosts and pools that are enrolled, with their row IDs.
-    fn open(&self, machines: &Path, cluster: &Cluster) -> Result<(StoreAccess, Vec<(HostName, Id)>), CliError> {
+    fn open(&self, machines: &Path, cluster: &Cluster) -> Result<Selected, CliError> {
         let selected = matching_hosts_and_pools(cluster, Some(&self.hosts))?;
         let access = self.store.open(machines, cluster.name(), SHORT_PATIENCE)?;
         let (enrolled, mut rows, mut others) = (access.reader.site.hosts()?, Vec::new(), Vec::new());
@@ -68,7 +76,18 @@ impl ResumeArguments {
         if !others.is_empty() {
             Environment::print_to_stderr(&format!("warning: {message}\n"));
         }
-        Ok((access, rows))
+        let removed = access.reader.merge_removals(BTreeSet::new(), false)?;
+        let removed_rows: HashSet<Id> = removed.iter().map(|removal| removal.row).collect();
+        let stale = rows.iter().filter(|(_, id)| removed_rows.contains(id));
+        let stale: Vec<HostName> = stale.map(|(name, _)| name.clone()).collect();
+        if !stale.is_empty() {
+            let directory = access.reader.site.directory.display();
+            return Err(
+                CliError::usage(format!("this checkout has removed keys of {}", abridge_names(&stale)))
+                    .with_hint(format!("get the current {directory} from Git")),
+            );
+        }
+        Ok(Selected { access, rows, removed })
     }
 }
 
@@ -88,7 +107,7 @@ pub(in crate::cli) fn pause(
     );
     let pause = pause
         .map_err(|message| CliError::usage(message).with_hint("use for example `--for 4h --reason 'disk swap'`"))?;
-    let (access, rows) = arguments.target.open(machines, cluster)?;
+    let Selected { access, rows, .. } = arguments.target.open(machines, cluster)?;
     let add = |head: &mut Head| head.pauses.extend(rows.iter().map(|(_, id)| (*id, pause.clone())));
     let mut trial = access.reader.head()?.head;
     trial.pauses.retain(|_, pause| pause.until > now);
@@ -123,9 +142,24 @@ pub(in crate::cli) fn resume(
     cluster: &Cluster,
     arguments: &ResumeArguments,
 ) -> Result<ExitCode, CliError> {
-    let (access, rows) = arguments.open(machines, cluster)?;
-    let pauses = access.reader.head()?.head.pauses;
-    let (hosts, ids): (Vec<HostName>, Vec<Id>) = rows.into_iter().filter(|(_, id)| pauses.contains_key(id)).unzip();
+    let Selected { access, rows, removed } = arguments.open(machines, cluster)?;
+    let (pauses, mut hosts, mut ids) = (access.reader.head()?.head.pauses, Vec::new(), Vec::new());
+    // The pause of a replaced key moves to the new one with the next release.
+    let replaced: Vec<_> = removed
+        .iter()
+        .filter(|removal| pauses.contains_key(&removal.row))
+        .collect();
+    for (name, id) in rows {
+        let (owner, count) = (name_id(cluster.name(), &name), ids.len());
+        ids.extend(pauses.contains_key(&id).then_some(id));
+        ids.extend(
+            replaced
+                .iter()
+                .filter(|removal| removal.name == owner)
+                .map(|removal| removal.row),
+        );
+        hosts.extend((ids.len() > count).then_some(name));
+    }
     let text = if hosts.is_empty() {
         "the store has no pause of these hosts; `mesos-iac-agent resume` ends a pause that was set on a host".to_owned()
     } else {

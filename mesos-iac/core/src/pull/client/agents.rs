@@ -7,6 +7,7 @@ use super::tick::Client;
 use super::watchdog::keep_alive;
 use super::{ARGUMENT, Result};
 use crate::pull::format::{BundleHeader, Digest, FormatError, ObjectKind, Progress};
+use crate::pull::store::StoreError;
 use crate::state::disk;
 use crate::system::local::unattended::install_program;
 use std::path::{Path, PathBuf};
@@ -14,6 +15,9 @@ use std::time::Duration;
 
 /// Output of an agent that has passed its trial.
 pub(super) const READY: &str = "ready to pull";
+
+/// Start of the output of an agent whose trial has met an outage of the store.
+pub(super) const OUTAGE: &str = "outage: ";
 
 const TRIAL_LIMIT: Duration = Duration::from_secs(120);
 
@@ -78,6 +82,9 @@ impl Client<'_> {
         self.state.outbox.number += 1;
         self.state.outbox.news = None;
         let answer = answer.map_err(|error| format!("the new agent has failed its trial: {error}"))?;
+        if let Some(reason) = String::from_utf8_lossy(&answer).trim().strip_prefix(OUTAGE) {
+            return Err(StoreError::Unavailable(format!("the trial of the new agent waits: {reason}")).into());
+        }
         if answer.trim_ascii() != READY.as_bytes() {
             return Err("the new agent has failed its trial: unexpected output".into());
         }

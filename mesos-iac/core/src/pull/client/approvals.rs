@@ -1,9 +1,10 @@
 //! Refuses a bundle that lacks the approvals which the key list demands.
 
 use super::Result;
+use super::directory::SETTINGS;
 use super::state::Attempt;
 use super::tick::Client;
-use crate::pull::format::{ApprovalRules, Bundle, Grant, Id, Index, ObjectKind, Shard, name_id};
+use crate::pull::format::{ApprovalRules, Bundle, Grant, Id, Index, ObjectKind, Shard, Version, name_id};
 use crate::pull::store::StoreError;
 
 impl Client<'_> {
@@ -12,8 +13,9 @@ impl Client<'_> {
         let Some(rules) = self.binding_rules()? else {
             return self.open_bundle(attempt.bundle);
         };
-        let refused =
-            |reason: &str| ObjectKind::new("release", 0).error(format!("{reason}; run `approve`, and then `promote`"));
+        let refused = |reason: &str| {
+            ObjectKind::new("release", 0).error(format!("{reason}; run `approve`, and then `promote '*'`"))
+        };
         let trust = &self.state.trust;
         let proposal = trust.release().and_then(|release| release.course.approved.as_ref());
         let Some(proposal) = proposal.filter(|proposal| proposal.is_approved(&trust.keys)) else {
@@ -23,7 +25,7 @@ impl Client<'_> {
             ))
             .into());
         };
-        if proposal.serial < trust.approved {
+        if trust.has_superseded(proposal) {
             return Err(refused("its approvals are older than those that this host has seen").into());
         }
         let (store, id) = (
@@ -43,6 +45,17 @@ impl Client<'_> {
             true => Ok(bundle),
             false => Err(refused("the bundle differs from the approved one").into()),
         }
+    }
+
+    /// Keeps the previous agent, an earlier join script and a lost state from ending the demand for approvals.
+    pub(super) fn pin_rules(&mut self) -> Result<()> {
+        self.end_trial()?;
+        self.settings.keys = self.state.trust.keys.clone();
+        self.settings.floor = self.settings.floor.max(Version {
+            keys: self.settings.keys.number,
+            ..Version::default()
+        });
+        self.directory.save(SETTINGS, &self.settings)
     }
 
     /// Returns the rules of approvals, unless they exempt this host. A missing list exempts no host.

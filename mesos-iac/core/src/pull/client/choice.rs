@@ -121,7 +121,8 @@ impl State {
         let reverted = self.bundles.newest.as_ref().filter(|newest| newest.is_reverted());
         let must_end_turn = reverted.is_some() && self.bundles.findings.roles.values().any(|role| role.is_open);
         // A repair would hide that a new release has stopped a service.
-        let repairs = (repairs_drift && !self.is_closed && !self.is_soaking() || must_end_turn)
+        let may_repair = repairs_drift && !self.is_closed && self.freeze.is_none() && !self.is_soaking();
+        let repairs = (may_repair || must_end_turn)
             && self.pause.is_none()
             && installed.progress == Progress::Applied
             && reverted.is_none_or(|reverted| reverted.bundle != installed.bundle);
@@ -166,17 +167,18 @@ impl State {
     pub(super) fn obeys_freeze(&self) -> bool {
         let is_joining =
             self.rows.as_ref().is_some_and(|rows| rows.pool.is_some()) && self.bundles.installed().is_none();
-        let is_passed = self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides);
-        !(is_joining || is_passed || self.bundles.is_interrupted())
+        let is_overridden =
+            self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides);
+        !(is_joining || is_overridden || self.bundles.is_interrupted())
     }
 
     /// Returns whether the windows for changes and for reboots are open. Returns `None` while the row is unreadable.
     pub(super) fn open_windows(&self, now: u64) -> Option<(bool, bool)> {
         let release = self.trust.release()?;
         let rows = self.rows.as_ref()?;
-        let is_passed = self.own_rollout().is_some_and(|release| release.course.overrides)
+        let is_exempt = self.own_rollout().is_some_and(|release| release.course.overrides)
             || self.bundles.installed().is_none() && rows.pool.is_some();
-        let Some(row) = rows.own.as_ref().or(rows.pool.as_ref()).filter(|_| !is_passed) else {
+        let Some(row) = rows.own.as_ref().or(rows.pool.as_ref()).filter(|_| !is_exempt) else {
             return Some((true, true));
         };
         let (all, own) = (&release.course.windows, &row.windows);

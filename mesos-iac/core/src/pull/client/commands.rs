@@ -1,11 +1,11 @@
 //! The command line of a host that pulls. The agent does not contain clap, which would enlarge it.
 
-use super::agents::READY;
+use super::agents::{OUTAGE, READY};
 use super::directory::{CURRENT, PAUSE, PullDirectory, describe};
 use super::enroll::{ENROLLMENT, check_name, enroll, join_if_new, leave};
 use super::host::{Host, LocalHost};
 use super::tick::{Client, TickEnd};
-use super::{Result, units, watchdog, worker};
+use super::{Result, is_outage, units, watchdog, worker};
 use crate::agent::Machinery;
 use crate::collect::CollectTree as _;
 use crate::model::short_role_name;
@@ -90,7 +90,7 @@ pub(crate) fn run(
                     // `apply` reads the pause of the latest tick. A tick that is running leaves that to the next one.
                     if let Some(_lock) = directory.try_lock(Duration::from_secs(5))? {
                         client = Client::open(host, directory)?;
-                        client.update_holds();
+                        client.update_pause_and_window();
                         client.save()?;
                     }
                 }
@@ -135,8 +135,11 @@ pub(crate) fn run(
             writeln!(output, "\n{}", serde_json::to_string(&result)?)?;
         }
         "try" => {
-            Client::open(host, directory)?.prove_access()?;
-            writeln!(output, "{READY}")?;
+            let answer = match Client::open(host, directory)?.prove_access() {
+                Err(error) if is_outage(&*error) => format!("{OUTAGE}{error}"),
+                result => result.map(|()| READY.to_owned())?,
+            };
+            writeln!(output, "{answer}")?;
         }
         "rescue" => {
             let _lock = directory.lock()?;
@@ -311,12 +314,18 @@ fn print_status(client: &Client<'_>, is_json: bool, output: &mut dyn Write) -> R
             .checked
             .map(|(time, _)| format!("checked for drift: {} min ago", time.abs_diff(now) / 60)),
     );
-    if let Some(Pause { author, reason, until }) = client.current_pause() {
+    if let Some(pause) = client.current_pause() {
+        let (
+            verb,
+            Pause {
+                author, reason, until, ..
+            },
+        ) = (pause.verb(), pause);
         let length = match until {
             Pause::ENDLESS => String::new(),
             _ => format!(" for another {} min", until.abs_diff(client.now()).div_ceil(60)),
         };
-        lines.push(format!("paused by {author}{length}: {reason}"));
+        lines.push(format!("{verb} by {author}{length}: {reason}"));
     }
     Ok(lines
         .iter()

@@ -17,6 +17,7 @@ use crate::model::run::updates::RoleUpdate;
 use crate::model::{Catalog, Entry, Ledger, Sha256Digest, Step, System, Uploads};
 use crate::plan::{Inspection, Plan};
 use crate::pull::format::{BundleBody, Digest, ObjectKind, names};
+use crate::pull::store::{Login, run_login_command};
 use crate::state::history::RunOrigin;
 use crate::state::pushes::PULL_USER;
 use crate::state::{HostIdentity, Store, Takeover, UnfinishedRoles};
@@ -90,8 +91,14 @@ impl Client<'_> {
         // One lost packet must not use up the whole time.
         let limit = (within / 4).clamp(Duration::from_secs(2), REQUEST_LIMIT);
         let store = self.host.connect(&self.settings.address, self.login(), limit);
+        let command = self.login().and_then(Login::command).map(str::to_owned);
         move || {
             note_progress(within);
+            // The stored login would hide until its end that the run has broken the command.
+            if let Some(command) = &command {
+                retry(within, || run_login_command(command)).map_err(|error| error.to_string())?;
+                note_progress(within);
+            }
             retry(within, || store.get(names::HEAD, ObjectKind::HEAD))
                 .map(drop)
                 .map_err(|error| error.to_string())

@@ -12,7 +12,8 @@ use super::tick::{Client, own_key};
 use super::trust::Trust;
 use super::{Result, TemporaryFailure, units};
 use crate::pull::format::{
-    Digest, Enrolled, Enrollment, KeyList, ObjectKind, PrivateKey, REPORT_INTERVAL, Version, names,
+    Digest, Enrolled, Enrollment, FORMAT_WITH_APPROVALS, KeyList, ObjectKind, PrivateKey, REPORT_INTERVAL, Version,
+    names,
 };
 use crate::pull::store::{Address, StoreError};
 use crate::state::pushes::PushLog;
@@ -78,7 +79,9 @@ pub(super) fn enroll(
 }
 
 fn check_requirements(host: &dyn Host, settings: &Enrollment, is_template: bool) -> Result<()> {
-    ENROLLMENT.check_format(settings.format)?;
+    if settings.format != FORMAT_WITH_APPROVALS {
+        ENROLLMENT.check_format(settings.format)?;
+    }
     if !(1..=REPORT_INTERVAL).contains(&settings.every.0.as_secs()) {
         return Err(format!("invalid time between ticks {}: expected 1s to 1h", settings.every).into());
     }
@@ -141,7 +144,7 @@ pub(super) fn try_settings<'h>(
                 ..Outbox::default()
             };
         } else {
-            state.trust.approved = approved;
+            state.trust.approved = approved.max(state.trust.approved);
         }
     }
     if old.as_ref() != Some(settings) {

@@ -11,7 +11,7 @@ use crate::pull::store::{Login, Store, StoreError};
 use crate::state::disk;
 
 /// Seconds by which the time of the store may vary without a change of the stored state.
-const CLOCK_TOLERANCE: u64 = 20;
+const CLOCK_JITTER: u64 = 20;
 
 impl Client<'_> {
     pub(super) fn login(&self) -> Option<&Login> {
@@ -25,6 +25,9 @@ impl Client<'_> {
     /// Reads the head and, if they have changed, the key lists and the rows. Sets `contact`.
     pub(super) fn refresh(&mut self, asks_for_keys: bool) -> Result<()> {
         let store = self.store();
+        if self.state.trust.keys.lacks_rules() {
+            self.state.trust.keys = self.settings.keys.clone();
+        }
         let signed = store.get(names::HEAD, ObjectKind::HEAD);
         self.contact = if signed.is_ok() {
             Contact::Refused
@@ -56,9 +59,9 @@ impl Client<'_> {
             || state.own_row().is_some_and(|row| !row.windows.is_empty())
             || state.trust.head.as_ref().is_some_and(|head| head.expires <= self.now());
         if let Some(offset) = self.host.read_clock_offset(&self.settings.address, needs_time)
-            && offset.abs_diff(state.clock_offset) > CLOCK_TOLERANCE
+            && offset.abs_diff(state.clock_offset) > CLOCK_JITTER
         {
-            self.state.clock_offset = if offset.unsigned_abs() > CLOCK_TOLERANCE {
+            self.state.clock_offset = if offset.unsigned_abs() > CLOCK_JITTER {
                 offset
             } else {
                 0
@@ -131,6 +134,8 @@ impl Client<'_> {
             Err(error) => Err(error.into()),
         };
         tested.map_err(|error| format!("cannot use the new login of the store: {error}"))?;
+        let replaced = self.login().map(Login::digest);
+        self.state.former_logins.extend(replaced);
         self.state.login = self.state.untested_login.take();
         Ok(())
     }

@@ -39,6 +39,12 @@ pub(super) struct State {
     /// True outside of the change windows of the host.
     #[serde(default)]
     pub(super) is_closed: bool,
+    /// The freeze in the head, even if the host lets a release pass.
+    #[serde(default)]
+    pub(super) freeze: Option<Pause>,
+    /// Digests of the logins that the host has replaced.
+    #[serde(default)]
+    pub(super) former_logins: BTreeSet<Digest>,
 }
 
 impl State {
@@ -57,6 +63,8 @@ impl State {
             trial_ticks: 0,
             clock_offset: 0,
             is_closed: false,
+            freeze: None,
+            former_logins: BTreeSet::new(),
         }
     }
 }

@@ -10,6 +10,7 @@ use super::{ARGUMENT, Result, is_outage};
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
 use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress};
+use crate::pull::store::Login;
 use crate::state::history::{HistoryDirectory, RunOrigin};
 use crate::state::pushes::{PULL_USER, PushLog};
 use std::time::Duration;
@@ -98,17 +99,18 @@ impl<'h> Client<'h> {
     /// Runs a tick. Its errors end in `state.problem`, so that only a defect makes the unit fail.
     pub(super) fn tick(&mut self) -> TickEnd {
         self.state.problem = None;
+        // The previous agent has counted the crash, and may have dropped fields that it does not know.
+        self.state.rows.take_if(|_| self.state.crashes > 0);
         let login = self.test_login();
         let had_rules = self.state.trust.keys.approvals.is_some();
         let refreshed = self.refresh(self.is_check_due());
         self.note_error(refreshed);
         self.note_error(login);
-        if !had_rules && self.state.trust.keys.approvals.is_some() {
-            // The previous agent may ignore approvals.
-            let ended = self.end_trial();
-            self.note_error(ended);
+        if self.state.trust.keys.approvals.is_some() && !(had_rules && self.settings.keys.approvals.is_some()) {
+            let pinned = self.pin_rules();
+            self.note_error(pinned);
         }
-        self.update_holds();
+        self.update_pause_and_window();
         let selected = self.follow_release();
         self.note_error(selected);
         match self.act() {
@@ -141,12 +143,10 @@ impl<'h> Client<'h> {
     }
 
     /// Notes the pause and the change window. The end of either makes a check for drift due.
-    pub(super) fn update_holds(&mut self) {
+    pub(super) fn update_pause_and_window(&mut self) {
         let (pause, windows) = (self.current_pause(), self.state.open_windows(self.now()));
-        let is_closed = windows.map_or(
-            self.state.is_closed && self.state.trust.release().is_some(),
-            |(is_open, _)| !is_open,
-        );
+        let is_closed = windows.map_or(self.state.is_closed, |(is_open, _)| !is_open);
+        self.state.freeze = self.current_freeze();
         let state = &mut self.state;
         let must_check = state.is_soaking() && state.must_answer_roll_call();
         if must_check || state.pause.is_some() && pause.is_none() || state.is_closed && !is_closed {
@@ -155,7 +155,11 @@ impl<'h> Client<'h> {
         (state.pause, state.is_closed) = (pause, is_closed);
     }
 
-    /// Returns the pause that ends last, of those in the head and that on the host. The freeze counts as one.
+    fn current_freeze(&self) -> Option<Pause> {
+        self.state.trust.head.as_ref()?.freeze_at(self.now()).cloned()
+    }
+
+    /// Returns the pause that ends last, of those in the head and that on the host, or else the freeze.
     pub(super) fn current_pause(&self) -> Option<Pause> {
         let id = self.keys.own.public().row_id();
         let pool = self.keys.pool.as_ref().map(|key| key.public().row_id());
@@ -163,12 +167,11 @@ impl<'h> Client<'h> {
             .into_iter()
             .chain([id])
             .filter_map(|id| self.state.trust.head.as_ref()?.pauses.get(&id).cloned());
-        let freeze = self.state.trust.head.as_ref().and_then(|head| head.freeze.clone());
-        let freeze = freeze.filter(|_| self.state.obeys_freeze());
-        let pauses = published.chain(freeze).chain(self.directory.load::<Pause>(PAUSE));
+        let pauses = published.chain(self.directory.load::<Pause>(PAUSE));
         pauses
             .filter(|pause| pause.until > self.now())
             .max_by_key(|pause| pause.until)
+            .or_else(|| self.current_freeze().filter(|_| self.state.obeys_freeze()))
     }
 
     fn is_check_due(&self) -> bool {
@@ -196,13 +199,12 @@ impl<'h> Client<'h> {
                 if attempt.is_join {
                     attempt.origin = self.own_origin("join");
                 }
-                // An earlier bundle may have a login that was revoked since.
-                let is_rollback = self
-                    .state
-                    .trust
-                    .release()
-                    .is_some_and(|release| release.course.is_rollback);
-                if !is_rollback && (!attempt.is_join || self.is_newer_than_join_script(attempt.bundle)) {
+                let is_rollback = self.state.trust.release().is_some_and(|it| it.course.is_rollback);
+                // A login that the host has replaced may have been revoked since.
+                let is_former = |login: &Login| is_rollback && self.state.former_logins.contains(&login.digest());
+                if !header.login.as_ref().is_some_and(is_former)
+                    && (!attempt.is_join || self.is_newer_than_join_script(attempt.bundle))
+                {
                     self.state.untested_login = header.login.filter(|login| Some(login) != self.login());
                 }
                 self.state.bundles.adopt(*attempt);
@@ -282,7 +284,13 @@ impl<'h> Client<'h> {
 
     fn run_release(&mut self, mut attempt: Attempt) -> Result<()> {
         if !self.state.bundles.is_interrupted() {
-            attempt.defers_reboots = self.state.open_windows(self.now()).is_some_and(|(_, is_open)| !is_open);
+            let has_windows = self
+                .state
+                .trust
+                .release()
+                .is_some_and(|it| !it.course.windows.is_empty());
+            let windows = self.state.open_windows(self.now());
+            attempt.defers_reboots = windows.map_or(has_windows, |(_, is_open)| !is_open);
         }
         let checked = self.state.bundles.checked;
         // Count the start first. A host that is killed in its turn must continue, even during a halt or an outage.

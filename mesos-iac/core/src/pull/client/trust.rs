@@ -1,6 +1,8 @@
 //! Decides which heads a host accepts.
 
-use crate::pull::format::{Digest, Enrollment, FormatError, Head, KeyList, ObjectKind, Release, Serial, Version};
+use crate::pull::format::{
+    Digest, Enrollment, FormatError, Head, KeyList, ObjectKind, Proposal, Release, Serial, Version,
+};
 use serde::{Deserialize, Serialize};
 
 /// The newest key list and head that a host has accepted.
@@ -13,6 +15,9 @@ pub(super) struct Trust {
     /// The newest approvals in any accepted head.
     #[serde(default)]
     pub(super) approved: Serial,
+    /// The grants of these approvals.
+    #[serde(default)]
+    grants: Option<Digest>,
 }
 
 impl Trust {
@@ -21,7 +26,8 @@ impl Trust {
             keys: enrollment.keys.clone(),
             head: None,
             digest: None,
-            approved: Serial::default(),
+            approved: enrollment.approved.unwrap_or_default(),
+            grants: None,
         }
     }
 
@@ -38,6 +44,12 @@ impl Trust {
         self.digest == Some(Digest::of(signed)) && self.version().keys == self.keys.number
     }
 
+    /// Returns whether the host has seen newer approvals, or others with the same serial.
+    pub(super) fn has_superseded(&self, proposal: &Proposal) -> bool {
+        proposal.serial < self.approved
+            || proposal.serial == self.approved && self.grants.is_some_and(|grants| grants != proposal.grants)
+    }
+
     /// Accepts a newer head, or confirms that the accepted one is still valid.
     pub(super) fn accept(&mut self, signed: &[u8], floor: Version, now: u64) -> Result<(), FormatError> {
         let head = self.keys.verify_head(signed)?;
@@ -52,8 +64,8 @@ impl Trust {
                 .release
                 .as_ref()
                 .and_then(|release| release.course.approved.as_ref());
-            if let Some(newer) = proposal.filter(|it| it.serial > self.approved && it.is_approved(&self.keys)) {
-                self.approved = newer.serial;
+            if let Some(newer) = proposal.filter(|it| !self.has_superseded(it) && it.is_approved(&self.keys)) {
+                (self.approved, self.grants) = (newer.serial, Some(newer.grants));
             }
             (self.head, self.digest) = (Some(head), Some(Digest::of(signed)));
             return Ok(());

@@ -14,6 +14,8 @@ pub(crate) const FORMAT_WITH_APPROVALS: u32 = 2;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ApprovalRules {
     pub(crate) needed: usize,
+    /// Number of the key list from which the site has demanded approvals without a break.
+    pub(crate) since: u32,
     pub(crate) approvers: BTreeMap<String, PublicKey>,
     /// The selection of the hosts that need approvals, for messages.
     pub(crate) hosts: Option<String>,
@@ -26,13 +28,14 @@ pub(crate) fn name_id(cluster: &str, host: &HostName) -> Id {
     Digest::keyed(cluster.as_bytes(), host.as_str().as_bytes()).shorten()
 }
 
-/// The numbers of the key list and of the release. A host refuses approvals that are older than it has seen.
+/// The key list and the step of a head. A host refuses approvals that are older than it has seen.
 pub(crate) type Serial = (u32, u64);
 
 /// The grants of a release, and the signatures of its approvers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) serial: Serial,
+    pub(crate) release: u64,
     /// An index whose shards have a [`Grant`] in each row.
     pub(crate) grants: Digest,
     pub(crate) approvals: Vec<Approval>,
@@ -47,10 +50,10 @@ pub(crate) struct Approval {
 impl Proposal {
     /// Returns the digest that approvers sign.
     pub(crate) fn digest(&self, cluster: &str) -> Digest {
-        let (keys, release) = self.serial;
+        let (keys, step) = self.serial;
         Digest::keyed(
             cluster.as_bytes(),
-            format!("{keys} {release} {}", self.grants).as_bytes(),
+            format!("{keys} {step} {} {}", self.release, self.grants).as_bytes(),
         )
     }
 
@@ -73,9 +76,21 @@ impl Proposal {
                 key.verify(ObjectKind::APPROVAL, &signed).is_ok()
             })
         };
-        let approvers = keys.approvals.iter().flat_map(|rules| &rules.approvers);
+        let rules = keys.approvals.iter().filter(|rules| rules.since <= self.serial.0);
+        let approvers = rules.flat_map(|rules| &rules.approvers);
         let approvers = approvers.filter(|(_, key)| has_signed(key));
         approvers.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// Returns a text such as `approvals: 1 of 2, by ben`.
+    #[cfg(feature = "controller")]
+    pub(crate) fn count_approvals(&self, keys: &KeyList) -> String {
+        let (names, needed) = (
+            self.approvers(keys),
+            keys.approvals.as_ref().map_or(0, |rules| rules.needed),
+        );
+        let list = (!names.is_empty()).then(|| format!(", by {}", names.join(", ")));
+        format!("approvals: {} of {needed}{}", names.len(), list.unwrap_or_default())
     }
 
     pub(crate) fn is_approved(&self, keys: &KeyList) -> bool {
@@ -86,7 +101,7 @@ impl Proposal {
 
 /// The copy of a bundle that approvers read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Review {
+pub(crate) struct ApproverCopy {
     /// Digest of the plain bundle. The approver compares it with the copy, and the host with its bundle.
     pub(crate) content: Digest,
     pub(crate) copy: Digest,
@@ -99,7 +114,7 @@ pub(crate) struct Review {
 pub(crate) struct Grant {
     pub(crate) id: Id,
     pub(crate) bundle: Digest,
-    pub(crate) review: Review,
+    pub(crate) review: ApproverCopy,
     /// Content of an approved earlier bundle with which new members may start.
     pub(crate) join: Option<Digest>,
     pub(crate) prunes: Option<Digest>,

@@ -109,17 +109,17 @@ impl StoredText {
     }
 
     #[cfg(feature = "controller")]
-    pub(crate) fn of_copy(review: &super::Review, secret: Digest) -> Self {
+    pub(crate) fn of_copy(review: &super::ApproverCopy, secret: Digest) -> Self {
         Self {
             object: review.copy,
             key: Digest::keyed(&secret.0, &review.content.0),
         }
     }
 
-    /// Each key encrypts only one message, so the nonce can be fixed.
     #[cfg(feature = "controller")]
     fn encrypt_packed(packed: &[u8], key: Digest) -> Result<(Self, Vec<u8>), FormatError> {
         let kind = ObjectKind::TEXT;
+        // Each key encrypts only one message, so the nonce can be fixed.
         let encrypted = ChaCha20Poly1305::new(&key.0.into()).encrypt(&Nonce::default(), packed);
         let encrypted = encrypted.map_err(|error| kind.error(error))?;
         kind.check_size(encrypted.len())?;

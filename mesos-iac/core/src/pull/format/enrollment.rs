@@ -1,6 +1,6 @@
 //! The input and the output of the agent's command `enroll`, which both `enroll` and join scripts call.
 
-use super::{Id, KeyList, PublicKey, Version};
+use super::{Id, KeyList, PublicKey, Serial, Version};
 use crate::pull::store::{Address, Login};
 use crate::words::{HostName, HumanDuration};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,9 @@ pub(crate) struct Enrollment {
     /// Row IDs of the removed keys of the host. A host that has one of them makes a new key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) removed_keys: Vec<Id>,
+    /// The newest approvals at the time of the enrollment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) approved: Option<Serial>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

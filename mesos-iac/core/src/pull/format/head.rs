@@ -38,6 +38,11 @@ impl KeyList {
         previous.sign(kind, &root.sign(kind, &kind.encode(self)?)?)
     }
 
+    /// Returns whether an agent without approvals has stored this list, and has dropped its rules.
+    pub(crate) const fn lacks_rules(&self) -> bool {
+        self.format == FORMAT_WITH_APPROVALS && self.approvals.is_none()
+    }
+
     /// Reads a list without verifying it.
     pub(crate) fn peek(signed: &[u8]) -> Result<Self, FormatError> {
         ObjectKind::KEY_LIST.decode(skip_signature(skip_signature(signed)))
@@ -124,7 +129,6 @@ impl Head {
         }
     }
 
-    #[cfg(feature = "controller")]
     pub(crate) fn freeze_at(&self, now: u64) -> Option<&Pause> {
         self.freeze.as_ref().filter(|freeze| freeze.until > now)
     }
@@ -172,7 +176,7 @@ pub(crate) struct Course {
     pub(crate) previous: Option<EarlierRelease>,
     /// True if the release has the bundles of `previous`.
     pub(crate) is_rollback: bool,
-    /// True if the rollout passes the freeze and all windows.
+    /// True if the rollout ignores the freeze and all windows.
     pub(crate) overrides: bool,
     /// True if a host that has applied the release checks its resources at each roll call, and repairs nothing.
     pub(crate) soaks: bool,
@@ -196,12 +200,18 @@ pub(crate) struct Pause {
     pub(crate) author: String,
     pub(crate) reason: String,
     pub(crate) until: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_freeze: bool,
 }
 
 impl Pause {
     const MAX_REASON_BYTES: usize = 200;
-    /// The end of a freeze that lasts until `unfreeze`.
-    pub(crate) const ENDLESS: u64 = u64::MAX;
+    /// The end of a freeze that lasts until `unfreeze`: the last second of the year 9999.
+    pub(crate) const ENDLESS: u64 = 253_402_300_799;
+
+    pub(crate) const fn verb(&self) -> &'static str {
+        if self.is_freeze { "frozen" } else { "paused" }
+    }
 
     pub(crate) fn check_reason(reason: &str) -> Result<(), String> {
         match reason.trim().is_empty() || reason.len() > Self::MAX_REASON_BYTES {
@@ -227,6 +237,7 @@ impl Pause {
         Ok(Self {
             author,
             reason,
+            is_freeze: false,
             until: now + length.0.as_secs(),
         })
     }

@@ -32,6 +32,7 @@ pub(crate) struct Shard<R = Row> {
 
 /// A named host, a member of a pool, or a pool. Only a member without a bundle reads the row of its pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct Row {
     pub(crate) id: Id,
     pub(crate) bundle: Digest,
@@ -52,6 +53,9 @@ pub(crate) struct Row {
     /// True if the release has another bundle or further orphans for the host, which `promote` brings into force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_staged: bool,
+    /// True if the release goes back, and the host cannot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_stranded: bool,
     /// Indices of the host's windows in the release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) windows: Vec<usize>,
@@ -74,6 +78,7 @@ impl Row {
             prunes: None,
             repeats: false,
             is_staged: false,
+            is_stranded: false,
             windows: Vec::new(),
         }
     }

@@ -2,12 +2,13 @@
 
 use super::drafts::Definition;
 use super::inquiries::Obstacles;
-use super::manifest::{Manifest, Root, Target, store_index};
-use super::rollout::{Node, Opening, Rollout, Status, Step};
+use super::manifest::{Manifest, Root, store_index};
+use super::rollout::{Node, Rollout, Status, Step};
+use super::windows::note_pauses_and_windows;
 use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
 use crate::model::Diff;
 use crate::plan::{Plan, Planned, PlannedResource};
-use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report, Row, Schedule};
+use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report, Row};
 use crate::pull::reader::reports::{Received, Reporter, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
@@ -122,46 +123,7 @@ pub(super) fn valid_report(received: Received<Report>) -> Option<Report> {
     }
 }
 
-/// Notes the pauses and the windows of all hosts.
-pub(super) fn note_holds(head: &Head, release: &Release, manifest: &Manifest, rollout: &mut Rollout) {
-    let now = crate::pull::now();
-    let is_paused = |id: Id| head.pauses.get(&id).is_some_and(|pause| pause.until > now);
-    let has_windows = !release.course.windows.is_empty() && !release.course.overrides;
-    // A host needs up to two ticks to start.
-    let start = now + 2 * rollout.every.as_secs() + 30;
-    for (node, target) in rollout.nodes.iter_mut().zip(&manifest.targets) {
-        node.has_pause = !head.pauses.is_empty()
-            && manifest
-                .records
-                .get(target.owner())
-                .is_some_and(|record| is_paused(record.id));
-        node.opening = match has_windows {
-            true if manifest.closed_schedule(target, release, now).is_some() => Opening::Closed,
-            true if manifest.closed_schedule(target, release, start).is_some() => Opening::Closing,
-            _ => Opening::Open,
-        };
-    }
-}
-
 impl Manifest {
-    /// Returns the windows that keep a host from starting at this time.
-    fn closed_schedule<'r>(&self, target: &Target, release: &'r Release, time: u64) -> Option<Schedule<'r>> {
-        let (all, own) = (&release.course.windows, &self.records.get(target.owner())?.windows);
-        let reboots = target.reboots.then(|| Schedule::of_reboots(all, own));
-        [Schedule::of_changes(all, own)]
-            .into_iter()
-            .chain(reboots)
-            .find(|schedule| !schedule.is_open(time))
-    }
-
-    pub(super) fn describe_window(&self, target: &Target, release: &Release) -> String {
-        let now = crate::pull::now();
-        let closed = self
-            .closed_schedule(target, release, now)
-            .map(|schedule| schedule.describe_closed(now));
-        closed.unwrap_or_else(|| "the window closes before a wave could start".to_owned())
-    }
-
     /// Copies the places of a rollout into the rows, and returns whether a row has changed.
     pub(super) fn update_rows(&mut self, rollout: &Rollout) -> bool {
         let mut has_changed = false;
@@ -347,6 +309,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 }
             }
             Step::Suspend(hosts) => {
+                self.save(stored, rollout, false)?;
                 let reason = stored
                     .manifest
                     .describe_window(&stored.manifest.targets[hosts[0]], &stored.release);
@@ -393,7 +356,7 @@ impl<F: Frontend> Publisher<'_, F> {
         if !is_same_rollout(latest.head.release.as_ref(), stored.current.head.release.as_ref()) {
             return Err(conflict());
         }
-        note_holds(&latest.head, &stored.release, &stored.manifest, rollout);
+        note_pauses_and_windows(&latest.head, &stored.release, &stored.manifest, rollout);
         stored.current = latest;
         let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
         let (reader, keys, nodes) = (self.reader, &self.read_keys, &rollout.nodes);
@@ -459,6 +422,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
     fn conclude(&mut self, stored: &mut Stored, rollout: &Rollout, halted: Option<String>) -> Result<(), SiteError> {
         let mut lists = BTreeMap::<(bool, String), Vec<HostName>>::new();
+        let needs_promote = stored.release.course.held > 0 || stored.release.origin.command != "publish";
         for (node, target) in rollout.nodes.iter().zip(&stored.manifest.targets) {
             let (status, failure) = (rollout.status(node), rollout.failure(node));
             self.summary.applied += usize::from(status == Status::Done);
@@ -470,6 +434,9 @@ impl<F: Frontend> Publisher<'_, F> {
                     "the release would undo a push; add the pushed change to the definition, or use `--replace-pushed`"
                 }
                 _ if node.problem().is_some() => "the host reports a problem; see `status --from store`",
+                _ if node.place > rollout.open && needs_promote => {
+                    "silent or paused; run `promote --continue` when the host is back"
+                }
                 _ if node.place > rollout.open => "silent or paused; run `publish` again when the host is back",
                 _ => "silent or paused; the host catches up by itself",
             };

@@ -4,7 +4,7 @@ use super::bundles::Attachments;
 use super::drafts::Definition;
 use super::driver::Stored;
 use super::inquiries::Obstacles;
-use super::manifest::{Checkpoint, Manifest, store_index};
+use super::manifest::{Checkpoint, Manifest, Record, store_index};
 use super::pruning::{list_digest, must_prune};
 use super::recipients::Sighting;
 use super::records::follow;
@@ -22,6 +22,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A release before its rollout.
 pub(super) struct Launch {
     pub(super) number: u64,
+    /// True if the launch continues or widens the last release.
+    pub(super) is_same_release: bool,
     /// Its records are those that all hosts have after the last stage.
     pub(super) manifest: Manifest,
     pub(super) course: Course,
@@ -40,7 +42,16 @@ impl Launch {
     pub(super) fn new(past: &Past, manifest: Manifest, origin: RunOrigin, is_same_release: bool) -> Self {
         let mut course = past.release().map(|release| release.course.clone()).unwrap_or_default();
         if !is_same_release {
-            course.previous = past.as_earlier_release().or(course.previous);
+            let has_same_bundle = |(name, record): (&HostName, &Record)| {
+                past.last
+                    .records
+                    .get(name)
+                    .is_some_and(|old| old.bundle.digest == record.bundle.digest)
+            };
+            // Going back to equal bundles would change nothing.
+            if !manifest.records.iter().all(has_same_bundle) {
+                course.previous = past.as_earlier_release().or(course.previous);
+            }
             course.is_rollback = false;
         }
         Self {
@@ -49,6 +60,7 @@ impl Launch {
             } else {
                 past.next_number()
             },
+            is_same_release,
             manifest,
             course,
             origin,
@@ -92,10 +104,21 @@ impl<F: Frontend> Publisher<'_, F> {
                 .as_ref()
                 .is_some_and(|it| it.pools.contains_key(name));
             follow(record, past.last.records.get(name), past.was_complete(), is_pool);
+            if is_pool && launch.course.is_rollback && !launch.manifest.outline.stranded.contains_key(name) {
+                record.proven = Some(record.bundle);
+            }
         }
-        self.list_orphans(&mut launch.manifest, &past.last, &sightings, !launch.course.is_rollback);
+        let outline = &mut launch.manifest.outline;
+        outline.held = outline
+            .outside
+            .iter()
+            .chain(outline.stranded.keys())
+            .cloned()
+            .collect_tree();
+        self.list_orphans(&mut launch, &past.last, &sightings);
         let pushes = self.find_replaced_pushes(&past.last, &sightings);
-        let unapproved = self.find_unapproved(&mut launch, &pushes)?;
+        let unapproved =
+            self.find_unapproved(&mut launch, past.current.head.version.step.saturating_add(1), &pushes)?;
         let Launch {
             number,
             mut manifest,
@@ -114,8 +137,11 @@ impl<F: Frontend> Publisher<'_, F> {
         } = past;
         drop(last);
         manifest.outline.removed = removed;
-        let held = &manifest.outline.held;
-        (self.summary.held, self.summary.unapproved) = (held.len(), unapproved.intersection(held).count());
+        self.summary.held = manifest.outline.waiting().count();
+        self.summary.unapproved = unapproved.intersection(&manifest.outline.held).count();
+        if self.summary.held == 0 {
+            manifest.outline.outside.clear();
+        }
         course.stage = self
             .request
             .stage
@@ -123,8 +149,11 @@ impl<F: Frontend> Publisher<'_, F> {
             .map(|stage| stage.text.clone())
             .filter(|text| !text.is_empty())
             .or(course.stage.filter(|_| launch.needs_approvals_first));
-        (course.held, course.overrides, course.soaks) =
-            (held.len(), self.request.overrides, self.request.rules.soak.is_some());
+        (course.held, course.overrides, course.soaks) = (
+            self.summary.held,
+            self.request.overrides,
+            self.request.rules.soak.is_some(),
+        );
         let checkpoint = Checkpoint {
             rules: self.request.rules.clone(),
             ..Checkpoint::default()
@@ -216,6 +245,8 @@ impl<F: Frontend> Publisher<'_, F> {
         mut pushes: BTreeMap<HostName, String>,
     ) -> Result<Vec<Option<Report>>, F::Error> {
         let (last, unfinished) = (&past.last, past.release().filter(|release| !release.is_complete));
+        let checkpoint = unfinished.and(past.parts.as_ref()).map(|(root, _)| &root.checkpoint);
+        let soaked = checkpoint.filter(|it| it.rules.watches_waves()).map(|it| it.soaked);
         let known: BTreeMap<_, _> = last.targets.iter().map(|target| (target.key, target)).collect_tree();
         let (mut reports, mut lacking) = (Vec::with_capacity(sightings.len()), BTreeSet::new());
         for (mut target, latest) in sightings {
@@ -260,7 +291,9 @@ impl<F: Frontend> Publisher<'_, F> {
                 }
             };
             // A host with an open place may leave this bundle at any moment.
-            let needs_place = !has_bundle || target.is_suspect || repeats || was_open && !has_same_row;
+            let may_leave = was_open && !has_same_row;
+            let is_unproven = was_open && old_row.is_some_and(|row| soaked.is_some_and(|soaked| row.place > soaked));
+            let needs_place = !has_bundle || target.is_suspect || repeats || may_leave || is_unproven;
             let is_held = manifest.outline.held.contains(target.owner());
             lacking.extend((is_held && needs_place).then(|| target.owner().clone()));
             let row = Row {
@@ -273,6 +306,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 prunes: list_digest(&record.prunes)?,
                 repeats,
                 is_staged: manifest.staged.contains_key(target.owner()),
+                is_stranded: manifest.outline.stranded.contains_key(target.owner()),
                 windows: record.windows.clone(),
                 ..Row::new(id, bundle)
             };
@@ -301,10 +335,8 @@ impl<F: Frontend> Publisher<'_, F> {
             manifest.rows.extend(row.map(|row| (row.id, row)));
             lacking.extend(record.is_unfinished.then(|| name.clone()));
         }
-        manifest
-            .outline
-            .held
-            .retain(|name| lacking.contains(name) || manifest.staged.contains_key(name));
+        lacking.extend(manifest.staged.keys().chain(manifest.outline.stranded.keys()).cloned());
+        manifest.outline.held.retain(|name| lacking.contains(name));
         Ok(reports)
     }
 }
@@ -320,7 +352,9 @@ fn hold(manifest: &mut Manifest, past: &Past) {
             continue;
         };
         let is_unfinished = old.is_unfinished || !past.was_complete() && !past.last.outline.held.contains(name);
-        if old.bundle.digest != record.bundle.digest || !record.prunes.is_subset(&old.prunes) {
+        if manifest.outline.stranded.contains_key(name) {
+            record.prunes.clear();
+        } else if old.bundle.digest != record.bundle.digest || !record.prunes.is_subset(&old.prunes) {
             let mut kept = old.clone();
             kept.windows.clone_from(&record.windows);
             kept.proven = record.proven;
@@ -366,16 +400,4 @@ pub(super) fn build_rollout(
         assign_places(&mut nodes, &topology.groups);
     }
     Rollout::new(nodes, topology.groups, checkpoint, release.open)
-}
-
-impl Manifest {
-    /// Returns the hosts that share a group with others, and do not pull.
-    pub(super) fn peers(&self) -> impl Iterator<Item = &HostName> {
-        self.outline.topology.iter().flat_map(|topology| {
-            let members = topology.memberships.iter().filter(|(_, own)| !own.groups.is_empty());
-            members
-                .map(|(name, _)| name)
-                .filter(|name| !self.records.contains_key(*name) && !topology.pools.contains_key(*name))
-        })
-    }
 }

@@ -5,7 +5,7 @@
 use super::groups::Topology;
 use crate::collect::CollectTree as _;
 use crate::pull::format::{
-    Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Review, Row, Shard, mark, shard_number,
+    ApproverCopy, Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Row, Shard, mark, shard_number,
 };
 use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
 use crate::pull::site::Removal;
@@ -52,6 +52,10 @@ impl Rules {
         }
     }
 
+    pub(super) const fn watches_waves(&self) -> bool {
+        self.soak.is_some() || self.has_gate
+    }
+
     /// Returns the number of hosts that may be unhealthy although the rollout has not changed them.
     pub(super) fn tolerated_hosts(&self) -> usize {
         self.max_failures
@@ -72,6 +76,9 @@ pub(super) struct Checkpoint {
     pub(super) closed: u32,
     /// Number of successful batches before the latest wave, by the key of the group.
     pub(super) batches: BTreeMap<String, usize>,
+    /// Highest place that has ended its soak and passed the gate.
+    #[serde(default)]
+    pub(super) soaked: u32,
 }
 
 /// The small object that the head names.
@@ -101,11 +108,27 @@ impl Root {
 pub(super) struct Outline {
     /// `None` if mesos-iac had no `promote` when it wrote the release.
     pub(super) topology: Option<Topology>,
-    /// Hosts and pools outside of the stage that lack something of the release.
+    /// Hosts and pools that no stage of the release has selected. The set is empty if none of them is held.
+    pub(super) outside: BTreeSet<HostName>,
+    /// Hosts and pools that lack something of the release, and that its rollout leaves out.
     pub(super) held: BTreeSet<HostName>,
+    /// The held hosts and pools that cannot go back, with the reason.
+    pub(super) stranded: BTreeMap<HostName, String>,
     pub(super) removed: BTreeSet<Removal>,
     /// Digests of the definition, and of its secrets and agents.
     pub(super) survey: Option<(Mark, Mark)>,
+}
+
+impl Outline {
+    /// Returns the held hosts and pools that a promotion can reach.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &HostName> {
+        self.held.iter().filter(|name| !self.stranded.contains_key(*name))
+    }
+
+    /// Returns whether a stage has brought the release to a host or pool.
+    pub(super) fn has_reached(&self, name: &HostName) -> bool {
+        !self.outside.contains(name) && !self.held.contains(name)
+    }
 }
 
 /// Data that many hosts share.
@@ -137,7 +160,7 @@ pub(super) struct StoredBundle {
     pub(super) objects: Mark,
     /// The copy for approvers, and the digest of the rules that name them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) review: Option<(Review, Mark)>,
+    pub(super) review: Option<(ApproverCopy, Mark)>,
 }
 
 /// The digests of everything in a bundle.
@@ -180,6 +203,9 @@ pub(super) struct Record {
     /// Orphans that the hosts remove.
     #[serde(default)]
     pub(super) prunes: BTreeSet<Mark>,
+    /// Resources that earlier bundles had, and that a host may not have reported as orphans yet.
+    #[serde(default)]
+    pub(super) dropped: BTreeSet<Mark>,
     /// Indices of its windows in the release.
     #[serde(default)]
     pub(super) windows: Vec<usize>,
@@ -276,6 +302,16 @@ impl Manifest {
         self.staged.get(name).or_else(|| self.records.get(name))
     }
 
+    /// Returns the hosts that share a group with others, and do not pull.
+    pub(super) fn peers(&self) -> impl Iterator<Item = &HostName> {
+        self.outline.topology.iter().flat_map(|topology| {
+            let members = topology.memberships.iter().filter(|(_, own)| !own.groups.is_empty());
+            members
+                .map(|(name, _)| name)
+                .filter(|name| !self.records.contains_key(*name) && !topology.pools.contains_key(*name))
+        })
+    }
+
     /// Stores the parts. Returns the root and an index without shards, which the caller completes and stores.
     pub(super) fn store_parts(&mut self, reader: &Reader) -> Result<(Root, Index), StoreError> {
         let records = || self.records.values().chain(self.staged.values());
@@ -299,7 +335,8 @@ impl Manifest {
                     .iter()
                     .chain(&record.secrets)
                     .map(|(name, _)| name)
-                    .chain(&record.prunes),
+                    .chain(&record.prunes)
+                    .chain(&record.dropped),
             );
         }
         self.tables.objects.retain(|key, _| used.contains(key));

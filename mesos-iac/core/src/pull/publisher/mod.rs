@@ -25,6 +25,7 @@ mod survey;
 #[cfg(test)]
 mod tests;
 mod waves;
+mod windows;
 
 pub(crate) use {
     bundles::store_agent,
@@ -117,11 +118,13 @@ pub(crate) struct Request {
     /// `None` selects all hosts.
     pub(crate) stage: Option<Stage>,
     pub(crate) prunes: bool,
-    /// True if the rollout passes the freeze and all windows.
+    /// True if the rollout ignores the freeze and all windows.
     pub(crate) overrides: bool,
     pub(crate) rules: Rules,
     pub(crate) is_plan: bool,
     pub(crate) replaces_pushes: bool,
+    /// True if `promote` refuses a halted rollout.
+    pub(crate) keeps_halt: bool,
     /// True if the publisher ends once it has opened a wave.
     pub(crate) opens_one_wave: bool,
 }
@@ -132,7 +135,7 @@ impl Request {
     }
 }
 
-/// Progress of `publish`. Its texts may come from hosts.
+/// Progress of a rollout. Its texts may come from hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(crate) enum Event {
@@ -242,7 +245,7 @@ pub(crate) struct PhaseTimes {
     reports: f64,
 }
 
-/// One run of `publish`.
+/// One run of `publish`, `promote` or `rollback`.
 pub(crate) struct Publisher<'p, F> {
     pub(crate) reader: &'p Reader,
     pub(crate) publish_key: PrivateKey,

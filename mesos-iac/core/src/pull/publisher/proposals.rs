@@ -5,7 +5,7 @@ use super::manifest::store_index;
 use super::pruning::list_digest;
 use super::{Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{ApprovalRules, Bytes, Digest, Grant, Index, ObjectKind, Proposal, Review, StoredText};
+use crate::pull::format::{ApprovalRules, ApproverCopy, Bytes, Digest, Grant, Index, ObjectKind, Proposal, StoredText};
 use crate::pull::store::{StoreError, if_intact};
 use crate::words::HostName;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
@@ -34,8 +34,8 @@ impl Envelope {
         Ok(Self { secret, object })
     }
 
-    pub(super) fn store_copy(&self, plain: &[u8], put: Put<'_>) -> Result<Review, StoreError> {
-        Ok(Review {
+    pub(super) fn store_copy(&self, plain: &[u8], put: Put<'_>) -> Result<ApproverCopy, StoreError> {
+        Ok(ApproverCopy {
             content: Digest::of(plain),
             copy: put(&StoredText::encrypt_copy(plain, self.secret)?)?,
             envelope: self.object,
@@ -45,10 +45,11 @@ impl Envelope {
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Takes over the approvals in the store, and proposes the release if they do not cover it. Returns the hosts and
-    /// pools that must wait. `pushes` has the pushes that the release may undo.
+    /// pools that must wait. `step` is that of the next head, and `pushes` has the pushes that the release may undo.
     pub(super) fn find_unapproved(
         &mut self,
         launch: &mut Launch,
+        step: u64,
         pushes: &BTreeMap<HostName, String>,
     ) -> Result<BTreeSet<HostName>, F::Error> {
         let (reader, course) = (self.reader, &mut launch.course);
@@ -125,9 +126,12 @@ impl<F: Frontend> Publisher<'_, F> {
             };
             let grants = store_index(reader, &mut index, &grants)?;
             // Signatures stay valid as long as the grants do.
-            let same = pending.filter(|pending| pending.grants == grants);
+            let since = keys.approvals.as_ref().map_or(0, |rules| rules.since);
+            let same = pending.filter(|pending| pending.grants == grants && pending.serial.0 >= since);
+            let (serial, release) = same.map_or(((keys.number, step), launch.number), |it| (it.serial, it.release));
             course.proposal = Some(Proposal {
-                serial: same.map_or((keys.number, launch.number), |same| same.serial),
+                serial,
+                release,
                 grants,
                 approvals: Vec::new(),
             });

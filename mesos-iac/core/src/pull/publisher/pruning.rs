@@ -1,12 +1,14 @@
 //! Lists the orphans that a release removes. A host prunes only if it has no others.
 
+use super::launch::Launch;
 use super::manifest::{Manifest, Record, Target};
 use super::recipients::Sighting;
 use super::release::result_of;
 use super::{Frontend, Publisher};
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, FormatError, Mark, ObjectKind, Progress, Report, mark, mask_name};
 use crate::words::HostName;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Returns the digest of the object with a list, unless that is empty.
 pub(super) fn list_digest(orphans: &BTreeSet<Mark>) -> Result<Option<Digest>, FormatError> {
@@ -36,49 +38,64 @@ pub(super) fn must_prune(record: &Record, target: &Target, report: Option<&Repor
         && list_digest(&record.prunes).is_ok_and(|list| report.is_some_and(|report| report.pruned != list))
 }
 
+/// The resources that the hosts of one bundle may have beside it.
+#[derive(Default)]
+struct Leftovers {
+    /// Orphans that reports name.
+    reported: BTreeSet<Mark>,
+    /// True if a host may lack the last bundle.
+    is_behind: bool,
+    /// True if a host has yet to remove the orphans of the last release.
+    has_unpruned: bool,
+}
+
 impl<F: Frontend> Publisher<'_, F> {
     /// Adds the orphans that `--prune` asks for, and those that the last release has not removed everywhere.
-    pub(super) fn list_orphans(
-        &self,
-        manifest: &mut Manifest,
-        last: &Manifest,
-        sightings: &[Sighting],
-        carries_over: bool,
-    ) {
-        let mut lists = BTreeMap::<&HostName, BTreeSet<Mark>>::new();
+    pub(super) fn list_orphans(&self, launch: &mut Launch, last: &Manifest, sightings: &[Sighting]) {
+        let Manifest { records, tables, .. } = &mut launch.manifest;
+        let mut leftovers = BTreeMap::<&HostName, Leftovers>::new();
         for (target, report) in sightings {
-            let (owner, report) = (target.owner(), report.as_ref());
-            let Some(record) = manifest.records.get(owner) else {
-                continue;
-            };
-            let list = lists.entry(owner).or_default();
-            if let Some(old) = last
-                .records
-                .get(owner)
-                .filter(|old| carries_over && !old.prunes.is_empty())
-                && (result_of(last, target, report) != Some(&Progress::Applied) || must_prune(old, target, report))
-            {
-                list.extend(&old.prunes);
-            }
-            if self.request.prunes {
-                let mut orphans: Vec<_> = reported_orphans(target, report).collect();
-                if result_of(manifest, target, report) != Some(&Progress::Applied) {
-                    let lines = manifest.tables.changes.get(&record.change).into_iter().flatten();
-                    let removed = lines.filter_map(|line| line.strip_prefix("- ").filter(|name| name.ends_with(']')));
-                    orphans.extend(removed.map(|name| with_mark(name.to_owned())));
-                }
-                orphans.retain(|(orphan, _)| record.fingerprint.parts.iter().all(|(declared, _)| declared != orphan));
-                list.extend(orphans.iter().map(|(orphan, _)| orphan));
-                manifest.tables.names.extend(orphans);
+            let (found, report) = (leftovers.entry(target.owner()).or_default(), report.as_ref());
+            let is_behind = result_of(last, target, report) != Some(&Progress::Applied);
+            let old = last.records.get(target.owner());
+            found.is_behind |= is_behind;
+            found.has_unpruned |= is_behind || old.is_some_and(|old| must_prune(old, target, report));
+            for (orphan, name) in reported_orphans(target, report) {
+                found.reported.insert(orphan);
+                tables.names.insert(orphan, name);
             }
         }
-        for (name, record) in &mut manifest.records {
-            let staged = last
-                .staged
-                .get(name)
-                .filter(|staged| staged.bundle.digest == record.bundle.digest);
-            record.prunes = staged.map(|staged| staged.prunes.clone()).unwrap_or_default();
-            record.prunes.extend(lists.remove(name).unwrap_or_default());
+        let is_resource = |id: &Mark| tables.names.get(id).is_some_and(|name| name.ends_with(']'));
+        for (name, record) in records {
+            let found = leftovers.remove(name).unwrap_or_default();
+            let old = last.records.get(name).filter(|old| old.id == record.id);
+            let declared: HashSet<Mark> = record.fingerprint.parts.iter().map(|(id, _)| *id).collect();
+            let undeclared = |marks: &mut dyn Iterator<Item = Mark>| -> BTreeSet<Mark> {
+                marks
+                    .filter(|id| !declared.contains(id) && is_resource(id))
+                    .collect_tree()
+            };
+            record.dropped = undeclared(&mut old.into_iter().flat_map(|old| {
+                let earlier = old.dropped.iter().filter(|_| found.is_behind);
+                old.fingerprint.parts.iter().map(|(id, _)| id).chain(earlier).copied()
+            }));
+            let orphans = undeclared(&mut found.reported.iter().chain(&record.dropped).copied());
+            let unpruned = old
+                .filter(|_| found.has_unpruned)
+                .into_iter()
+                .flat_map(|old| &old.prunes);
+            record.prunes = undeclared(&mut unpruned.copied());
+            if launch.is_same_release {
+                record
+                    .prunes
+                    .extend(last.staged.get(name).into_iter().flat_map(|staged| &staged.prunes));
+            } else if launch.course.is_rollback || !self.request.prunes && !orphans.is_subset(&record.prunes) {
+                // A host removes either all its orphans or none.
+                record.prunes.clear();
+            }
+            if self.request.prunes {
+                record.prunes.extend(orphans);
+            }
         }
     }
 }

@@ -6,7 +6,7 @@ use super::release::Past;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Id, PublicKey, Report, Version, name_id};
-use crate::pull::reader::{REPAIR_HINT, reports::Reporter, scope::member_name};
+use crate::pull::reader::{reports::Reporter, scope::member_name};
 use crate::pull::site::SiteError;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -215,7 +215,9 @@ impl<F: Frontend> Publisher<'_, F> {
                 "invalid head in the store: it has {version}, but {} have seen {seen}",
                 abridge_names(&hosts)
             );
-            Err(SiteError::failed(message, REPAIR_HINT))
+            let hint = "if the store was restored from a backup, run `store rotate publish` and then `publish`; \
+                        if only these hosts are wrong, run `enroll HOST --remove --force` or `store rotate POOL`";
+            Err(SiteError::failed(message, hint))
         })
     }
 }

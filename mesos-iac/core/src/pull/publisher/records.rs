@@ -56,6 +56,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 change,
                 secrets: std::mem::take(&mut draft.secret_marks),
                 prunes: BTreeSet::new(),
+                dropped: BTreeSet::new(),
                 windows: draft.windows.clone(),
                 is_unfinished: false,
             };

@@ -37,6 +37,12 @@ impl Past {
         self.release().is_some_and(|release| release.is_complete)
     }
 
+    fn has_windows(&self, windows: &[Window]) -> bool {
+        let published = self.release().into_iter().flat_map(|release| &release.course.windows);
+        let identity = |window: &Window| (window.text.clone(), window.is_for_reboots);
+        published.map(identity).eq(windows.iter().map(identity))
+    }
+
     pub(super) const fn next_number(&self) -> u64 {
         self.current.head.version.release.saturating_add(1)
     }
@@ -49,8 +55,17 @@ impl<F: Frontend> Publisher<'_, F> {
         let past = self.read_past()?;
         let recipients = self.defined_recipients(&survey);
         self.check_recipients(&recipients, &past)?;
-        let mut sightings = None;
-        if let Some((definition, inputs)) = past.last.outline.survey.filter(|_| past.was_complete())
+        let windows: Vec<_> = cluster
+            .windows
+            .iter()
+            .map(|window| Window::new(window, now()))
+            .collect();
+        let (has_same_windows, mut sightings) = (past.has_windows(&windows), None);
+        if let Some((definition, inputs)) = past
+            .last
+            .outline
+            .survey
+            .filter(|_| past.was_complete() && has_same_windows)
             && survey.digest == Some(definition)
             && self.read_inputs(&mut survey)?.digest == inputs
         {
@@ -62,12 +77,7 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let mut definition = self.read_definition(survey)?;
         let sightings = sightings.map_or_else(|| self.find_targets(&recipients, &past), Ok)?;
-        let windows: Vec<_> = cluster
-            .windows
-            .iter()
-            .map(|window| Window::new(window, now()))
-            .collect();
-        let is_same = is_published(&definition, &windows, &past);
+        let is_same = has_same_windows && is_published(&definition, &past.last);
         if is_same
             && self.can_resume(&past, &sightings)
             && self.find_damaged_bundles(&past.last, &sightings)?.is_empty()
@@ -75,17 +85,25 @@ impl<F: Frontend> Publisher<'_, F> {
             return self.resume(Some(&definition), past, sightings);
         }
         self.refuse_freeze(&past)?;
+        if is_same {
+            let outline = &past.last.outline;
+            let added = outline.waiting().filter(|name| outline.outside.contains(*name));
+            self.check_promotion(&past, &sightings, added)?;
+            self.keep_rules(&past)?;
+        }
         // A staged release keeps its number when it goes on to further hosts.
-        let is_staged =
-            is_same && !past.last.outline.held.is_empty() && past.release().is_some_and(|it| it.halted.is_none());
-        let held = self.select_held(&recipients, is_staged.then_some(&past.last));
-        let obstacles = self.check_controlled_roles(&definition, &past.last, &held)?;
+        let is_staged = is_same
+            && !past.last.outline.held.is_empty()
+            && past.release().is_some_and(|it| it.halted.is_none())
+            && self.find_unselected(&past).is_empty();
+        let outside = self.select_outside(&recipients, is_staged.then_some(&past.last));
+        let obstacles = self.check_controlled_roles(&definition, &past.last, &outside)?;
         if !self.request.is_plan {
             obstacles.check()?;
         }
         let written = self.reader.store.traffic().bytes_written;
-        let (mut manifest, attachments) = self.make_records(&mut definition, &past, &sightings, &held)?;
-        manifest.outline.held = held;
+        let (mut manifest, attachments) = self.make_records(&mut definition, &past, &sightings, &outside)?;
+        manifest.outline.outside = outside;
         let mut launch = Launch::new(
             &past,
             manifest,
@@ -148,10 +166,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let Some(freeze) = past.current.head.freeze_at(now()) else {
             return Ok(());
         };
-        let message = visible(&format!(
-            "{} has paused all hosts for a {}",
-            freeze.author, freeze.reason
-        ));
+        let message = visible(&format!("{} has frozen all hosts: {}", freeze.author, freeze.reason));
         if !self.request.is_plan && !self.request.overrides {
             return Err(Refusal::new(message, "run `unfreeze`, or add `--override`"));
         }
@@ -174,8 +189,20 @@ impl<F: Frontend> Publisher<'_, F> {
         };
         let mut selected = sightings
             .iter()
-            .filter(|(target, _)| self.request.selects(target.owner()));
-        !last.outline.held.iter().any(|name| self.request.selects(name))
+            .filter(|(target, _)| self.request.selects(target.owner()) && !last.outline.held.contains(target.owner()));
+        // The history must have the person who overrides.
+        let adds_override = self.request.overrides && !release.course.overrides && !release.is_complete;
+        let adds_orphan = |(target, report): &Sighting| {
+            let record = last
+                .wanted(target.owner())
+                .filter(|_| !last.outline.stranded.contains_key(target.owner()));
+            record.is_some_and(|it| reported_orphans(target, report.as_ref()).any(|(id, _)| !it.prunes.contains(&id)))
+        };
+        let adds_orphans = self.request.prunes && sightings.iter().any(adds_orphan);
+        !adds_override
+            && !adds_orphans
+            && !last.outline.waiting().any(|name| self.request.selects(name))
+            && self.find_unselected(past).is_empty()
             && !selected.any(|sighting| {
                 self.needs_another_run(sighting, last, release)
                     || !is_settled(&sighting.0) && self.needs_new_place(sighting, last, release)
@@ -187,11 +214,9 @@ impl<F: Frontend> Publisher<'_, F> {
         let (Some(record), report) = (last.records.get(target.owner()), report.as_ref()) else {
             return false;
         };
-        self.request.prunes && reported_orphans(target, report).any(|(orphan, _)| !record.prunes.contains(&orphan))
-            || release.is_complete
-                && result_of(last, target, report) == Some(&Progress::Applied)
-                && self.may_reboot(&release.course.windows, &record.windows, report)
-            || release.is_complete && self.request.prunes && must_prune(record, target, report)
+        let has_due_reboot = result_of(last, target, report) == Some(&Progress::Applied)
+            && self.may_reboot(&release.course.windows, &record.windows, report);
+        release.is_complete && (has_due_reboot || self.request.prunes && must_prune(record, target, report))
     }
 
     /// Returns whether a host has left a reboot for a window that is open now.
@@ -224,7 +249,7 @@ impl<F: Frontend> Publisher<'_, F> {
         past: Past,
         sightings: Vec<Sighting>,
     ) -> Result<(), F::Error> {
-        self.summary.held = past.last.outline.held.len();
+        self.summary.held = past.last.outline.waiting().count();
         if past.was_complete() {
             return self.keep_release(&past, &sightings);
         }
@@ -286,6 +311,22 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(self.request.rules.clone().or(stored))
     }
 
+    /// Keeps the options of an unfinished rollout of the same bundles. After a halt, keeps only its soak and its gate.
+    pub(super) fn keep_rules(&mut self, past: &Past) -> Result<(), Refusal> {
+        if let Some((release, (root, _))) = past.release().filter(|it| !it.is_complete).zip(past.parts.as_ref()) {
+            let mut stored = root.checkpoint.rules.clone();
+            if release.halted.is_some() {
+                stored = Rules {
+                    soak: stored.soak,
+                    has_gate: stored.has_gate,
+                    ..Rules::default()
+                };
+            }
+            self.request.rules = self.continue_rules(stored)?;
+        }
+        Ok(())
+    }
+
     fn keep_release(&mut self, past: &Past, sightings: &[Sighting]) -> Result<(), F::Error> {
         let (last, is_behind) = (&past.last, |target: &Target| {
             target.pool.is_some()
@@ -323,15 +364,13 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 }
 
-/// Returns whether the last release has exactly the bundles and the windows of the definition.
-fn is_published(definition: &Definition<'_>, windows: &[Window], past: &Past) -> bool {
+/// Returns whether the last release has exactly the bundles of the definition.
+fn is_published(definition: &Definition<'_>, last: &Manifest) -> bool {
     let mut enrolled = definition.drafts.iter().filter(|draft| draft.key.is_some());
-    let published = past.release().into_iter().flat_map(|release| &release.course.windows);
-    let identity = |window: &Window| (window.text.clone(), window.is_for_reboots);
-    published.map(identity).eq(windows.iter().map(identity))
-        && enrolled.clone().count() == past.last.records.len()
+    last.outline.stranded.is_empty()
+        && enrolled.clone().count() == last.records.len()
         && enrolled.all(|draft| {
-            let record = past.last.wanted(&draft.name);
+            let record = last.wanted(&draft.name);
             record.is_some_and(|record| record.fingerprint == draft.fingerprint && record.windows == draft.windows)
         })
 }

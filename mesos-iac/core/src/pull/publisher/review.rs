@@ -1,14 +1,14 @@
 //! Shows what a rollout changes, prunes and leaves, and makes the last refusals.
 
 use super::drafts::Definition;
-use super::driver::note_holds;
 use super::inquiries::Obstacles;
-use super::manifest::{Manifest, Target};
+use super::manifest::{Manifest, Outline, Target};
 use super::rollout::{Opening, Rollout};
 use super::waves::forecast;
+use super::windows::note_pauses_and_windows;
 use super::{Event, Frontend, Publisher};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Course, Digest, Head, Mark, Release, Report, Schedule, mark};
+use crate::pull::format::{Course, Head, Mark, Release, Report, Schedule};
 use crate::pull::now;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,10 +57,8 @@ impl<F: Frontend> Publisher<'_, F> {
         let repeating: BTreeSet<_> = repeating
             .map(Target::owner)
             .filter(|name| {
-                !manifest
-                    .staged
-                    .get(*name)
-                    .is_some_and(|it| it.bundle.digest != manifest.records[*name].bundle.digest)
+                let staged = manifest.staged.get(*name);
+                staged.is_none_or(|it| it.bundle.digest == manifest.records[*name].bundle.digest)
             })
             .collect_tree();
         let (mut changes, mut prunes) = (
@@ -79,13 +77,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 .is_some_and(|it| it.bundle.digest == manifest.records[name].bundle.digest);
             if !repeating.contains(name) && !only_prunes {
                 changes.entry(record.change).or_default().push(name.clone());
-                let lines = manifest.tables.changes.get(&record.change).into_iter().flatten();
-                let mut removed = lines.filter_map(|line| line.strip_prefix("- ").filter(|name| name.ends_with(']')));
-                keepers.extend(
-                    removed
-                        .any(|name| !record.prunes.contains(&mark(Digest::of(name.as_bytes()))))
-                        .then(|| name.clone()),
-                );
+                keepers.extend((!record.dropped.is_subset(&record.prunes)).then(|| name.clone()));
             }
         }
         for (change, hosts) in changes {
@@ -122,12 +114,29 @@ impl<F: Frontend> Publisher<'_, F> {
         effects: &BTreeMap<HostName, Vec<String>>,
     ) {
         let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
-        for name in changed_owners(manifest, rollout, unapproved) {
+        let changed = changed_owners(manifest, rollout, unapproved);
+        let later = manifest.staged.keys().filter(|name| !unapproved.contains(*name));
+        for name in changed.into_iter().chain(later) {
             for effect in effects.get(name).into_iter().flatten() {
                 lists.entry(effect).or_default().push(name.clone());
             }
         }
         for (reason, hosts) in lists {
+            self.frontend.notify(Event::NotUndone {
+                hosts,
+                reason: reason.clone(),
+            });
+        }
+    }
+
+    /// Names the selected hosts and pools that cannot go back.
+    pub(super) fn show_stranded(&mut self, outline: &Outline) {
+        let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
+        for (name, reason) in outline.stranded.iter().filter(|(name, _)| self.request.selects(name)) {
+            lists.entry(reason).or_default().push(name.clone());
+        }
+        for (reason, hosts) in lists {
+            self.summary.stranded += hosts.len();
             self.frontend.notify(Event::NotUndone {
                 hosts,
                 reason: reason.clone(),
@@ -183,7 +192,7 @@ impl<F: Frontend> Publisher<'_, F> {
         mut obstacles: Obstacles,
     ) -> Result<Option<Rollout>, F::Error> {
         self.plan_peers(definition, &mut rollout, &mut obstacles)?;
-        note_holds(head, release, manifest, &mut rollout);
+        note_pauses_and_windows(head, release, manifest, &mut rollout);
         if !self.request.is_plan {
             obstacles.check()?;
             return Ok(Some(rollout));

@@ -59,7 +59,7 @@ impl<F: Frontend> Publisher<'_, F> {
         {
             topology.pools.clone_from(&current.pools);
         }
-        let (coverage, mut stranded) = (self.reader.coverage()?, BTreeMap::<String, Vec<HostName>>::new());
+        let coverage = self.reader.coverage()?;
         let (mut not_undone, mut objects) = (BTreeMap::new(), BTreeSet::<Digest>::new());
         for name in recipients.iter().map(|recipient| &recipient.name) {
             let Some(current) = past.last.records.get(name) else {
@@ -85,12 +85,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 }
                 Ok(_) => current.clone(),
                 Err(reason) => {
-                    // The bundle must not reach a host that lacks it.
-                    manifest.outline.held.insert(name.clone());
-                    stranded
-                        .entry(reason)
-                        .or_default()
-                        .extend(self.request.selects(name).then(|| name.clone()));
+                    manifest.outline.stranded.insert(name.clone(), reason);
                     current.clone()
                 }
             };
@@ -100,10 +95,7 @@ impl<F: Frontend> Publisher<'_, F> {
         if in_parallel(&objects, |digest| self.reader.store.stat(&names::object(*digest)))?.contains(&None) {
             return Err(gone().into());
         }
-        for (reason, hosts) in stranded.into_iter().filter(|(_, hosts)| !hosts.is_empty()) {
-            self.summary.stranded += hosts.len();
-            self.frontend.notify(Event::NotUndone { hosts, reason });
-        }
+        self.show_stranded(&manifest.outline);
         let sightings = self.find_targets(&recipients, &past)?;
         let definition = self.read_definition_for_peers(cluster, &manifest)?;
         let is_published = |(name, record): (&HostName, &Record)| {
@@ -120,10 +112,11 @@ impl<F: Frontend> Publisher<'_, F> {
             return self.resume(definition.as_ref(), past, sightings);
         }
         self.refuse_freeze(&past)?;
-        manifest
-            .outline
-            .held
-            .extend(self.select_held(&recipients, is_same.then_some(&past.last)));
+        if is_same {
+            self.keep_rules(&past)?;
+        }
+        let keeps_stages = is_same && self.find_unselected(&past).is_empty();
+        manifest.outline.outside = self.select_outside(&recipients, keeps_stages.then_some(&past.last));
         let mut origin = self.frontend.origin();
         origin.commit = None;
         origin.note = Some(origin.note.map_or_else(
@@ -202,7 +195,7 @@ impl<F: Frontend> Publisher<'_, F> {
                     .collect_tree(),
             ),
             (
-                "commands, packages, accounts and data keep what these have done",
+                "the effects of these commands, packages, accounts and data stay",
                 lasting
                     .map(|(_, id)| *id)
                     .filter(|id| declared.contains(id))

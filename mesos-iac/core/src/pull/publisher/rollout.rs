@@ -198,8 +198,6 @@ pub(super) struct Rollout {
     latest_call: Version,
     phase: Phase,
     phase_start: Duration,
-    /// Highest place that has soaked under this publisher.
-    soaked: u32,
     /// Time of the latest run of the gate in this phase.
     gated: Option<Duration>,
 }
@@ -240,7 +238,6 @@ impl Rollout {
             latest_call: Version::default(),
             phase,
             phase_start: Duration::ZERO,
-            soaked: 0,
             gated: None,
         }
     }
@@ -447,7 +444,7 @@ impl Rollout {
                     self.enter(Phase::Wave);
                     return Step::Wait("a healthy report", busy);
                 }
-                Phase::Wave if self.soaked < self.open => {
+                Phase::Wave if self.checkpoint.soaked < self.open => {
                     self.enter(Phase::Soak);
                     if let Some(time) = self.checkpoint.rules.soak {
                         return Step::Soak(time);
@@ -458,7 +455,7 @@ impl Rollout {
                     if let Some(step) = self.soak(elapsed) {
                         return step;
                     }
-                    self.soaked = self.open;
+                    self.checkpoint.soaked = self.open;
                     self.enter(Phase::Pause);
                 }
                 Phase::Pause => return self.end_wave(elapsed),
@@ -519,6 +516,13 @@ impl Rollout {
     }
 
     fn choose(&mut self, tolerance: usize, elapsed: Duration) -> Step {
+        // These hosts have the release from a rollout that has ended before their soak or their gate did.
+        let unproven = self.select(|node| node.place > self.open && self.status(node) == Status::Done);
+        if self.checkpoint.rules.watches_waves() && !unproven.is_empty() {
+            self.open_places(&unproven, &[]);
+            self.enter(Phase::Wave);
+            return Step::Open(unproven);
+        }
         let census = Census::new(self);
         let closed = self.select(|node| match self.status(node) {
             Status::Deferred => node.opening == Opening::Closed && !node.is_paused(),

@@ -2,14 +2,15 @@
 
 use super::drafts::Definition;
 use super::launch::Launch;
-use super::manifest::Manifest;
+use super::manifest::{Manifest, Target};
 use super::recipients::{Recipient, Sighting};
-use super::release::Past;
+use super::release::{Past, result_of};
 use super::{Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
+use crate::pull::format::{Progress, Release, Row};
 use crate::pull::now;
-use crate::words::HostName;
+use crate::words::{HostName, visible};
 use std::collections::BTreeSet;
 
 impl<F: Frontend> Publisher<'_, F> {
@@ -24,26 +25,23 @@ impl<F: Frontend> Publisher<'_, F> {
             )
             .into());
         };
-        let added: Vec<HostName> = past
-            .last
-            .outline
-            .held
-            .iter()
+        if let Some(reason) = release.halted.as_ref().filter(|_| self.request.keeps_halt) {
+            let message = visible(&format!(
+                "cannot continue release {number}: its rollout is halted: {reason}"
+            ));
+            return Err(Refusal::new(message, "see `status --from store`; `promote --continue` ends the halt").into());
+        }
+        let outline = &past.last.outline;
+        let added: Vec<HostName> = outline
+            .waiting()
             .filter(|name| self.request.selects(name))
             .cloned()
             .collect();
-        if !added.is_empty() && !release.is_complete {
-            let state = if release.halted.is_some() {
-                "halted"
-            } else {
-                "unfinished"
-            };
+        let unselected = self.find_unselected(&past);
+        if added.is_empty() && !unselected.is_empty() {
             return Err(Refusal::new(
-                format!(
-                    "cannot promote release {number} to {}: its rollout is {state}",
-                    abridge_names(&added)
-                ),
-                "finish it with `promote --continue`, or go back with `rollback`",
+                format!("cannot narrow the rollout of release {number}: it includes {}", abridge_names(&unselected)),
+                "finish it with `promote --continue`, go back with `rollback`, or run `publish --to` with this selection",
             )
             .into());
         }
@@ -64,15 +62,14 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let recipients = self.stored_recipients(&past)?;
         let sightings = self.find_targets(&recipients, &past)?;
-        if !added.is_empty() {
-            self.require_healthy_stage(&past, &sightings)?;
-        }
+        self.check_promotion(&past, &sightings, added.iter())?;
+        self.show_stranded(outline);
         // The hosts of earlier stages stay selected.
         if let Some(stage) = &mut self.request.stage {
             let names = recipients.iter().map(|recipient| &recipient.name);
             stage
                 .names
-                .extend(names.filter(|name| !past.last.outline.held.contains(*name)).cloned());
+                .extend(names.filter(|name| outline.has_reached(name)).cloned());
         }
         let definition = self.read_definition_for_peers(cluster, &past.last)?;
         if recipients.len() == past.last.records.len() && self.can_resume(&past, &sightings) {
@@ -91,7 +88,7 @@ impl<F: Frontend> Publisher<'_, F> {
             outline: past.last.outline.clone(),
             ..Manifest::default()
         };
-        manifest.outline.held = self.select_held(&recipients, Some(&past.last));
+        manifest.outline.outside = self.select_outside(&recipients, Some(&past.last));
         // The digest of the definition includes its keys.
         manifest
             .outline
@@ -106,11 +103,25 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Returns the hosts and pools outside of the selection. Within the release `staged`, earlier stages stay inside.
-    pub(super) fn select_held(&self, recipients: &[Recipient], staged: Option<&Manifest>) -> BTreeSet<HostName> {
+    pub(super) fn select_outside(&self, recipients: &[Recipient], staged: Option<&Manifest>) -> BTreeSet<HostName> {
         let names = recipients.iter().map(|recipient| &recipient.name);
-        let is_held =
-            |name: &&HostName| !self.request.selects(name) && staged.is_none_or(|it| it.outline.held.contains(*name));
-        names.filter(is_held).cloned().collect_tree()
+        let is_outside =
+            |name: &&HostName| !self.request.selects(name) && staged.is_none_or(|it| !it.outline.has_reached(name));
+        names.filter(is_outside).cloned().collect_tree()
+    }
+
+    /// Returns the hosts that an unfinished rollout includes, and that a new selection leaves out.
+    pub(super) fn find_unselected(&self, past: &Past) -> Vec<HostName> {
+        let is_new = |release: &Release| {
+            let text = self.request.stage.as_ref().map(|stage| &stage.text);
+            !release.is_complete && text.is_some_and(|text| !text.is_empty()) && text != release.course.stage.as_ref()
+        };
+        let is_placed = |target: &&Target| {
+            let row = past.last.rows.get(&target.key.row_id());
+            row.is_some_and(|row| (1..Row::HELD).contains(&row.place)) && !self.request.selects(target.owner())
+        };
+        let targets = past.last.targets.iter().filter(|_| past.release().is_some_and(is_new));
+        targets.filter(is_placed).map(|target| target.name.clone()).collect()
     }
 
     /// Reads the definition if a rollout must check hosts over SSH, because they share a limit and do not pull.
@@ -126,28 +137,72 @@ impl<F: Frontend> Publisher<'_, F> {
         self.read_definition(survey).map(Some)
     }
 
-    /// Refuses to promote a release that has failed since its last rollout.
-    fn require_healthy_stage(&self, past: &Past, sightings: &[Sighting]) -> Result<(), Refusal> {
-        let reached = sightings
-            .iter()
-            .filter(|(target, _)| !past.last.outline.held.contains(target.owner()));
-        let failures = reached.filter_map(|(target, report)| {
-            let report = report.as_ref().filter(|report| !report.is_silent(now()))?;
-            Some(format!("{}: {}", target.name, report.describe_failure()?))
-        });
-        let mut details: Vec<String> = failures.collect();
+    /// Refuses to give a release to the selected hosts among `held` unless it has succeeded in the earlier stages.
+    pub(super) fn check_promotion<'h>(
+        &self,
+        past: &Past,
+        sightings: &[Sighting],
+        held: impl Iterator<Item = &'h HostName>,
+    ) -> Result<(), Refusal> {
+        let added: Vec<HostName> = held.filter(|name| self.request.selects(name)).cloned().collect();
+        let Some(release) = past.release().filter(|_| !added.is_empty()) else {
+            return Ok(());
+        };
+        let start = format!(
+            "cannot promote release {} to {}",
+            self.summary.release,
+            abridge_names(&added)
+        );
+        if !release.is_complete {
+            let state = if release.halted.is_some() {
+                "halted"
+            } else {
+                "unfinished"
+            };
+            return Err(Refusal::new(
+                format!("{start}: its rollout is {state}"),
+                "finish it with `promote --continue`, or go back with `rollback`",
+            ));
+        }
+        let mut details = list_stage_failures(past, sightings);
         if details.len() <= self.request.rules.tolerated_hosts() {
             return Ok(());
         }
         details.truncate(20);
         Err(Refusal {
-            message: format!(
-                "cannot promote release {}: hosts that have it are unhealthy or have failed",
-                self.summary.release
-            ),
+            message: format!("{start}: it has not succeeded in the earlier stage"),
             details,
             hint: "see `status --from store`; `rollback` goes back, and `--max-failures N` tolerates such hosts"
                 .to_owned(),
         })
     }
+}
+
+/// Describes each host of the earlier stages that speaks against the release.
+fn list_stage_failures(past: &Past, sightings: &[Sighting]) -> Vec<String> {
+    let (last, number) = (&past.last, past.current.head.version.release);
+    let (mut failures, mut untried, mut has_succeeded) = (Vec::new(), Vec::new(), false);
+    for (target, report) in sightings
+        .iter()
+        .filter(|(target, _)| last.outline.has_reached(target.owner()))
+    {
+        let is_changed = last.rows.get(&target.key.row_id()).is_some_and(|row| row.place > 0);
+        let result = result_of(last, target, report.as_ref());
+        let is_applied = result == Some(&Progress::Applied);
+        let failure = report.as_ref().and_then(|report| match result {
+            _ if report.is_silent(now()) => {
+                (is_applied && report.seen.release == number).then(|| "silent since the release".to_owned())
+            }
+            Some(Progress::Failed(reason) | Progress::Reverted(reason)) => Some(reason.clone()),
+            _ => report.describe_failure(),
+        });
+        has_succeeded |= is_changed && is_applied;
+        match failure {
+            Some(reason) => failures.push(visible(&format!("{}: {reason}", target.name))),
+            None if is_changed && !is_applied => untried.push(format!("{}: the release is not applied", target.name)),
+            None => {}
+        }
+    }
+    failures.extend(untried.into_iter().filter(|_| !has_succeeded));
+    failures
 }

@@ -29,16 +29,20 @@ impl Report {
         let mut reasons = list_reasons(&inspection);
         if let Some(problem) = &self.problem {
             let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH, REFUSED_OBJECT];
-            reasons.push(match failures.iter().any(|start| problem.starts_with(start)) {
-                true => Reason::new(HostState::Failed, "failed", with_repair(problem)),
-                false => Reason::new(HostState::Unknown, "problem", problem.clone()),
-            });
+            // Any write of the head ends its expiry, which `status` shows for all hosts at once.
+            let is_expiry = problem.starts_with("invalid head: it has expired");
+            reasons.push(
+                match !is_expiry && failures.iter().any(|start| problem.starts_with(start)) {
+                    true => Reason::new(HostState::Failed, "failed", with_repair(problem)),
+                    false => Reason::new(HostState::Unknown, "problem", problem.clone()),
+                },
+            );
         }
         // A run or a person is at work, and may stop services on purpose.
         let is_paused = self
             .pause
             .as_ref()
-            .is_some_and(|pause| pause.until > crate::pull::now());
+            .is_some_and(|pause| !pause.is_freeze && pause.until > crate::pull::now());
         if is_paused || self.progress == Progress::Running {
             for reason in &mut reasons {
                 reason.state = HostState::Unknown;

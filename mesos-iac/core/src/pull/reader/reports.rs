@@ -1,11 +1,13 @@
 //! Reads the reports of named hosts, and finds the members of pools.
 
 use super::Reader;
+use super::scope::member_name;
 use crate::collect::CollectTree as _;
 use crate::pull::format::{
     Digest, FormatError, Id, ObjectKind, PrivateKey, Progress, PublicKey, REPORT_INTERVAL, Report, SILENCE, Sender,
     names,
 };
+use crate::pull::site::SiteError;
 use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::words::HostName;
 use serde::de::DeserializeOwned;
@@ -70,15 +72,24 @@ impl Reader {
         senders: &[Sender],
     ) -> Result<Received<T>, StoreError> {
         match self
-            .store
-            .get(name, kind)
-            .map_err(|error| blame_object(kind, error))
+            .read_from_host(name, kind)
             .and_then(|sealed| Ok(self.open_signed(keys, kind, &sealed, senders)?))
         {
             Ok((key, content)) => Ok(Received::Valid(key, content)),
             Err(StoreError::Missing(_)) => Ok(Received::Missing),
             Err(StoreError::Invalid(error)) => Ok(Received::Invalid(error)),
             Err(error) => Err(error),
+        }
+    }
+
+    /// Reads an object of a host. A refusal concerns only that host if the login may read beside the object.
+    pub(super) fn read_from_host(&self, name: &str, kind: ObjectKind) -> Result<Vec<u8>, StoreError> {
+        match self.store.get(name, kind) {
+            Err(StoreError::Denied(reason)) => match self.store.get(&format!("{name}-absent"), kind) {
+                Err(StoreError::Missing(_)) => Err(kind.error(reason).into()),
+                _ => Err(StoreError::Denied(reason)),
+            },
+            result => result,
         }
     }
 
@@ -156,8 +167,7 @@ impl Reader {
         known: Option<Digest>,
     ) -> Result<Option<(Digest, Report)>, StoreError> {
         let (name, sender) = self.locate_report(host);
-        let sealed = self.store.get(&name, ObjectKind::REPORT);
-        let sealed = if_intact(sealed.map_err(|error| blame_object(ObjectKind::REPORT, error)))?;
+        let sealed = if_intact(self.read_from_host(&name, ObjectKind::REPORT))?;
         let mut changed = sealed.and_then(|sealed| {
             let digest = Some(Digest::of(&sealed)).filter(|digest| known != Some(*digest))?;
             let (_, report) = self
@@ -179,6 +189,36 @@ impl Reader {
         condense: impl Fn(Received<Report>) -> T + Sync,
     ) -> Result<Vec<T>, StoreError> {
         in_parallel(hosts, |host| self.report(keys, *host).map(&condense))
+    }
+
+    /// Returns a part of the report of each enrolled host and present member, or `None` without a valid report.
+    pub(crate) fn all_reports<T: Send>(
+        &self,
+        keys: &ReadKeys,
+        condense: impl Fn(&Report) -> T + Sync,
+    ) -> Result<Vec<(HostName, Option<T>)>, SiteError> {
+        let hosts = self.site.hosts()?;
+        let reporters: Vec<_> = hosts
+            .values()
+            .map(|host| Reporter {
+                key: host.key,
+                pool: None,
+            })
+            .collect();
+        let reports = self.reports(keys, &reporters, |received| match received {
+            Received::Valid(_, report) => Some(condense(&report)),
+            Received::Missing | Received::Invalid(_) => None,
+        })?;
+        let mut all: Vec<_> = hosts.into_keys().zip(reports).collect();
+        for pool in self.settings.pools.keys() {
+            let members = self.members(keys, pool, 100_000, &[], |report| {
+                (condense(&report), report.machine_name)
+            })?;
+            for (key, (part, machine)) in members.present {
+                all.push((member_name(pool, machine.as_ref(), key), Some(part)));
+            }
+        }
+        Ok(all)
     }
 
     fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
@@ -239,14 +279,6 @@ impl Reader {
             }
         }
         Ok(members)
-    }
-}
-
-/// Turns the refusal of one object of a host, such as an archived one, into a problem of that host alone.
-pub(super) fn blame_object(kind: ObjectKind, error: StoreError) -> StoreError {
-    match error {
-        StoreError::Denied(reason) => kind.error(reason).into(),
-        error => error,
     }
 }
 

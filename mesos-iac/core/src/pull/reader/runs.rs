@@ -1,11 +1,11 @@
 //! Reads the history in a store, newest day first, and finds the runs that it has lost.
 
 use super::Reader;
-use super::reports::{ReadKeys, Received, Reporter, blame_object};
+use super::reports::{ReadKeys, Received, Reporter};
 use super::scope::{Scope, member_name};
 use crate::pull::format::{DAY, FormatError, Id, ObjectKind, PublicKey, Sender, StoredRun, names};
 use crate::pull::site::SiteError;
-use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
+use crate::pull::store::{StoreError, if_intact, in_parallel};
 use crate::state::history::{RunFilter, RunRecord};
 use crate::words::{HostName, join_list};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -264,10 +264,9 @@ impl<'s> Search<'s> {
         if senders.is_empty() {
             return Err(error.into());
         }
-        let sealed = self.reader.store.get(&name.object(), kind);
         let opened = self
             .keys
-            .open(kind, &sealed.map_err(|error| blame_object(kind, error))?)?;
+            .open(kind, &self.reader.read_from_host(&name.object(), kind)?)?;
         for (owner, sender) in senders {
             match sender.verify::<StoredRun>(kind, &opened, &self.reader.site.cluster) {
                 Ok((key, run))

@@ -1,6 +1,7 @@
 //! Turns the HTTP errors of a store into messages.
 
 use super::StoreError;
+use crate::pull::format::ObjectKind;
 
 /// Converts an HTTP error. Only the code of the page is shown, because the rest can repeat the signed request.
 /// `region` is the header `x-amz-bucket-region`.
@@ -26,6 +27,8 @@ pub(super) fn status_error(action: &str, name: &str, status: u16, page: &[u8], r
     }
     match (status, code) {
         (_, "NoSuchBucket") | (501, _) => StoreError::Other(message),
+        // A lifecycle rule has archived the object.
+        (_, "InvalidObjectState") => ObjectKind::new("object", 0).error(message).into(),
         (_, "RequestTimeTooSkewed") => StoreError::WrongClock(message),
         (_, "ExpiredToken" | "TokenRefreshRequired" | "InvalidToken") => StoreError::Expired(message),
         (_, "RequestTimeout" | "ConditionalRequestConflict" | "OperationAborted" | "KMS.ThrottlingException")

@@ -58,6 +58,22 @@ impl Store for Curl {
     }
 }
 
+/// Returns the login that a command prints, and its output.
+pub(crate) fn run_login_command(command: &str) -> Result<(Credentials, Vec<u8>), StoreError> {
+    let failed = |reason: &str| {
+        format!(
+            "cannot get the login of the store from `{}`: {reason}",
+            visible(command)
+        )
+    };
+    // The output of a failed command may contain a part of the login.
+    let output = run_program(&["/bin/sh", "-c", command], b"", LOGIN_TIME)
+        .map_err(|_| StoreError::Unavailable(failed("it has failed or timed out")))?;
+    let login = Credentials::parse(&String::from_utf8_lossy(&output))
+        .ok_or_else(|| StoreError::Other(failed(&format!("expected {}", Credentials::EXPECTED))))?;
+    Ok((login, output))
+}
+
 impl Curl {
     /// Sends a request. Repeats it with the time of the store, or with a new login from the command.
     fn with_login(
@@ -84,17 +100,7 @@ impl Curl {
                 result => return result,
             }
         }
-        let failed = |reason: &str| {
-            format!(
-                "cannot get the login of the store from `{}`: {reason}",
-                visible(command)
-            )
-        };
-        // The output of a failed command may contain a part of the login.
-        let output = run_program(&["/bin/sh", "-c", command], b"", LOGIN_TIME)
-            .map_err(|_| StoreError::Unavailable(failed("it has failed or timed out")))?;
-        let login = Credentials::parse(&String::from_utf8_lossy(&output))
-            .ok_or_else(|| StoreError::Other(failed(&format!("expected {}", Credentials::EXPECTED))))?;
+        let (login, output) = run_login_command(command)?;
         // Without the file, the next request runs the command again.
         self.write_scratch_file(&output)
             .and_then(|file| fs::rename(&file.0, &path))

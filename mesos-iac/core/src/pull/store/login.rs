@@ -1,5 +1,6 @@
 //! Logins, and the output of the commands that print temporary ones.
 
+use crate::pull::format::Digest;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -22,6 +23,10 @@ impl Login {
             user: user.to_owned(),
             password: password.to_owned(),
         })
+    }
+
+    pub(crate) fn digest(&self) -> Digest {
+        Digest::keyed(self.password.as_bytes(), self.user.as_bytes())
     }
 
     /// Returns the shell command that prints the real login on a host.

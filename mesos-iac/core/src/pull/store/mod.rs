@@ -25,6 +25,7 @@ pub(crate) use {directory_backend::create_directory_store, operator::*, parallel
 
 pub(crate) use {
     backoff::Backoff,
+    curl::run_login_command,
     directory::read_directory_time,
     login::{Credentials, Login},
 };

@@ -229,7 +229,7 @@ impl OperatorStore {
         )))
     }
 
-    pub(in crate::pull) fn warn(&self, text: &str) {
+    pub(crate) fn warn(&self, text: &str) {
         if let Some(warn) = self.options.warn {
             warn(text);
         }

@@ -367,7 +367,9 @@ fn both_clients_send_a_checksum() {
             .put("reports/now/a", b"abc")
             .unwrap();
     }
-    for request in requests() {
+    let requests = requests();
+    assert_eq!(requests.len(), 1 + usize::from(has_program("curl")));
+    for request in requests {
         assert!(request.contains("content-md5: kafqmdzst7dwlj99kof/cg=="), "{request}");
     }
 }

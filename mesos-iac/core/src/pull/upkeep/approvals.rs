@@ -4,8 +4,7 @@ use crate::collect::CollectTree as _;
 use crate::pull::format::{ApprovalRules, GENERATION, ObjectKind, PublicKey, Release, name_id};
 use crate::pull::publisher::abridge_names;
 use crate::pull::reader::Reader;
-use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
-use crate::pull::reader::scope::member_name;
+use crate::pull::reader::reports::ReadKeys;
 use crate::pull::site::SiteError;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,8 +80,13 @@ pub(crate) fn prepare_approval_rules(
     let list = (!ids.is_empty())
         .then(|| ObjectKind::EXEMPT_HOSTS.encode(&ids))
         .transpose()?;
+    let current = reader.keys();
     Ok(ApprovalRules {
         needed,
+        since: current
+            .approvals
+            .as_ref()
+            .map_or_else(|| current.number.saturating_add(1), |rules| rules.since),
         approvers,
         hosts,
         exempt: list.map(|json| reader.store.put_object(&json)).transpose()?,
@@ -91,39 +95,7 @@ pub(crate) fn prepare_approval_rules(
 
 /// Returns the hosts and members whose agent is too old or unknown. Such an agent refuses the key list, and with it all releases.
 fn find_outdated_agents(reader: &Reader, keys: &ReadKeys) -> Result<Vec<HostName>, SiteError> {
-    let hosts = reader.site.hosts()?;
-    let reporters: Vec<_> = hosts
-        .values()
-        .map(|host| Reporter {
-            key: host.key,
-            pool: None,
-        })
-        .collect();
-    let is_outdated = |received| {
-        !matches!(
-            received,
-            Received::Valid(
-                _,
-                crate::pull::format::Report {
-                    generation: GENERATION..,
-                    ..
-                }
-            )
-        )
-    };
-    let results = hosts.into_keys().zip(reader.reports(keys, &reporters, is_outdated)?);
-    let mut outdated: Vec<HostName> = results
-        .filter_map(|(name, is_outdated)| is_outdated.then_some(name))
-        .collect();
-    for pool in reader.settings.pools.keys() {
-        let members = reader.members(keys, pool, 100_000, &[], |report| {
-            (report.generation, report.machine_name)
-        })?;
-        let old = members
-            .present
-            .into_iter()
-            .filter(|(_, (generation, _))| *generation < GENERATION);
-        outdated.extend(old.map(|(key, (_, machine))| member_name(pool, machine.as_ref(), key)));
-    }
-    Ok(outdated)
+    let reports = reader.all_reports(keys, |report| report.generation)?.into_iter();
+    let outdated = reports.filter(|(_, generation)| *generation < Some(GENERATION));
+    Ok(outdated.map(|(name, _)| name).collect())
 }

@@ -64,6 +64,7 @@ pub(crate) fn set_approval_rules(
     publish: &PrivateKey,
     approvals: Option<ApprovalRules>,
 ) -> Result<Head, SiteError> {
+    // The head stays, as it does for a new read key.
     let rotation = Rotation::Read { publish };
     let kept = head_to_keep(reader, rotation)?;
     let keys = KeyList {

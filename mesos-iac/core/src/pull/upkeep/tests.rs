@@ -95,6 +95,7 @@ fn next_head_wins_once_and_cannot_be_rolled_back() {
         (
             Bytes([id; 16]),
             Pause {
+                is_freeze: false,
                 author: "ci".into(),
                 reason: "disk".into(),
                 until,

@@ -6,7 +6,7 @@ use crate::model::run::turns::Health;
 use crate::model::{Diff, short_role_name};
 use crate::plan::{Because, Certainty, Plan, Planned};
 use crate::pull::format::{
-    Head, Id, NO_DRIFT_CHECK, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, Schedule,
+    GENERATION, Head, Id, NO_DRIFT_CHECK, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, Schedule,
 };
 use crate::pull::reader::reports::{CLOCK_TOLERANCE, Received};
 use crate::report::detail::cut_text;
@@ -347,6 +347,15 @@ impl<'h> Assessor<'h> {
             (report.plan, report.unchanged, report.omitted) = (None, 0, 0);
         }
         result.add_findings(&report);
+        let has_windows = row.is_some_and(|row| !row.windows.is_empty());
+        if report.generation < GENERATION && (has_windows || self.head.freeze_at(now).is_some()) {
+            let text = "the agent ignores a freeze and windows".to_owned();
+            result.remark(
+                "old agent",
+                text,
+                Some("`publish` upgrades it; until then, use `pause`"),
+            );
+        }
         let windows = self
             .head
             .release
@@ -384,6 +393,9 @@ impl<'h> Assessor<'h> {
                 None => "the host waits for the first release".to_owned(),
             });
         };
+        if row.is_stranded {
+            return Some("the host cannot go back; `rollback --plan` shows why".to_owned());
+        }
         let must_repeat = row.repeats && report.origin.as_ref() != Some(&release.origin.id);
         if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting && !must_repeat {
             let reason = match report.progress {
@@ -437,13 +449,12 @@ fn choose_section(subject: &str) -> &'static str {
 }
 
 pub(super) fn describe_pause(pause: &Pause) -> String {
-    if pause.until == Pause::ENDLESS {
-        return format!("by {}: {}", visible(&pause.author), pause.reason);
-    }
+    let kind = if pause.is_freeze { "in a freeze " } else { "" };
+    let end = (pause.until != Pause::ENDLESS).then(|| format!(" until {}", format_time(pause.until)));
     format!(
-        "by {} until {}: {}",
+        "{kind}by {}{}: {}",
         visible(&pause.author),
-        format_time(pause.until),
+        end.unwrap_or_default(),
         pause.reason
     )
 }

@@ -8,7 +8,7 @@ mod text;
 use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
-use crate::pull::format::{Head, ObjectKind, PublicKey, Row};
+use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey, Row};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -24,8 +24,8 @@ pub(crate) struct PullStatus {
     /// Numbers of the hosts that have a place in the rollout, and of those whose wave has opened.
     places: usize,
     opened: usize,
-    /// The approvers of the waiting proposal, and the number that it needs.
-    approvals: Option<(Vec<String>, usize)>,
+    /// The proposal that waits for approvals, and the key list with their rules.
+    approvals: Option<(Proposal, KeyList)>,
     hosts: Vec<PulledHost>,
     pools: Vec<PoolStatus>,
     unenrolled: Vec<HostName>,
@@ -61,16 +61,7 @@ impl PullStatus {
             .as_ref()
             .and_then(|release| release.course.proposal.as_ref());
         let proposal = proposal.map(|proposal| reader.with_approvals(proposal)).transpose()?;
-        let approvals = proposal.zip(reader.keys().approvals.as_ref()).map(|(proposal, rules)| {
-            (
-                proposal
-                    .approvers(reader.keys())
-                    .into_iter()
-                    .map(str::to_owned)
-                    .collect(),
-                rules.needed,
-            )
-        });
+        let approvals = proposal.zip(reader.keys().approvals.is_some().then(|| reader.keys().clone()));
         let assessor = Assessor::new(&head, &rows);
         let mut status = Self {
             head: head.clone(),

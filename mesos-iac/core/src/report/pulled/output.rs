@@ -122,6 +122,9 @@ impl PullStatus {
             reporter.write_line(&line)?;
         }
         let release = self.head.release.as_ref();
+        let approvals = self.approvals.as_ref().map(|(proposal, keys)| {
+            json!({ "approvers": proposal.approvers(keys), "needed": keys.approvals.as_ref().map(|rules| rules.needed) })
+        });
         let line = json!({
             "release": release.map(|_| self.head.version.release),
             "origin": release.map(|release| &release.origin),
@@ -129,7 +132,7 @@ impl PullStatus {
             "halted": release.map(|release| &release.halted),
             "stage": release.and_then(|release| release.course.stage.as_ref()),
             "held": release.map_or(0, |release| release.course.held),
-            "approvals": self.approvals.as_ref().map(|(names, needed)| json!({ "approvers": names, "needed": needed })),
+            "approvals": approvals,
             "freeze": self.head.freeze_at(self.now),
             "waves": release.map_or(0, |release| release.waves),
             "places": self.places,
@@ -197,14 +200,11 @@ impl PullStatus {
                 }
                 None => format!("rollout: unfinished {progress}; `publish` continues it"),
             });
-            if let Some((names, needed)) = &self.approvals {
-                let names_text = if names.is_empty() {
-                    String::new()
-                } else {
-                    format!(", by {}", names.join(", "))
-                };
-                notes.push(format!("approvals: {} of {needed}{names_text}", names.len()));
-            }
+            notes.extend(
+                self.approvals
+                    .iter()
+                    .map(|(proposal, keys)| proposal.count_approvals(keys)),
+            );
         } else {
             notes.push("release: none; run `publish`".to_owned());
         }

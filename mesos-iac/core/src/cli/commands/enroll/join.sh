@@ -79,7 +79,7 @@ read_object() {
         case ${server%:[0-9]*} in localhost | 127.*[0-9] | '[::1]') echo 'noproxy = "*"' ;; esac
         if [ -n "$ca" ]; then printf '%s\n' "$ca" >ca.pem; echo 'cacert = ca.pem'; fi
         if [ -n "$signing_key" ]; then sign_request; elif [ -n "$login" ]; then printf 'user = "%s"\n' "$login"; fi
-    } | curl -q -fgsS --connect-timeout 20 --speed-time 30 --speed-limit 100 --max-time 3600 -D headers --config - "$url"
+    } | curl -q -gsS --connect-timeout 20 --speed-time 30 --speed-limit 100 --max-time 3600 -D headers --config - "$url"
 }
 
 download() {
@@ -90,6 +90,8 @@ download() {
     problem="the agent in $store is unavailable or damaged; check the network, the clock and the free space,"
     problem="$problem or make a new script with 'enroll --pool'"
     read_object | head -c "$size" >agent.gz
+    # With --fail, curl before 7.75 would not save the headers of a refusal.
+    [ ! -f headers ] || problem=$problem$(sed -n 's/^HTTP[^ ]* \([3-5][0-9][0-9]\).*/; the store answers with \1/p' headers)
     [ "$(sha256 <agent.gz)" = "$object" ] && gzip -dc <agent.gz >agent && [ "$(sha256 <agent)" = "$digest" ]
 }
 

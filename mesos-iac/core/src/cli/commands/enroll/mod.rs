@@ -17,7 +17,7 @@ use crate::compile::Compiled;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::lint::Findings;
 use crate::model::Cluster;
-use crate::pull::format::{Enrollment, FORMAT, REPORT_INTERVAL};
+use crate::pull::format::{Enrollment, REPORT_INTERVAL};
 use crate::pull::site::Site;
 use crate::pull::{client, now, upkeep};
 use crate::words::{HostName, HumanDuration};
@@ -139,18 +139,24 @@ impl EnrollCx<'_> {
         } else {
             upkeep::refuse_operator_login(&access.reader, login.as_ref())?;
         }
+        let (keys, approved) = (
+            access.reader.keys(),
+            head.release.and_then(|release| release.course.approved),
+        );
         let enrollment = Enrollment {
-            format: FORMAT,
+            // An agent that would ignore approvals refuses their format.
+            format: keys.format,
             host: name.clone(),
             address: access.reader.settings.addresses.hosts.clone(),
             login,
-            keys: access.reader.keys().clone(),
+            keys: keys.clone(),
             floor: head.version,
             pool_key: None,
             every: arguments.every(),
             drift_every: arguments.drift_every,
             repairs_drift: arguments.drift == Drift::Repair,
             removed_keys: Vec::new(),
+            approved: approved.filter(|it| it.is_approved(keys)).map(|it| it.serial),
         };
         Ok((access, enrollment))
     }

@@ -32,6 +32,9 @@ pub(in crate::cli) struct PromoteArguments {
     /// Add no hosts, but continue or repeat the rollout, and make due reboots
     #[arg(long = "continue", conflicts_with = "hosts")]
     continues: bool,
+    /// Refuse a halted rollout; for scheduled jobs
+    #[arg(long)]
+    pub(super) unless_halted: bool,
     #[command(flatten)]
     pub(in crate::cli) rollout: RolloutArguments,
 }
@@ -70,7 +73,7 @@ pub(in crate::cli) struct RolloutArguments {
     /// Reason for the release, which the hosts record and the store can read
     #[arg(long, value_name = "TEXT", value_parser = run_origin::parse_note)]
     pub(super) note: Option<String>,
-    /// Pass closed windows and a freeze; the history records that
+    /// Ignore closed windows and a freeze; the history records that
     #[arg(long = "override")]
     pub(super) overrides: bool,
     /// Shares of the changed hosts after which to wait for reports [default: 1%,10%,50%]
@@ -102,7 +105,7 @@ pub(in crate::cli) struct RolloutArguments {
     no_wait: bool,
     #[command(flatten)]
     pub(super) notify: NotifyArgument,
-    /// Agent executable to store instead of the default one. Repeat the option for each architecture
+    /// Agent executable to use instead of the default one. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':', help_heading = CONNECTION)]
     pub(super) agent: Vec<PathBuf>,
     #[command(flatten)]
@@ -130,6 +133,7 @@ impl RolloutArguments {
             overrides: self.overrides,
             is_plan: self.plan,
             replaces_pushes: release.replace_pushed,
+            keeps_halt: false,
             opens_one_wave: self.no_wait,
         }
     }

@@ -18,7 +18,8 @@ use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::lint::Findings;
 use crate::model::Cluster;
-use crate::pull::publisher::{Publisher, Request, Stage, Summary, amend_head};
+use crate::pull::publisher::{Publisher, Request, Stage, Summary, abridge_names, amend_head};
+use crate::pull::reader::Reader;
 use crate::pull::upkeep::refuse_operator_login;
 use crate::report::history::format_time;
 use arguments::{ReleaseArguments, RolloutArguments};
@@ -75,6 +76,7 @@ pub(in crate::cli) fn promote(
                 .transpose()?
                 .unwrap_or_default(),
         ),
+        keeps_halt: arguments.unless_halted,
         ..arguments.rollout.to_request(&ReleaseArguments::default())
     };
     roll_out(
@@ -147,6 +149,7 @@ fn roll_out(
     };
     if matches!(source, Source::Definition) {
         refuse_operator_login(&access.reader, host_login.as_ref())?;
+        warn_of_exempt_hosts(&access.reader, cluster)?;
     }
     run_origin::prefetch_commit();
     let mut frontend = CommandFrontend {
@@ -208,6 +211,28 @@ fn roll_out(
     }
     let code = exit?;
     written.map(|()| ExitCode::from(code))
+}
+
+/// Names the hosts that have entered the selection of `store approvals` since. The rules list hosts by name.
+fn warn_of_exempt_hosts(reader: &Reader, cluster: &Cluster) -> Result<(), CliError> {
+    let Some(selection) = reader
+        .keys()
+        .approvals
+        .as_ref()
+        .and_then(|rules| rules.hosts.as_deref())
+    else {
+        return Ok(());
+    };
+    let (coverage, selected) = (reader.coverage()?, matching_hosts_and_pools(cluster, Some(selection)));
+    let names = selected.into_iter().flatten().map(|host| host.name().clone());
+    let exempt: Vec<_> = names.filter(|name| coverage.rules_of(name).is_none()).collect();
+    if !exempt.is_empty() {
+        reader.store.warn(&format!(
+            "hosts in `{selection}` need no approvals until you repeat `store approvals`: {}",
+            abridge_names(&exempt)
+        ));
+    }
+    Ok(())
 }
 
 fn renew(terminal: OutputSettings<'_>, access: &StoreAccess) -> Result<ExitCode, CliError> {

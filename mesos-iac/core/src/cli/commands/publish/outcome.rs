@@ -5,6 +5,8 @@ use crate::cli::exit_code;
 use crate::pull::publisher::{Request, Summary};
 use crate::words::shell::quote_if_needed;
 
+const UNFINISHED: &str = "unfinished";
+
 pub(super) struct Outcome {
     pub(super) text: String,
     /// The result for `--notify`, unless nothing has happened that a person should hear of.
@@ -78,7 +80,7 @@ impl Outcome {
             ),
             _ => (
                 exit_code::INCOMPLETE,
-                "",
+                UNFINISHED,
                 format!("release {release} is unfinished; {again} to continue"),
             ),
         };
@@ -91,15 +93,22 @@ impl Outcome {
             }
         } else if code == exit_code::SUCCESS && summary.stranded > 0 {
             text = format!("{text}; hosts and pools that cannot go back: {}", summary.stranded);
-            code = if request.is_plan { code } else { exit_code::INCOMPLETE };
+            if !request.is_plan {
+                (code, result) = (exit_code::INCOMPLETE, "waiting");
+            }
         } else if code == exit_code::SUCCESS && held > 0 {
             text = format!("{text}; hosts and pools that wait for `promote`: {held}");
         }
+        let remedy = match command {
+            "rollback" => "repair the hosts",
+            "publish" if stage.is_none() => "go back with `rollback`, or repair the hosts or the definition",
+            _ => "go back with `rollback`, publish a corrected definition, or repair the hosts",
+        };
         let exit = match &summary.halted {
             Some(reason) if summary.is_halted_by_operator => Err(CliError::failed(format!("the rollout was {reason}"))
                 .with_hint("`promote --continue` continues it, and `rollback` goes back")),
             Some(reason) => Err(CliError::failed(format!("the rollout has halted: {reason}")).with_hint(format!(
-                "see `status --from store`; go back with `rollback`, or repair the hosts or the definition, and {again}, which starts \
+                "see `status --from store`; {remedy}, and {again}, which starts \
                  with the failed hosts; `--max-failures N` tolerates failed hosts, and `--allow-down N` unavailable ones",
             ))),
             None if summary.unrepaired > 0 && !request.is_plan => {
@@ -111,8 +120,8 @@ impl Outcome {
             }
             None => Ok(code),
         };
-        // `halt` and `freeze` send their own notice.
-        let is_news = summary.has_started && !summary.is_halted_by_operator && !result.is_empty();
+        // `--no-wait` ends as it was asked to.
+        let is_news = summary.has_started && result != UNFINISHED;
         Self {
             text,
             result: is_news.then_some(result),

@@ -51,7 +51,7 @@ impl<'e> Output<'e> {
                 // A removal cannot be undone, so the list is never shortened.
                 let lines = resources.iter().map(|resource| format!("  - {}", visible(resource)));
                 let title = format!(
-                    "prune on {}, except for what existed before mesos-iac managed it:",
+                    "prune on {}, except resources that existed before mesos-iac managed them:",
                     abridge_names(hosts)
                 );
                 [title].into_iter().chain(lines).collect::<Vec<_>>().join("\n")

@@ -69,7 +69,7 @@ pub(super) fn approvals(site: &Site, cluster: &Cluster, arguments: &ApprovalsArg
     }
     outcome.lines.push(match arguments.off {
         true => format!("next: commit {directory}"),
-        false => format!("next: commit {directory}, and run `publish`, `approve` and `promote`"),
+        false => format!("next: commit {directory}, and run `publish`, `approve` and `promote '*'`"),
     });
     Ok(outcome)
 }

@@ -69,6 +69,9 @@ fn rotate_key(mut access: StoreAccess, role: KeyRole, keeps_release: bool) -> Re
     if !keeps_release && !head.pauses.is_empty() {
         lines.push("pauses stay in force; review them with `status --from store`".to_owned());
     }
+    if !keeps_release && head.freeze.is_some() {
+        lines.push("the freeze stays in force; `unfreeze` ends it".to_owned());
+    }
     if role == KeyRole::Read {
         lines.push("keep the old read key for earlier reports; a source can have one key in each line".to_owned());
     }

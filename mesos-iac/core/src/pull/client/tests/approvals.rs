@@ -1,11 +1,13 @@
 //! The publish key alone cannot change a host that needs approvals.
 
-use super::fixture::{FakeHost, OWN, PUBLISH, ROOT, key};
+use super::fixture::{FakeHost, OTHER, OWN, PUBLISH, ROOT, body, key};
 use crate::pull::client::agents::MAX_CRASHES;
+use crate::pull::client::directory::STATE;
+use crate::pull::client::enroll::try_settings;
 use crate::pull::client::job::Task;
 use crate::pull::format::{
-    ApprovalRules, Bundle, Digest, FORMAT_WITH_APPROVALS, Grant, Index, KeyList, Progress, Proposal, Review, Shard,
-    name_id, names,
+    ApprovalRules, ApproverCopy, Bundle, Digest, FORMAT_WITH_APPROVALS, Grant, Index, KeyList, Progress, Proposal,
+    Serial, Shard, name_id, names,
 };
 use crate::words::HostName;
 
@@ -26,6 +28,7 @@ fn demand_approvals(host: &mut FakeHost, exempt: &[&str]) {
         .collect();
     let approvals = Some(ApprovalRules {
         needed: 2,
+        since: 2,
         approvers: [BEN, CLEO].map(|seed| (seed.to_string(), key(seed).public())).into(),
         hosts: None,
         exempt: Some(host.add_object(serde_json::to_vec(&exempt).unwrap())),
@@ -46,14 +49,19 @@ fn demand_approvals(host: &mut FakeHost, exempt: &[&str]) {
 
 /// Signs a grant for the latest bundle, after `change`, and adds it to the release and to later ones.
 fn approve(host: &mut FakeHost, signers: &[u8], change: impl FnOnce(&mut Grant)) {
+    approve_as(host, (2, host.head.version.step), signers, change);
+}
+
+fn approve_as(host: &mut FakeHost, serial: Serial, signers: &[u8], change: impl FnOnce(&mut Grant)) {
+    let recipient = if host.settings.pool_key.is_some() { OTHER } else { OWN };
     let (bundle, unread) = (host.row.bundle, Digest::of(b""));
-    let content = Bundle::open(&host.bucket().objects[&names::object(bundle)], &key(OWN))
+    let content = Bundle::open(&host.bucket().objects[&names::object(bundle)], &key(recipient))
         .unwrap()
         .content;
     let mut grant = Grant {
         id: host.row.id,
         bundle,
-        review: Review {
+        review: ApproverCopy {
             content,
             copy: unread,
             envelope: unread,
@@ -65,7 +73,8 @@ fn approve(host: &mut FakeHost, signers: &[u8], change: impl FnOnce(&mut Grant))
     change(&mut grant);
     let shards = vec![host.add_object(serde_json::to_vec(&Shard { rows: vec![grant] }).unwrap())];
     let mut proposal = Proposal {
-        serial: (2, host.head.version.release),
+        serial,
+        release: host.head.version.release,
         grants: host.add_object(
             serde_json::to_vec(&Index {
                 shards,
@@ -136,7 +145,7 @@ fn bundle_must_equal_the_copy_that_approvers_read() {
     let mut host = guarded(&[]);
     host.publish("harmful");
     approve(&mut host, &[BEN, CLEO], |grant| {
-        grant.review.content = Digest::of(b"harmless")
+        grant.review.content = Digest::of(b"harmless");
     });
     assert_refused(&host, "differs from the approved one");
 }
@@ -183,4 +192,85 @@ fn agent_that_ignores_approvals_never_takes_over() {
     assert!(host.tick().is_empty());
     assert!(matches!(host.report().progress, Progress::Failed(_)));
     assert_eq!(host.report().agent, agent);
+}
+
+#[test]
+fn approvals_need_a_new_serial_under_the_current_rules() {
+    let mut host = guarded(&[]);
+    host.publish("two");
+    approve_as(&mut host, (1, 1), &[BEN, CLEO], |_| {});
+    assert_refused(&host, "lacks approvals");
+    approve_as(&mut host, (2, 1), &[BEN, CLEO], |_| {});
+    assert_applied(&host);
+    host.publish("three");
+    approve_as(&mut host, (2, 1), &[BEN, CLEO], |_| {});
+    assert_refused(&host, "older than those");
+}
+
+#[test]
+fn new_member_needs_approvals_since_its_script() {
+    let mut host = FakeHost::enrolled();
+    (host.settings.pool_key, host.settings.approved) = (Some(key(OTHER).expose()), Some((2, 2)));
+    host.save_settings();
+    demand_approvals(&mut host, &[]);
+    (host.row.id, host.row.place) = (key(OTHER).public().row_id(), 0);
+    host.publish_to(OTHER, &body("one", false));
+    host.amend(|release| release.is_complete = true);
+    assert_refused(&host, "lacks approvals");
+    approve_as(&mut host, (2, 1), &[BEN, CLEO], |_| {});
+    assert_refused(&host, "older than those");
+    approve(&mut host, &[BEN, CLEO], |grant| {
+        grant.review.content = Digest::of(b"other")
+    });
+    assert_refused(&host, "differs from the approved one");
+    approve(&mut host, &[BEN, CLEO], |_| {});
+    assert_applied(&host);
+}
+
+#[test]
+fn approver_cannot_publish_nor_publisher_end_the_rules() {
+    let mut host = guarded(&[]);
+    host.publish("two");
+    approve(&mut host, &[BEN, CLEO], |_| {});
+    host.sign(BEN);
+    assert_refused(&host, "signature");
+    let keys = KeyList {
+        number: 3,
+        root: key(PUBLISH).public(),
+        ..host.settings.keys.clone()
+    };
+    host.bucket()
+        .objects
+        .insert(names::key_list(3), keys.sign(&key(PUBLISH), &key(PUBLISH)).unwrap());
+    host.head.version.keys = 3;
+    host.publish("three");
+    assert_refused(&host, "invalid key list");
+}
+
+#[test]
+fn rules_outlast_an_old_agent_and_a_lost_state() {
+    for is_lost in [false, true] {
+        let mut host = guarded(&[]);
+        let mut client = host.client();
+        client.state.trust.keys.approvals = None;
+        client.save().unwrap();
+        if is_lost {
+            host.directory.remove(STATE).unwrap();
+        }
+        host.bucket().objects.remove(&names::key_list(2));
+        host.publish("two");
+        assert_refused(&host, "lacks approvals");
+    }
+}
+
+#[test]
+fn script_from_before_the_rules_no_longer_runs() {
+    let mut host = FakeHost::enrolled();
+    host.settings.pool_key = Some(key(OTHER).expose());
+    host.save_settings();
+    demand_approvals(&mut host, &[]);
+    let refusal = try_settings(&host, &host.directory, host.settings.clone())
+        .err()
+        .unwrap();
+    assert!(refusal.to_string().contains("newer script"), "{refusal}");
 }

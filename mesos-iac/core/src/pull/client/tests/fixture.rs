@@ -5,7 +5,7 @@ use crate::model::run::exchange::RunExtras;
 use crate::model::{Catalog, Facts, SystemError};
 use crate::prelude::{Cluster, Cx, Declares, Role, RollingUpdate, System, file, host};
 use crate::pull::client::Result;
-use crate::pull::client::agents::READY;
+use crate::pull::client::agents::{OUTAGE, READY};
 use crate::pull::client::directory::{
     CURRENT, IDENTITY, Identity, PREVIOUS, PullDirectory, SETTINGS, create_directory, set_link,
 };
@@ -189,6 +189,7 @@ impl FakeHost {
                 drift_every: HumanDuration(Duration::from_secs(DRIFT_SECONDS)),
                 repairs_drift: true,
                 removed_keys: Vec::new(),
+                approved: None,
             },
             root,
             time,
@@ -353,12 +354,20 @@ impl FakeHost {
     }
 
     pub(super) fn report(&self) -> Report {
-        let sealed = self.bucket().objects[&names::report(None, key(OWN).public().report_id())].clone();
+        let report_id = key(OWN).public().report_id();
+        let (pool, sender) = match &self.settings.pool_key {
+            Some(_) => (
+                Some(&self.settings.host),
+                Sender::Member {
+                    pool: key(OTHER).public(),
+                    report_id,
+                },
+            ),
+            None => (None, Sender::Host(key(OWN).public())),
+        };
+        let sealed = self.bucket().objects[&names::report(pool, report_id)].clone();
         let opened = key(READ).open(ObjectKind::REPORT, &sealed).unwrap();
-        Sender::Host(key(OWN).public())
-            .verify::<Report>(ObjectKind::REPORT, &opened, "shop")
-            .unwrap()
-            .1
+        sender.verify::<Report>(ObjectKind::REPORT, &opened, "shop").unwrap().1
     }
 }
 
@@ -425,6 +434,7 @@ impl Host for FakeHost {
                 Ok(serde_json::to_vec(&result)?)
             }
             [agent, _, "try"] if std::fs::read(agent)? == b"broken" => Err("crashed".into()),
+            [agent, _, "try"] if std::fs::read(agent)? == b"meets an outage" => Ok(format!("{OUTAGE}503").into()),
             [agent, _, "try", _] if std::fs::read(agent)? == b"old" => Err("unknown argument".into()),
             [_, _, "try", ..] => self.client().prove_access().map(|()| READY.into()),
             _ => {

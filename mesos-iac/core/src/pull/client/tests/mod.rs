@@ -4,9 +4,9 @@
 mod approvals;
 mod first_format;
 mod fixture;
-mod holds;
 mod intervals;
 mod secrets;
+mod steering;
 mod stored_hosts;
 mod threats;
 mod ticks;

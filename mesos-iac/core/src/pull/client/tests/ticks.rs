@@ -128,6 +128,7 @@ fn earlier_bundle_repairs_after_a_revert() {
 fn paused_host_only_plans_until_the_pause_ends() {
     let (mut host, bundle) = FakeHost::current();
     let pause = Pause {
+        is_freeze: false,
         author: "user".to_owned(),
         reason: "swap".to_owned(),
         until: host.time + DRIFT_SECONDS + 1,

@@ -7,7 +7,7 @@ use crate::model::run::exchange::Exchange;
 use crate::model::{Catalog, Diff, Shown};
 use crate::plan::{Plan, Planned, PlannedResource};
 use crate::pull::client::job::Findings;
-use crate::pull::format::{BundleBody, ObjectKind, Progress, names};
+use crate::pull::format::{BundleBody, ObjectKind, Progress, names, resource_mark};
 use crate::state::pushes::{PULL_USER, PushLog};
 use std::collections::BTreeMap;
 
@@ -191,4 +191,33 @@ fn large_plan_is_cut_to_fit_a_report() {
     assert!(ObjectKind::REPORT.encode(&findings).is_ok());
     let kept = findings.plan.unwrap().resources.len();
     assert!(kept > 200 && kept + findings.omitted == 2000, "{kept}");
+}
+
+/// Publishes a release without `/issue` that prunes these orphans, and returns whether the file is still there.
+fn prune(host: &mut FakeHost, orphans: &[&str]) -> bool {
+    let mark = |id: &&str| resource_mark(&id.parse().unwrap(), &host.settings.host);
+    let marks: Vec<_> = orphans.iter().map(mark).collect();
+    host.row.prunes = Some(host.add_object(serde_json::to_vec(&marks).unwrap()));
+    host.publish("one");
+    host.tick();
+    host.root.path().join("web/issue").exists()
+}
+
+#[test]
+fn host_prunes_only_if_the_release_shows_all_orphans() {
+    let mut host = applied_host(false);
+    host.publish_to(OWN, &body_with_issue("one", "issue"));
+    host.tick();
+    assert!(prune(&mut host, &["file[/other]"]));
+    assert!(matches!(host.report().progress, Progress::Failed(reason) if reason.contains("file[/issue]")));
+    assert!(!prune(&mut host, &["file[/issue]"]));
+    assert_eq!(host.report().progress, Progress::Applied);
+}
+
+#[test]
+fn pruning_undoes_no_push() {
+    let mut host = applied_host(false);
+    push_catalog(&host, "user@laptop", &body_with_issue("one", "pushed").catalog);
+    assert!(prune(&mut host, &["file[/issue]"]));
+    assert!(matches!(host.report().progress, Progress::Pushed(_)));
 }

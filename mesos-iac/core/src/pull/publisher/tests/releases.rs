@@ -572,6 +572,7 @@ fn rollout_keeps_only_the_start_of_a_long_text() {
             system: long(),
             problem: Some(long()),
             pause: Some(Pause {
+                is_freeze: false,
                 author: long(),
                 reason: long(),
                 until: 0,

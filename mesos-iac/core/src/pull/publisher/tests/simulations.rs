@@ -373,6 +373,7 @@ fn random_kills_failures_and_silence_exceed_no_limit() {
                 2 => host.fails = true,
                 3..=4 => {
                     host.report.pause = Some(Pause {
+                        is_freeze: false,
                         author: String::new(),
                         reason: String::new(),
                         until: 0,

@@ -23,7 +23,7 @@ enum Field {
 
 /// The parts of a bundle by name, with the resources in their order.
 #[derive(Default)]
-pub(super) struct Outline(Vec<(String, Fields)>);
+pub(super) struct BundleFields(Vec<(String, Fields)>);
 
 fn take(json: &mut Json, field: &str) -> Json {
     json.as_object_mut()
@@ -77,7 +77,7 @@ fn fields_of(json: &Json) -> Fields {
     fields
 }
 
-impl Outline {
+impl BundleFields {
     pub(super) fn of(
         plain: &[u8],
         read: &dyn Fn(&StoredText) -> Result<Vec<u8>, StoreError>,
@@ -93,7 +93,7 @@ impl Outline {
             );
         }
         blobs::restore_large_texts(&mut catalog, &texts).map_err(|_| kind.error("it lacks a large text"))?;
-        let mut outline = Self::default();
+        let mut parts = Self::default();
         for mut entry in into_items(take(&mut catalog, "entries")) {
             let id: ResourceId =
                 serde_json::from_value(take(&mut entry, "id")).map_err(|_| kind.error("invalid ID"))?;
@@ -104,17 +104,17 @@ impl Outline {
             if let Some(resource) = resource.filter(|it| it.get(id.kind.as_str()).is_some()) {
                 *resource = take(resource, id.kind.as_str());
             }
-            outline.0.push((id.to_string(), fields_of(&entry)));
+            parts.0.push((id.to_string(), fields_of(&entry)));
         }
         for secret in into_items(take(&mut body, "secrets")) {
             let source = serde_json::from_value::<SecretSource>(secret["source"].clone());
-            outline.0.push((
+            parts.0.push((
                 format!("secret {}", source.map_err(|_| kind.error("invalid secret"))?),
                 hide(&secret),
             ));
         }
         for value in into_items(take(&mut body, "values")) {
-            outline
+            parts
                 .0
                 .push((format!("value of another host {}", value[0]), hide(&value)));
         }
@@ -122,7 +122,7 @@ impl Outline {
         let command = serde_json::from_value::<Login>(login.clone())
             .ok()
             .filter(|login| login.command().is_some());
-        outline.0.extend((!login.is_null()).then(|| {
+        parts.0.extend((!login.is_null()).then(|| {
             (
                 "login of the store".to_owned(),
                 if command.is_some() {
@@ -132,16 +132,16 @@ impl Outline {
                 },
             )
         }));
-        outline.0.push((
+        parts.0.push((
             "mesos-iac agent, which runs as root".to_owned(),
             fields_of(&take(&mut header, "agents")),
         ));
         take(&mut header, "salt");
         let rest = serde_json::json!({ "header": header, "catalog": catalog, "run": body });
-        outline.0.push(("rules of the run".to_owned(), fields_of(&rest)));
-        let names: BTreeSet<&String> = outline.0.iter().map(|(name, _)| name).collect_tree();
-        match names.len() == outline.0.len() {
-            true => Ok(outline),
+        parts.0.push(("rules of the run".to_owned(), fields_of(&rest)));
+        let names: BTreeSet<&String> = parts.0.iter().map(|(name, _)| name).collect_tree();
+        match names.len() == parts.0.len() {
+            true => Ok(parts),
             false => Err(kind.error("it has a resource or a secret twice").into()),
         }
     }
@@ -153,8 +153,8 @@ impl Outline {
             Vec::new(),
         );
         let names: BTreeSet<&String> = self.0.iter().map(|(name, _)| name).collect_tree();
-        let kept = |outline: &Self| -> Vec<String> {
-            let own = outline.0.iter().map(|(name, _)| name);
+        let kept = |parts: &Self| -> Vec<String> {
+            let own = parts.0.iter().map(|(name, _)| name);
             own.filter(|name| names.contains(name) && earlier.contains_key(name))
                 .cloned()
                 .collect()

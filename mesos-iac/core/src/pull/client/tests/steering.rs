@@ -4,9 +4,12 @@ use super::fixture::{DRIFT_SECONDS, FakeHost, PUBLISH};
 use crate::pull::client::agents::{MAX_CRASHES, TRIAL_TICKS};
 use crate::pull::client::job::{Job, Task};
 use crate::pull::format::{DAY, Pause, Progress};
+use crate::pull::store::Login;
+use crate::state::pushes::PushLog;
 
 fn pause(until: u64) -> Pause {
     Pause {
+        is_freeze: false,
         author: "user".to_owned(),
         reason: "sale".to_owned(),
         until,
@@ -42,11 +45,18 @@ fn add_window(host: &mut FakeHost, is_for_reboots: bool) {
 #[test]
 fn freeze_stops_releases_and_repairs_unless_overridden() {
     let (mut host, _) = FakeHost::current();
-    host.head.freeze = Some(pause(Pause::ENDLESS));
+    host.head.freeze = Some(Pause {
+        is_freeze: true,
+        ..pause(Pause::ENDLESS)
+    });
     host.row.is_watched = true;
     host.publish("two");
     assert_eq!(tasks(&host.check_drift()), ["plan"]);
-    host.amend(|release| release.course.overrides = true);
+    host.amend(|release| (release.course.overrides, release.open) = (true, 0));
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+    let pushes = PushLog::of(&host.directory.state);
+    assert_eq!(pushes.describe_pause().unwrap(), "frozen by user: sale");
+    host.amend(|release| release.open = 1);
     assert_eq!(tasks(&host.tick()), ["release"]);
     host.amend(|release| release.is_complete = true);
     assert_eq!(tasks(&host.check_drift()), ["plan"]);
@@ -124,4 +134,35 @@ fn agent_that_has_long_worked_is_not_replaced() {
         (host.report().agent, host.report().progress),
         (agent, Progress::Applied)
     );
+}
+
+#[test]
+fn push_sees_the_pause_of_the_latest_tick() {
+    let (mut host, _) = FakeHost::current();
+    host.head.pauses.insert(host.row.id, pause(crate::pull::now() + DAY));
+    host.sign(PUBLISH);
+    host.tick();
+    let pushes = PushLog::of(&host.directory.state);
+    assert_eq!(pushes.describe_pause().unwrap(), "paused by user: sale");
+}
+
+#[test]
+fn going_back_brings_a_missed_login_but_no_replaced_one() {
+    let (mut host, _) = FakeHost::current();
+    for (given, is_rollback, used) in [("a:1", false, "a:1"), ("a:2", true, "a:2"), ("a:1", true, "a:2")] {
+        (host.header.login, host.course.is_rollback) = (Login::parse(given), is_rollback);
+        host.publish(given);
+        host.tick();
+        assert_eq!(host.client().login(), Login::parse(used).as_ref());
+    }
+}
+
+#[test]
+fn outage_in_the_trial_of_an_agent_is_no_failure() {
+    let (mut host, _) = FakeHost::current();
+    host.use_agent("meets an outage");
+    host.publish("two");
+    assert!(host.tick().is_empty());
+    assert_eq!(host.report().progress, Progress::Running);
+    assert!(host.report().problem.unwrap().contains("waits: 503"));
 }
