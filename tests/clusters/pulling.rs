@@ -121,6 +121,13 @@ impl Declares for Base {
             text = file("/etc/text").content(token);
         }
         cx.add(text);
+        if let Ok(kernel) = std::env::var("KERNEL") {
+            let boot = cx.add(file("/etc/kernel-release").content(kernel.clone()));
+            let boot = cx.add(reboot().on_change_of(boot));
+            if kernel != "alone" {
+                cx.add(file("/etc/module").content(kernel).after(boot));
+            }
+        }
         match variable("CASE").as_str() {
             "derived" => {
                 cx.add(file("/etc/derived").mode(0o600).content(template!(
@@ -144,8 +151,21 @@ impl Declares for Base {
                 let tls = cx.add(tls.before(resource::<File>("/etc/nginx/nginx.conf")));
                 cx.add(service("nginx").enabled().running().reload_on(tls));
             }
+            case @ ("site" | "broken-site") => {
+                cx.add(package("nginx"));
+                let good = cx.add(file("/etc/nginx/conf.d/good.conf").content("# empty\n"));
+                let mut nginx = service("nginx").running().restart_on(good);
+                if case == "broken-site" {
+                    nginx = nginx.restart_on(cx.add(file("/etc/nginx/conf.d/bad.conf").content("oops\n")));
+                }
+                cx.add(nginx);
+            }
             "leaver" => {
                 cx.add(user("leaver"));
+                cx.add(command(["true"]).name("always").on_every_apply());
+            }
+            "left" => {
+                cx.add(command(["true"]).name("always").on_every_apply());
             }
             "extra" | "late-value" => {
                 cx.add(file("/etc/extra").content(variable("CASE")));
@@ -190,8 +210,10 @@ pub(crate) fn cluster() -> Result<Cluster> {
             Os::debian("12")
         };
         let node = host(name).os(os).appliance("node").set(RELEASE, release);
+        let workers = pool("workers").appliance("node").set(RELEASE, release).at_most(10);
         cluster = match name {
-            "workers" => cluster.pool(pool(name).appliance("node").set(RELEASE, release).at_most(10)),
+            "workers" if variable("CASE") == "mirror" => cluster.pool(workers.os(Os::debian("12"))),
+            "workers" => cluster.pool(workers),
             "node-05" => cluster.hosts(node.role(Rare("/etc/single"))),
             "node-07" | "node-08" => cluster.hosts(node.role(Rare("/etc/pair"))),
             _ => cluster.hosts(node),

@@ -122,6 +122,7 @@ impl<'b> Program<'b> {
         let (nested, arguments) = arguments.split_at(usize::from(matches!(*subcommand, "secrets" | "import")));
         command.arg(subcommand).args(nested).args(&self.options);
         let uses_ssh = !matches!(*subcommand, "check" | "show" | "mirror" | "store" | "pause" | "resume")
+            && !matches!(*subcommand, "approve" | "halt" | "freeze" | "unfreeze")
             && !arguments.contains(&"--from=store");
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.

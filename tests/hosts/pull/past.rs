@@ -1,6 +1,6 @@
-//! Tests hosts that were reinstalled, restored or moved to a new store, and reboots outside of their window.
+//! Tests hosts that were broken, reinstalled, restored or moved to a new store, and reboots outside of their window.
 
-use super::site::Site;
+use super::site::{PASSWORD, Site};
 use super::steering::closed_window;
 use super::{Test, tests};
 use mesos_iac::lab::Lab;
@@ -9,8 +9,10 @@ use serde_json::Value;
 pub(super) const TESTS: &[Test] = tests![
     restored_host_overwrites_no_run,
     pause_outlasts_a_new_key,
+    rollback_removes_the_file_that_breaks_a_service,
     host_follows_a_new_store,
     reboot_waits_for_its_window,
+    later_reboot_defers_only_what_follows_it,
 ];
 
 const HOST: &str = "node-01";
@@ -50,8 +52,28 @@ fn pause_outlasts_a_new_key(site: &mut Site<'_>) {
     site.enroll(&[HOST], "");
     site.run(&format!("resume {HOST}"), 0)
         .assert_output_contains("resumed node-01");
+    site.start_rollout("rollback", "--plan")
+        .wait()
+        .assert_output_contains("no bundle for this key");
     site.publish("", 0);
     site.assert_released(&[HOST]);
+}
+
+fn rollback_removes_the_file_that_breaks_a_service(site: &mut Site<'_>) {
+    site.set("CASE", "site");
+    site.publish("", 0);
+    site.set("CASE", "broken-site");
+    site.publish("", 4);
+    site.start_rollout("rollback", "").wait().expect(4);
+    site.start_rollout("rollback", "--prune").wait().expect(0);
+    site.set("CASE", "site");
+    for host in site.nodes {
+        site.bed.run_on(
+            host,
+            "systemctl is-active nginx && test ! -e /etc/nginx/conf.d/bad.conf",
+        );
+    }
+    site.await_state(site.nodes, "current");
 }
 
 fn host_follows_a_new_store(site: &mut Site<'_>) {
@@ -79,5 +101,29 @@ fn reboot_waits_for_its_window(site: &mut Site<'_>) {
     site.bed.run_on(HOST, "test ! -e /run/not-rebooted");
     site.assert_released(site.nodes);
     site.assert_turns_within(1);
+    site.discard();
+}
+
+fn later_reboot_defers_only_what_follows_it(site: &mut Site<'_>) {
+    site.set("KERNEL", "first");
+    site.set("CASE", "leaver");
+    site.publish("", 0);
+    site.bed.run_on(HOST, "touch /run/not-rebooted");
+    site.set("REBOOT_WINDOW", &closed_window());
+    site.set("KERNEL", "second");
+    site.set("CASE", "left");
+    site.publish("--prune --soak=3s", 3)
+        .assert_output_contains("orphans stay until the reboot");
+    site.bed
+        .run_on(HOST, "printf drift >/etc/password && mesos-iac-agent pull && id leaver");
+    site.assert_file(&[HOST], "/etc/password", PASSWORD);
+    site.assert_file(&[HOST], "/etc/module", "first");
+
+    site.set("KERNEL", "alone");
+    site.publish("--prune", 0);
+    site.bed.run_on(HOST, "! id leaver && test -e /run/not-rebooted");
+    site.start_rollout("promote", "--continue --override").wait().expect(0);
+    site.bed.run_on(HOST, "test ! -e /run/not-rebooted");
+    site.await_state(site.nodes, "current");
     site.discard();
 }

@@ -83,9 +83,10 @@ fn leaver_loses_the_account_without_ssh(site: &mut Site<'_>) {
     let hosts = ["node-01", "member-1"];
     site.bed.run_on("member-1", "sh /mnt/share/join.sh");
     site.await_members(1);
+    site.clear_events();
     site.set("CASE", "leaver");
     site.publish("", 0);
-    site.set("CASE", "");
+    site.set("CASE", "left");
     site.publish("--prune --plan --format=human", 0)
         .assert_output_contains("them:\n  - user[leaver]");
     for host in hosts {

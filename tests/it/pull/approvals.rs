@@ -266,7 +266,7 @@ fn publish_key_cannot_show_approvers_another_plan() {
         ),
         (
             examine(4, &|course| {
-                course["proposal"]["serial"] = course["approved"]["serial"].clone()
+                course["proposal"]["serial"] = course["approved"]["serial"].clone();
             }),
             "not the newest",
         ),
@@ -281,7 +281,7 @@ fn publish_key_cannot_show_approvers_another_plan() {
                     for row in rows {
                         row["join"] = other.clone();
                     }
-                })
+                });
             }),
             "without an approval",
         ),
@@ -291,7 +291,7 @@ fn publish_key_cannot_show_approvers_another_plan() {
                     for row in rows {
                         row["review"]["content"] = other.clone();
                     }
-                })
+                });
             }),
             "cannot verify",
         ),

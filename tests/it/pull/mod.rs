@@ -8,6 +8,7 @@ mod output;
 mod past;
 mod pools;
 mod publish;
+mod refusals;
 mod reports;
 mod simulation;
 mod stages;

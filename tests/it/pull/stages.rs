@@ -242,6 +242,7 @@ fn silent_failed_or_untried_stage_is_not_promoted() {
     for (news, reason) in [
         (News::Age(4 * 3600), "silent since"),
         (News::Failure("no space"), "no space"),
+        (News::DueReboot, "a reboot is due"),
     ] {
         let site = staged();
         site.report(1, news);

@@ -130,3 +130,16 @@ fn wave_soaks_once_although_the_window_is_closed() {
             .contains("stay healthy")
     );
 }
+
+#[test]
+fn end_of_a_window_is_shown_and_makes_a_due_reboot() {
+    let mut site = Simulation::enrolled();
+    site.variables.insert("REBOOT_WINDOW", closed_window());
+    site.roll_out("publish --waves 100%").expect(0);
+    site.report(2, News::DueReboot);
+    site.variables.remove("REBOOT_WINDOW");
+    assert_has(
+        &site.roll_out("publish").expect(0).stdout,
+        &["all windows end", "web-2: a due reboot takes place"],
+    );
+}

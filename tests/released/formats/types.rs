@@ -45,7 +45,7 @@ pub(super) struct Types {
     pub(super) all: Vec<Type>,
     /// Path from which each file imports each name.
     imports: BTreeMap<(String, String), Vec<String>>,
-    /// Identifiers in the definition of each alias.
+    /// Identifiers in the definition of each alias, and in the default of each type parameter.
     aliases: BTreeMap<(String, String), Vec<String>>,
 }
 
@@ -113,6 +113,17 @@ impl Types {
         let is_readable = option(attributes, "derive", "Deserialize").is_some();
         if !is_readable && option(attributes, "derive", "Serialize").is_none() {
             return;
+        }
+        if let Item::Struct(it) = item {
+            for parameter in it.generics.type_params() {
+                let key = (file.to_owned(), parameter.ident.to_string());
+                self.aliases.extend(
+                    parameter
+                        .default
+                        .as_ref()
+                        .map(|(_, default)| (key, words_of_type(default))),
+                );
+            }
         }
         if let Some(stored) = option(attributes, "serde", "try_from") {
             members = vec![wrapped(words_of_type(&syn::parse_str(&stored).unwrap()))];

@@ -116,9 +116,17 @@ impl CliError {
         if let Some(hint) = &self.hint {
             let _infallible = writeln!(text, "{} {}", paint.cyan("hint:"), visible(hint));
             if super::in_lab::is_in_lab()
-                && ["`store ", "`enroll", "`publish"]
-                    .iter()
-                    .any(|name| hint.contains(name))
+                && [
+                    "`store ",
+                    "`enroll",
+                    "`publish",
+                    "`promote",
+                    "`rollback",
+                    "`unfreeze",
+                    "`approve",
+                ]
+                .iter()
+                .any(|name| hint.contains(name))
             {
                 text.push_str("  add `--lab` to each command; without it, the command uses the real store and hosts\n");
             }

@@ -272,13 +272,31 @@ impl Run<'_, '_> {
         }
         match self.find_reason_not_to_prune(catalog) {
             Some(reason) => {
+                let causes = self.take_causes_of_failure(catalog, &mut orphans);
                 for orphan in &orphans {
                     self.finish_orphan(orphan, OrphanOutcome::Kept(reason.clone()));
+                }
+                if !causes.is_empty() {
+                    self.prune_orphans(catalog, &causes);
                 }
             }
             None if orphans.is_empty() => {}
             None => self.prune_orphans(catalog, &orphans),
         }
+    }
+
+    /// Takes the orphans that a failed service watches, if a pull prunes and only services have failed. Such an orphan
+    /// would otherwise prevent its own removal, and no operator is logged in to delete it.
+    fn take_causes_of_failure(&self, catalog: &Catalog, orphans: &mut Vec<Orphan>) -> Vec<Orphan> {
+        let may_prune = self.options.prune && self.exchange.extras().is_pulled && self.store.ledger().damage.is_none();
+        if !may_prune || self.failed.is_empty() || self.failed.values().any(|id| id.kind.as_str() != "core.service") {
+            return Vec::new();
+        }
+        let all = orphans.clone();
+        let removals = Removals::new(catalog, &all, self.store.relations(), self.system);
+        let has_failed = |(watcher, _): &(ResourceId, _)| self.failed.values().any(|id| *id == watcher);
+        let is_cause = |orphan: &mut Orphan| removals.watchers_of(&orphan.id).iter().any(has_failed);
+        orphans.extract_if(.., is_cause).collect()
     }
 
     fn find_reason_not_to_prune(&self, catalog: &Catalog) -> Option<String> {

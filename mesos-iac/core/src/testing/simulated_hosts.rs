@@ -216,7 +216,7 @@ impl SimulatedFleet {
             let repeats = own.is_some_and(|row| row.repeats) && report.origin.as_ref() != Some(&release.origin.id);
             if let Some(digest) = due.filter(|_| (due != report.bundle || repeats) && report.pause.is_none()) {
                 (report.origin, report.pruned) = (Some(release.origin.id.clone()), own.and_then(|row| row.prunes));
-                report.awaits_reboot = false;
+                (report.awaits_reboot, report.has_deferred_reboot) = (false, false);
                 let body =
                     Bundle::open(&self.reader.store.get_object(digest, ObjectKind::BUNDLE)?, bundle_key)?.body()?;
                 let updates = body.extras.turns.iter().flat_map(|updates| &updates.roles);
@@ -284,7 +284,7 @@ impl SimulatedFleet {
                 ownership: crate::model::Ownership::Created,
                 removal: Planned::NoChange,
             }),
-            SimulatedNews::DueReboot => report.awaits_reboot = true,
+            SimulatedNews::DueReboot => (report.awaits_reboot, report.has_deferred_reboot) = (true, true),
             SimulatedNews::Farewell => report.is_farewell = true,
         }
         self.send(host, &mut report, time)

@@ -1,5 +1,6 @@
 //! The part of a catalog that a run covers.
 
+use crate::model::run::exchange::RunExtras;
 use crate::model::{Catalog, Ledger};
 use crate::words::ResourceId;
 use std::borrow::Cow;
@@ -15,6 +16,7 @@ pub(crate) struct CatalogPart {
     selected: Option<BTreeSet<ResourceId>>,
     /// Unselected resources that may be refreshed when a selected resource changes.
     refreshable: BTreeSet<ResourceId>,
+    covers_orphans: bool,
 }
 
 impl CatalogPart {
@@ -29,7 +31,19 @@ impl CatalogPart {
         Self {
             refreshable: find_unselected_subscribers(catalog, selected, was_applied),
             selected: Some(selected.clone()),
+            covers_orphans: false,
         }
+    }
+
+    pub(crate) fn of_run(catalog: &Catalog, extras: &RunExtras, ledger: &Ledger) -> Self {
+        let mut part = Self::new(catalog, extras.only.as_ref(), ledger);
+        part.refreshable.retain(|id| !extras.deferred.contains(id));
+        part.covers_orphans = extras.covers_orphans;
+        part
+    }
+
+    pub(crate) const fn covers_orphans(&self) -> bool {
+        self.covers_orphans || self.is_whole_catalog()
     }
 
     pub(crate) const fn is_whole_catalog(&self) -> bool {

@@ -80,6 +80,12 @@ pub(crate) struct RunExtras {
     /// True if the host has pulled its catalog.
     #[serde(skip)]
     pub(crate) is_pulled: bool,
+    /// Resources outside of `only` that wait for a reboot, and so get no refresh either.
+    #[serde(skip)]
+    pub(crate) deferred: BTreeSet<ResourceId>,
+    /// True if the run handles the orphans despite `only`.
+    #[serde(skip)]
+    pub(crate) covers_orphans: bool,
 }
 
 impl RunExtras {

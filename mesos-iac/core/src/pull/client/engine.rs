@@ -41,6 +41,8 @@ pub(super) struct RunRequest {
     pub(super) origin: Option<RunOrigin>,
     pub(super) confirm: Option<Confirm>,
     pub(super) only: Option<BTreeSet<ResourceId>>,
+    /// Resources outside of `only` that wait for a reboot.
+    pub(super) deferred: BTreeSet<ResourceId>,
     pub(super) has_turn: bool,
     pub(super) may_reboot: bool,
     pub(super) prunes: bool,
@@ -225,6 +227,8 @@ impl<'c> Engine<'c> {
         let mut extras = RunExtras {
             only: request.only.clone(),
             is_pulled: true,
+            deferred: request.deferred.clone(),
+            covers_orphans: mode == Mode::Plan || request.prunes,
             ..self.body.extras.clone()
         };
         if mode != Mode::Apply {

@@ -20,15 +20,15 @@ impl Client<'_> {
     pub(super) fn draft_report(&self) -> Report {
         let (state, findings) = (&self.state, self.state.bundles.findings.clone());
         let newest = state.bundles.newest.as_ref();
-        let pruner = newest.filter(|attempt| {
-            attempt.progress == Progress::Applied && !(attempt.defers_reboots && findings.awaits_reboot)
-        });
+        let has_deferred_reboot = findings.awaits_reboot && newest.is_some_and(|attempt| attempt.defers_reboots);
+        let pruner = newest.filter(|attempt| attempt.progress == Progress::Applied && !has_deferred_reboot);
         Report {
             generation: GENERATION,
             clock_offset: state.clock_offset,
             origin: newest.map(|attempt| attempt.origin.id.clone()),
             pruned: pruner.and_then(|attempt| attempt.prunes),
             awaits_reboot: findings.awaits_reboot,
+            has_deferred_reboot,
             approved: state.trust.approved,
             every: self.settings.every.0.as_secs(),
             machine_name: self.machine_name(),

@@ -86,13 +86,13 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     };
     let _lock = worker.pushes.lock_for_pull()?.ok_or(OTHER_RUN)?;
     let (plan, conflict) = worker.inspect(attempt)?;
-    let (progress, plan) = match (conflict, attempt) {
+    let (progress, mut plan) = match (conflict, attempt) {
         (Some(push), _) => (Progress::Pushed(push), Some(plan)),
         (None, Some(attempt)) => match worker.refuse_pruning(job.bundle, attempt, &plan)? {
             Some(reason) => (Progress::Failed(cut_message(reason)), Some(plan)),
             None => worker.release(attempt, &plan)?,
         },
-        (None, None) if job.task == Task::Repair && worker.needs_repair(&plan) => worker.repair()?,
+        (None, None) if job.task == Task::Repair && worker.needs_repair(&plan) => worker.repair(&plan)?,
         (None, None) => (Progress::Applied, Some(plan)),
     };
     if !worker.is_armed()
@@ -103,6 +103,13 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     let awaits_reboot = plan
         .as_ref()
         .is_some_and(|plan| !plan.due_reboots(&worker.catalog).is_empty());
+    if let Some(plan) = &mut plan {
+        // The due reboot stands for all that waits for it.
+        let mut waiting = worker.find_deferred(attempt, plan);
+        waiting.retain(|id| !worker.catalog.entry(id).is_some_and(Entry::is_reboot));
+        plan.resources.retain(|resource| !waiting.contains(&resource.id));
+        plan.refreshes.retain(|refresh| !waiting.contains(&refresh.target));
+    }
     let mut findings = plan.map(Findings::of_plan).unwrap_or_default();
     findings.awaits_reboot = awaits_reboot;
     findings.problem = match (worker.engine.check_roles(&mut findings), &progress) {
@@ -253,10 +260,13 @@ impl Worker<'_> {
     }
 
     /// Repairs drift. All hosts may do so at once, so reboots and commands for every apply wait for a release.
-    fn repair(&self) -> Result<(Progress, Option<Plan>)> {
+    fn repair(&self, plan: &Plan) -> Result<(Progress, Option<Plan>)> {
+        let deferred = self.find_deferred(None, plan);
         let outcome = self.apply(RunRequest {
             origin: Some(self.client.own_origin(RunOrigin::REPAIR)),
-            only: self.select_except(|entry| runs_in_every_apply(entry) || entry.is_reboot()),
+            only: self
+                .select_except(|entry| runs_in_every_apply(entry) || entry.is_reboot() || deferred.contains(&entry.id)),
+            deferred,
             ..RunRequest::default()
         })?;
         Ok((
@@ -285,34 +295,45 @@ impl Worker<'_> {
         }))
     }
 
-    /// Applies a bundle. Outside of the reboot windows, leaves out a due reboot and all that follows it.
-    fn release(&self, attempt: &Attempt, plan: &Plan) -> Result<(Progress, Option<Plan>)> {
-        let mut deferred = plan.due_reboots(&self.catalog);
-        if !attempt.defers_reboots || deferred.is_empty() {
-            return self.run_release(attempt, None);
+    /// Returns the due reboots and all that follows them, if the bundle has started outside of the reboot windows.
+    fn find_deferred(&self, attempt: Option<&Attempt>, plan: &Plan) -> BTreeSet<ResourceId> {
+        let attempt = attempt.or_else(|| self.client.state.bundles.installed());
+        if !attempt.is_some_and(|attempt| attempt.defers_reboots) {
+            return BTreeSet::new();
         }
+        let mut deferred: BTreeSet<ResourceId> = plan.due_reboots(&self.catalog).into_iter().cloned().collect_tree();
         for entry in &self.catalog.entries {
             if entry.after.iter().any(|edge| deferred.contains(&edge.on)) {
-                deferred.insert(&entry.id);
+                deferred.insert(entry.id.clone());
             }
         }
-        match self.run_release(attempt, self.select_except(|entry| deferred.contains(&entry.id)))? {
-            // Only the changes could show that no reboot is needed.
-            (Progress::Applied, Some(plan)) if plan.due_reboots(&self.catalog).is_empty() => {
-                let rest = Attempt {
-                    origin: RunOrigin {
-                        id: self.client.own_origin(RunOrigin::REPAIR).id,
-                        ..attempt.origin.clone()
-                    },
-                    ..attempt.clone()
-                };
-                self.run_release(&rest, None)
-            }
-            result => Ok(result),
-        }
+        deferred
     }
 
-    fn run_release(&self, attempt: &Attempt, only: Option<BTreeSet<ResourceId>>) -> Result<(Progress, Option<Plan>)> {
+    /// Applies a bundle, without the resources that wait for a reboot window.
+    fn release(&self, attempt: &Attempt, plan: &Plan) -> Result<(Progress, Option<Plan>)> {
+        let deferred = self.find_deferred(Some(attempt), plan);
+        let (progress, rest) = self.run_release(attempt, &deferred)?;
+        let Some(after) = &rest else {
+            return Ok((progress, rest));
+        };
+        let still_deferred = self.find_deferred(Some(attempt), after);
+        let runs_again = match progress {
+            // Only the changes could show that no reboot is needed.
+            Progress::Applied => !deferred.is_empty() && still_deferred.is_empty(),
+            // The run has removed an orphan that may have kept a service from starting.
+            Progress::Failed(_) => attempt.prunes.is_some() && after.orphans.len() < plan.orphans.len(),
+            _ => false,
+        };
+        if !runs_again {
+            return Ok((progress, rest));
+        }
+        let mut again = attempt.clone();
+        again.origin.id = self.client.own_origin(RunOrigin::REPAIR).id;
+        self.run_release(&again, &still_deferred)
+    }
+
+    fn run_release(&self, attempt: &Attempt, deferred: &BTreeSet<ResourceId>) -> Result<(Progress, Option<Plan>)> {
         let is_first_run = attempt.progress == Progress::Running;
         let within = attempt.confirm_within;
         let reach_store = self.client.store_probe(within.0);
@@ -331,12 +352,15 @@ impl Worker<'_> {
                 ..self.client.own_origin(RunOrigin::REPAIR)
             },
         };
+        let may_replace_orphan =
+            |entry: &Entry| deferred.contains(&entry.id) && !entry.is_reboot() && !entry.is_anchor();
         let outcome = self.apply(RunRequest {
             origin: Some(origin),
             confirm: confirm.clone(),
-            only,
+            only: self.select_except(|entry| deferred.contains(&entry.id)),
+            deferred: deferred.clone(),
             has_turn: attempt.has_turn,
-            prunes: attempt.prunes.is_some(),
+            prunes: attempt.prunes.is_some() && !self.catalog.entries.iter().any(may_replace_orphan),
             may_reboot: !attempt.defers_reboots
                 && attempt.reboots < self.catalog.entries.iter().filter(|entry| entry.is_reboot()).count(),
         })?;

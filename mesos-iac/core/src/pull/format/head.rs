@@ -174,6 +174,8 @@ pub(crate) struct Course {
     pub(crate) held: usize,
     /// The state to which `rollback` returns.
     pub(crate) previous: Option<EarlierRelease>,
+    /// A complete release with the same bundles, which becomes `previous` if this one never is complete.
+    pub(crate) equal: Option<EarlierRelease>,
     /// True if the release has the bundles of `previous`.
     pub(crate) is_rollback: bool,
     /// True if the rollout ignores the freeze and all windows.

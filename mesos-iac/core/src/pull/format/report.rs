@@ -92,6 +92,9 @@ pub(crate) struct Report {
     /// True if a reboot of the bundle is due.
     #[serde(default)]
     pub(crate) awaits_reboot: bool,
+    /// True if the host has left that reboot out, because its reboot windows were closed.
+    #[serde(default)]
+    pub(crate) has_deferred_reboot: bool,
     /// The newest approvals that the host has seen.
     #[serde(default)]
     pub(crate) approved: Serial,

@@ -48,9 +48,11 @@ impl Launch {
                     .get(name)
                     .is_some_and(|old| old.bundle.digest == record.bundle.digest)
             };
+            let complete = past.as_earlier_release().or(course.equal.take());
             // Going back to equal bundles would change nothing.
-            if !manifest.records.iter().all(has_same_bundle) {
-                course.previous = past.as_earlier_release().or(course.previous);
+            match manifest.records.iter().all(has_same_bundle) {
+                true => course.equal = complete,
+                false => course.previous = complete.or(course.previous),
             }
             course.is_rollback = false;
         }
@@ -129,6 +131,7 @@ impl<F: Frontend> Publisher<'_, F> {
         hold(&mut manifest, &past);
         let reports = self.make_rows(&mut manifest, &past, &course, sightings, pushes)?;
         let moved_pauses = past.moved_pauses(&manifest);
+        self.show_new_windows(&past, &manifest, &course);
         let Past {
             mut current,
             last,
@@ -329,6 +332,7 @@ impl<F: Frontend> Publisher<'_, F> {
             };
             let row = bundle.map(|bundle| Row {
                 proven,
+                is_staged: manifest.staged.contains_key(name),
                 windows: record.windows.clone(),
                 ..Row::new(record.id, bundle)
             });

@@ -209,6 +209,9 @@ pub(super) struct Record {
     /// Indices of its windows in the release.
     #[serde(default)]
     pub(super) windows: Vec<usize>,
+    /// False for a bundle of mesos-iac 0.1.2 that a stage has left in place.
+    #[serde(default)]
+    pub(super) can_return: bool,
     /// True if the host is held, and no complete rollout has had this bundle.
     #[serde(default)]
     pub(super) is_unfinished: bool,

@@ -226,6 +226,8 @@ pub(crate) struct Summary {
     pub(crate) unapproved: usize,
     /// Number of hosts and pools that `rollback` cannot take back.
     pub(crate) stranded: usize,
+    /// Number of hosts that prune only with a due reboot.
+    pub(crate) unpruned: usize,
     /// True once this command has written a release or continued its rollout.
     #[serde(skip)]
     pub(crate) has_started: bool,

@@ -128,6 +128,20 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(recipients)
     }
 
+    /// Returns the hosts and pools of the last release that now pull with another key.
+    pub(super) fn find_reenrolled(&self, past: &Past, recipients: &[Recipient]) -> Result<Vec<HostName>, SiteError> {
+        let (hosts, pools) = (self.reader.site.hosts()?, &self.reader.settings.pools);
+        let names: HashSet<&HostName> = recipients.iter().map(|recipient| &recipient.name).collect();
+        let removed = past.removed_rows();
+        let keys = hosts.iter().map(|(name, host)| (name, host.key));
+        let enrolled = keys.chain(pools.iter().map(|(name, pool)| (name, pool.key)));
+        let reenrolled = enrolled.filter(|(name, key)| {
+            let is_known = past.last.records.contains_key(*name) || past.last.outline.stranded.contains_key(*name);
+            is_known && !names.contains(name) && !removed.contains(&key.row_id())
+        });
+        Ok(reenrolled.map(|(name, _)| name.clone()).collect())
+    }
+
     /// Reads the reports of the named hosts, and finds the members of all pools.
     pub(super) fn find_targets(&mut self, recipients: &[Recipient], past: &Past) -> Result<Vec<Sighting>, SiteError> {
         let (reader, keys, seconds) = (self.reader, &self.read_keys, &mut self.summary.cpu.reports);

@@ -59,6 +59,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 dropped: BTreeSet::new(),
                 windows: draft.windows.clone(),
                 is_unfinished: false,
+                can_return: true,
             };
             manifest.records.insert(draft.name.clone(), record);
         }

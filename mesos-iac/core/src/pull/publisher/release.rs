@@ -222,8 +222,8 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Returns whether a host has left a reboot for a window that is open now.
     pub(super) fn may_reboot(&self, all: &[Window], own: &[usize], report: Option<&Report>) -> bool {
         let (changes, reboots) = (Schedule::of_changes(all, own), Schedule::of_reboots(all, own));
-        report.is_some_and(|report| report.awaits_reboot && !report.is_silent(now()))
-            && !reboots.is_empty()
+        let is_due = |report: &Report| report.has_deferred_reboot || report.awaits_reboot && !reboots.is_empty();
+        report.is_some_and(|report| is_due(report) && !report.is_silent(now()))
             && (self.request.overrides || reboots.is_open(now()) && changes.is_open(now()))
     }
 

@@ -3,6 +3,8 @@
 use super::drafts::Definition;
 use super::inquiries::Obstacles;
 use super::manifest::{Manifest, Outline, Target};
+use super::pruning::must_prune;
+use super::release::Past;
 use super::rollout::{Opening, Rollout};
 use super::waves::forecast;
 use super::windows::note_pauses_and_windows;
@@ -129,6 +131,34 @@ impl<F: Frontend> Publisher<'_, F> {
         }
     }
 
+    /// Names the hosts and pools whose windows change. That does not wait for a stage or an approval.
+    pub(super) fn show_new_windows(&mut self, past: &Past, manifest: &Manifest, course: &Course) {
+        let Some(earlier) = past.release() else { return };
+        let describe = |course: &Course, own: &[usize]| -> Vec<String> {
+            let windows = own.iter().filter_map(|index| course.windows.get(*index));
+            let kind = |is_for_reboots| if is_for_reboots { "reboots" } else { "changes" };
+            windows
+                .map(|it| format!("`{}` for {}", it.text, kind(it.is_for_reboots)))
+                .collect()
+        };
+        let mut lists = BTreeMap::<Vec<String>, Vec<HostName>>::new();
+        for (name, record) in &manifest.records {
+            let (old, new) = (past.last.records.get(name), describe(course, &record.windows));
+            if old.is_some_and(|old| describe(&earlier.course, &old.windows) != new) {
+                lists.entry(new).or_default().push(name.clone());
+            }
+        }
+        for (windows, hosts) in lists {
+            match windows.is_empty() {
+                true => self.note(
+                    hosts,
+                    "all windows end, so changes and reboots can take place at any time",
+                ),
+                false => self.note(hosts, &format!("the windows are now {}", windows.join(", "))),
+            }
+        }
+    }
+
     /// Names the selected hosts and pools that cannot go back.
     pub(super) fn show_stranded(&mut self, outline: &Outline) {
         let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
@@ -161,11 +191,18 @@ impl<F: Frontend> Publisher<'_, F> {
         release: &Release,
     ) {
         let mut lists = BTreeMap::<&[usize], Vec<HostName>>::new();
-        for (target, _) in hosts.filter(|(_, report)| report.is_some_and(|report| report.awaits_reboot)) {
+        let mut unpruned = Vec::new();
+        for (target, report) in hosts.filter(|(_, report)| report.is_some_and(|report| report.awaits_reboot)) {
             if let Some(record) = manifest.records.get(target.owner()) {
                 lists.entry(&record.windows).or_default().push(target.name.clone());
+                unpruned.extend(must_prune(record, target, report).then(|| target.name.clone()));
             }
         }
+        self.summary.unpruned = unpruned.len();
+        self.note(
+            unpruned,
+            "the orphans stay until the reboot, because other resources wait for it",
+        );
         for (own, hosts) in lists {
             let schedule = Schedule::of_reboots(&release.course.windows, own);
             if !schedule.is_empty() {

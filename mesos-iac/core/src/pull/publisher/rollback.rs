@@ -13,6 +13,7 @@ use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+const NEW_KEY: &str = "the earlier release has no bundle for this key, so the bundle stays until `publish`";
 const CHECKOUT_HINT: &str = "check out the commit of that release, and run `publish`";
 
 impl<F: Frontend> Publisher<'_, F> {
@@ -95,6 +96,11 @@ impl<F: Frontend> Publisher<'_, F> {
         if in_parallel(&objects, |digest| self.reader.store.stat(&names::object(*digest)))?.contains(&None) {
             return Err(gone().into());
         }
+        let reenrolled = self.find_reenrolled(&past, &recipients)?.into_iter();
+        manifest
+            .outline
+            .stranded
+            .extend(reenrolled.map(|name| (name, NEW_KEY.to_owned())));
         self.show_stranded(&manifest.outline);
         let sightings = self.find_targets(&recipients, &past)?;
         let definition = self.read_definition_for_peers(cluster, &manifest)?;
@@ -233,8 +239,13 @@ fn check_return<'r>(
     approvers: Option<Mark>,
 ) -> Result<&'r Record, String> {
     let Some(earlier) = earlier.filter(|earlier| earlier.id == current.id && !earlier.is_unfinished) else {
-        return Err("the earlier release has no bundle for this key, so the bundle stays".to_owned());
+        return Err(NEW_KEY.to_owned());
     };
+    if !earlier.can_return && earlier.bundle.digest != current.bundle.digest {
+        return Err(format!(
+            "the bundle stays, because the earlier one has the agent of mesos-iac 0.1.2; {CHECKOUT_HINT}"
+        ));
+    }
     let mut roles = earlier.fingerprint.controlled.iter();
     if let Some((role, _)) = roles.find(|(role, content)| current.fingerprint.controlled.get(*role) != Some(content)) {
         return Err(format!(

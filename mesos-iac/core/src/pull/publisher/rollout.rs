@@ -330,11 +330,9 @@ impl Rollout {
         }
     }
 
-    /// Returns why a report ends a soak. Roles without a rolling update have no health checks, so services count too.
+    /// Returns why a report ends a soak.
     fn find_relapse(&self, report: &Report) -> Option<String> {
-        self.checkpoint.rules.soak?;
-        let service = || Some(format!("{} differs from the release", report.differing_service()?.id));
-        report.describe_failure().or_else(service)
+        self.checkpoint.rules.soak.and_then(|_| report.describe_relapse())
     }
 
     /// Returns why a host counts against `--max-failures`.

@@ -5,7 +5,7 @@ use super::launch::Launch;
 use super::manifest::{Manifest, Target};
 use super::recipients::{Recipient, Sighting};
 use super::release::{Past, result_of};
-use super::{Frontend, Publisher, Refusal, abridge_names};
+use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
 use crate::pull::format::{Progress, Release, Row};
@@ -61,6 +61,12 @@ impl<F: Frontend> Publisher<'_, F> {
             .into());
         }
         let recipients = self.stored_recipients(&past)?;
+        let reenrolled = self.find_reenrolled(&past, &recipients)?;
+        if !reenrolled.is_empty() {
+            let hosts = abridge_names(&reenrolled);
+            let message = format!("the release has no bundle for the new keys of {hosts}; run `publish` for them");
+            self.frontend.notify(Event::Warning { message });
+        }
         let sightings = self.find_targets(&recipients, &past)?;
         self.check_promotion(&past, &sightings, added.iter())?;
         self.show_stranded(outline);
@@ -194,6 +200,8 @@ fn list_stage_failures(past: &Past, sightings: &[Sighting]) -> Vec<String> {
                 (is_applied && report.seen.release == number).then(|| "silent since the release".to_owned())
             }
             Some(Progress::Failed(reason) | Progress::Reverted(reason)) => Some(reason.clone()),
+            _ if is_changed && report.awaits_reboot => Some("a reboot is due".to_owned()),
+            _ if is_changed => report.describe_relapse(),
             _ => report.describe_failure(),
         });
         has_succeeded |= is_changed && is_applied;

@@ -62,6 +62,12 @@ impl Report {
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
+    /// Works like [`Self::describe_failure`]. Roles without a rolling update have no health checks, so services count too.
+    pub(crate) fn describe_relapse(&self) -> Option<String> {
+        let service = || Some(format!("{} differs from the release", self.differing_service()?.id));
+        self.describe_failure().or_else(service)
+    }
+
     /// Returns the first service that differs from the bundle, for example because it has stopped.
     pub(crate) fn differing_service(&self) -> Option<&PlannedResource> {
         let mut resources = self.plan.iter().flat_map(|plan| &plan.resources);

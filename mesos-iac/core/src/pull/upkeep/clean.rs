@@ -43,7 +43,7 @@ pub(crate) fn clean(reader: &Reader, is_plan: bool) -> Result<Cleaned, SiteError
         .extend(reader.keys().approvals.as_ref().and_then(|rules| rules.exempt));
     if let Some(release) = &reader.head()?.head.release {
         reached.add(reader, release)?;
-        if let Some(previous) = release.course.previous {
+        for previous in release.course.previous.iter().chain(&release.course.equal) {
             if_intact(reached.add_index(reader, previous.index, previous.manifest))?;
         }
     }

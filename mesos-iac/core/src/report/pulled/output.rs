@@ -200,11 +200,14 @@ impl PullStatus {
                 }
                 None => format!("rollout: unfinished {progress}; `publish` continues it"),
             });
-            notes.extend(
-                self.approvals
-                    .iter()
-                    .map(|(proposal, keys)| proposal.count_approvals(keys)),
-            );
+            notes.extend(self.approvals.iter().map(|(proposal, keys)| {
+                let rest = if proposal.is_approved(keys) {
+                    ""
+                } else {
+                    "; run `approve` before `promote`"
+                };
+                proposal.count_approvals(keys) + rest
+            }));
         } else {
             notes.push("release: none; run `publish`".to_owned());
         }

@@ -96,6 +96,9 @@ impl Outcome {
             if !request.is_plan {
                 (code, result) = (exit_code::INCOMPLETE, "waiting");
             }
+        } else if code == exit_code::SUCCESS && summary.unpruned > 0 && !request.is_plan {
+            text = format!("{text}; hosts that prune only after their reboot: {}", summary.unpruned);
+            (code, result) = (exit_code::INCOMPLETE, "waiting");
         } else if code == exit_code::SUCCESS && held > 0 {
             text = format!("{text}; hosts and pools that wait for `promote`: {held}");
         }

@@ -219,3 +219,15 @@ fn invalid_address(message: impl Into<String>) -> CliError {
     CliError::usage(message)
         .with_hint("use `store init DIR [--host-address PATH|URL]` or `store init s3://BUCKET/PREFIX [--endpoint URL]`")
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn default_endpoint_has_the_domain_of_the_partition() {
+        assert_eq!(
+            super::aws_endpoint("cn-north-1"),
+            "https://s3.cn-north-1.amazonaws.com.cn"
+        );
+        assert_eq!(super::aws_endpoint("eu-west-1"), "https://s3.eu-west-1.amazonaws.com");
+    }
+}

@@ -220,7 +220,7 @@ fn new_member_needs_approvals_since_its_script() {
     approve_as(&mut host, (2, 1), &[BEN, CLEO], |_| {});
     assert_refused(&host, "older than those");
     approve(&mut host, &[BEN, CLEO], |grant| {
-        grant.review.content = Digest::of(b"other")
+        grant.review.content = Digest::of(b"other");
     });
     assert_refused(&host, "differs from the approved one");
     approve(&mut host, &[BEN, CLEO], |_| {});
