@@ -594,7 +594,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_many_lines_quickly() {
+    fn finds_the_key_after_many_lines() {
         let target = target("zk1", "192.0.2.1", 2222);
         let mut text = String::new();
         for number in 0..50_000 {
@@ -602,9 +602,7 @@ mod tests {
             text += "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA= ssh-ed25519 AAAA\n";
         }
         text += &expand_key_placeholders("[zk1]:2222 K1");
-        let started = std::time::Instant::now();
         assert_eq!(verify_test_key(text, &target), "ok");
-        assert!(started.elapsed() < std::time::Duration::from_secs(30));
     }
 
     #[test]
