@@ -117,6 +117,14 @@ fn release_is_staged_approved_and_promoted(site: &mut Site<'_>) {
         "{proposal}"
     );
     site.run(&format!("approve {}", proposal["code"].as_str().unwrap()), 0);
+
+    // The last report of this host stays healthy.
+    site.bed
+        .run_on(staging[0], "systemctl stop mesos-iac-pull.timer mesos-iac-pull");
+    let refused = site.start_rollout("promote *", "--roll-call=10s").wait().expect(1);
+    refused.assert_output_contains("node-01: no answer to the roll call");
+    site.assert_rolled_out(staging);
+    site.bed.run_on(staging[0], "systemctl start mesos-iac-pull.timer");
     roll(site, "promote *", 0);
     site.assert_rolled_out(site.nodes);
     site.await_state(site.nodes, "current");

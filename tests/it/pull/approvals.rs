@@ -319,3 +319,33 @@ fn approvals_do_not_return_after_a_break() {
         &["0 of 1 approvals"],
     );
 }
+
+#[test]
+fn approval_skips_no_stage() {
+    let site = guarded();
+    site.roll_out("publish --set simulated.release=2 --to web-2").expect(3);
+    let read = json(&site, "approve --approver-key file:ben", 3);
+    let signed = site.run(&format!(
+        "approve --approver-key file:ben {}",
+        read["code"].as_str().unwrap()
+    ));
+    assert_has(&signed.expect(0).stdout, &["run `promote web-2`"]);
+    assert_has(&site.roll_out("promote *").expect(1).stderr, &["has not reached web-2"]);
+    assert_eq!(site.releases(), ["1"; 7]);
+    site.roll_out("promote web-2").expect(0);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn approved_release_does_not_pass_a_broken_stage() {
+    let (site, publish) = (guarded(), "publish --set simulated.release=2");
+    site.roll_out(publish).expect(3);
+    site.report(1, News::UnhealthyRole("web"));
+    approve(&site, "ben");
+    assert_has(
+        &site.roll_out(publish).expect(1).stderr,
+        &["web-1: a health check of web fails"],
+    );
+    assert_eq!(site.releases()[2..], ["1"; 5]);
+}

@@ -208,3 +208,65 @@ fn cleaning_keeps_the_release_of_a_rollback() {
     site.roll_out("rollback --waves 100%").expect(0);
     assert_eq!(site.releases(), ["1"; 7]);
 }
+
+#[test]
+fn complete_release_stays_a_target_after_a_halted_reboot() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.report(1, News::DueReboot);
+    site.roll_out("promote --continue --no-wait").expect(3);
+    site.run("halt").expect(0);
+    site.roll_out("publish --set simulated.release=3 --waves 100%")
+        .expect(0);
+    assert_has(
+        &site.roll_out("rollback --plan").expect(0).stdout,
+        &["going back to release 2"],
+    );
+    site.roll_out("publish --set simulated.release=4 --waves 100%")
+        .expect(0);
+    site.roll_out("rollback 2 --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn unfinished_rollback_stays_in_its_stage() {
+    let mut site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    assert_has(
+        &site.roll_out("rollback --to web-[0-1] --no-wait").expect(3).stdout,
+        &["run `promote --continue`"],
+    );
+    site.fleet.join("workers", &["one"]).unwrap();
+    site.roll_out("promote --continue").expect(0);
+    assert_eq!(site.releases(), ["1", "1", "2", "2", "2", "2", "2", "2"]);
+}
+
+#[test]
+fn promoted_rollback_prunes_nothing_unasked() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --waves 100%")
+        .expect(0);
+    site.report(5, News::Orphan("file[/etc/extra]"));
+    site.roll_out("publish --set simulated.release=3 --prune --no-wait")
+        .expect(3);
+    site.run("halt").expect(0);
+    site.roll_out("rollback --to web-0").expect(0);
+    let output = site.roll_out("promote *").expect(0).stdout;
+    assert!(!output.contains("prune on"), "{output}");
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn release_with_a_halted_promotion_is_no_target() {
+    let site = Simulation::published();
+    site.roll_out("publish --set simulated.release=2 --to web-0").expect(0);
+    site.roll_out("promote * --no-wait").expect(3);
+    site.run("halt").expect(0);
+    site.roll_out("publish --set simulated.release=3 --waves 100%")
+        .expect(0);
+    assert_has(&site.roll_out("rollback 2").expect(1).stderr, &["no complete release"]);
+    site.roll_out("rollback --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["1"; 7]);
+}

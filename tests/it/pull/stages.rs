@@ -261,6 +261,40 @@ fn silent_failed_or_untried_stage_is_not_promoted() {
 }
 
 #[test]
+fn stage_that_has_just_died_is_not_promoted() {
+    let site = staged();
+    site.roll_out("promote web-2").expect(0);
+    for command in ["promote *", "publish --set simulated.release=2"] {
+        // No host ticks during this command.
+        let output = site.run_with_secret(&format!("{command} --agent /bin/true --ssh-config none --roll-call 1s"));
+        assert_has(
+            &output.expect(1).stderr,
+            &["web-0: no answer to the roll call", "web-2: no answer to the roll call"],
+        );
+        assert_eq!(site.releases()[3..], ["1"; 4]);
+    }
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn halt_during_the_roll_call_stops_a_promotion() {
+    let site = staged();
+    let head = || std::fs::read(site.object("head")).unwrap();
+    let before = head();
+    let output = std::thread::scope(|scope| {
+        let promotion = scope.spawn(|| site.run("promote * --ssh-config none --roll-call 60s"));
+        while head() == before && !promotion.is_finished() {
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+        site.run("halt").expect(0);
+        site.fleet.follow(|| promotion.join().unwrap()).unwrap()
+    });
+    assert_has(&output.expect(1).stderr, &["such as `halt`"]);
+    assert_eq!(site.releases()[2..], ["1"; 5]);
+}
+
+#[test]
 fn gate_that_has_halted_a_wave_judges_it_again() {
     let site = Simulation::published();
     site.roll_out("publish --set simulated.release=2 --to web-[0-1] --gate false")
@@ -318,4 +352,29 @@ fn pruning_covers_hosts_that_have_skipped_a_release() {
     site.roll_out("publish --set simulated.release=3 --prune").expect(4);
     assert_has(&plan(&site, "4"), &["prune on web-[0-6]"]);
     assert!(!plan(&site, "extra").contains("prune on"));
+}
+
+#[test]
+fn later_pruning_covers_a_host_without_the_release() {
+    let site = Simulation::enrolled();
+    site.roll_out("publish --set simulated.release=extra --waves 100%")
+        .expect(0);
+    site.run("pause web-3 --for 1h --reason swap").expect(0);
+    site.roll_out("publish --waves 100%").expect(0);
+    assert_has(
+        &site.roll_out("publish --prune").expect(0).stdout,
+        &["prune on web-3", "  - file[/etc/extra]"],
+    );
+    assert_has(&site.roll_out("publish --prune").expect(0).stdout, &["is current"]);
+}
+
+#[test]
+fn first_stage_still_counts_after_the_second() {
+    let site = staged();
+    site.roll_out("promote web-2").expect(0);
+    site.report(1, News::DueReboot);
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["web-1: a reboot is due"],
+    );
 }

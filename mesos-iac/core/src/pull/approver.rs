@@ -29,6 +29,8 @@ pub(crate) struct Examination {
     pub(crate) proposal: Proposal,
     /// Author and note, as the publisher states them.
     pub(crate) origin: RunOrigin,
+    /// The selection for which the release was published.
+    pub(crate) stage: Option<String>,
     /// The approved proposal with which the plan compares.
     pub(crate) base: Option<Proposal>,
     /// False if no report shows that `base` has the newest approvals.
@@ -122,6 +124,7 @@ impl Approver<'_> {
         Ok(Some(Examination {
             proposal: reader.with_approvals(proposal)?,
             origin: release.origin.clone(),
+            stage: release.course.stage.clone(),
             base: base.filter(|_| !earlier.is_empty()),
             is_base_confirmed,
             changes,

@@ -9,6 +9,7 @@ use crate::pull::approver::{Approver, Examination};
 use crate::pull::format::{Id, KeyList, PrivateKey};
 use crate::pull::site::{KeyRole, Site};
 use crate::report::history::describe_origin;
+use crate::words::shell::quote_if_needed;
 use crate::words::{fold_names, visible};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -91,11 +92,15 @@ pub(in crate::cli) fn approve(
                 format!("approved release {release}"),
                 visible(&proposal.count_approvals(keys)),
             ];
-            lines.extend(
-                proposal
-                    .is_approved(keys)
-                    .then(|| "next: run `promote '*'`, which needs the publish key".to_owned()),
-            );
+            if proposal.is_approved(keys) {
+                let next = match examination.stage.as_deref().map(quote_if_needed) {
+                    Some(stage) => {
+                        format!("run `promote {stage}`, which needs the publish key, and then promote any later stages")
+                    }
+                    None => "run `promote '*'`, which needs the publish key".to_owned(),
+                };
+                lines.push(visible(&format!("next: {next}")));
+            }
             let json = json!({ "event": "approved", "release": release, "approvers": proposal.approvers(keys), "is_approved": proposal.is_approved(keys) });
             print(terminal, &lines.join("\n"), &json)
         }
@@ -146,6 +151,7 @@ fn describe(examination: &Examination, keys: &KeyList) -> Vec<String> {
         base,
         is_base_confirmed,
         changes,
+        ..
     } = examination;
     let mut lines = vec![format!(
         "release {}, as the publisher names it: {}",

@@ -162,6 +162,12 @@ impl Release {
     pub(crate) const fn is_running(&self) -> bool {
         !self.is_complete && self.halted.is_none()
     }
+
+    /// Returns whether the rollout is complete, and has done more than hold hosts.
+    #[cfg(feature = "controller")]
+    pub(crate) const fn has_rolled_out(&self) -> bool {
+        self.is_complete && (self.waves > 0 || self.course.held == 0)
+    }
 }
 
 /// The decisions of operators about a release.
@@ -174,7 +180,7 @@ pub(crate) struct Course {
     pub(crate) held: usize,
     /// The state to which `rollback` returns.
     pub(crate) previous: Option<EarlierRelease>,
-    /// A complete release with the same bundles, which becomes `previous` if this one never is complete.
+    /// A complete earlier rollout of the same bundles, which becomes `previous` if this one never is complete.
     pub(crate) equal: Option<EarlierRelease>,
     /// True if the release has the bundles of `previous`.
     pub(crate) is_rollback: bool,

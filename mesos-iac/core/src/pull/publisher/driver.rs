@@ -9,7 +9,7 @@ use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
 use crate::model::Diff;
 use crate::plan::{Plan, Planned, PlannedResource};
 use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report, Row};
-use crate::pull::reader::reports::{Received, Reporter, has_left};
+use crate::pull::reader::reports::{Received, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, in_parallel};
@@ -258,8 +258,7 @@ impl<F: Frontend> Publisher<'_, F> {
                     });
                     self.warn_of_problems(rollout, &hosts, &mut notices.warned);
                 }
-                let interval = (rollout.every.min(rollout.roll_call_timeout()) / 4)
-                    .clamp(Duration::from_millis(100), Duration::from_secs(15));
+                let interval = rollout.checkpoint.rules.poll_interval(rollout.every);
                 self.frontend.sleep(interval);
                 // Requests do not advance the clock, so an outage of the store is no silence of a host.
                 rollout.clock += interval;
@@ -361,11 +360,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let (hosts, targets) = (rollout.take_polls(), &stored.manifest.targets);
         let (reader, keys, nodes) = (self.reader, &self.read_keys, &rollout.nodes);
         let read = |host: &usize| -> Result<_, StoreError> {
-            let reporter = Reporter {
-                key: targets[*host].key,
-                pool: targets[*host].pool.as_ref(),
-            };
-            let changed = reader.changed_report(keys, reporter, nodes[*host].report_digest)?;
+            let changed = reader.changed_report(keys, targets[*host].reporter(), nodes[*host].report_digest)?;
             Ok(changed.map(|(digest, report)| (digest, Box::new(condense(report)))))
         };
         let reports = timed(&mut self.summary.cpu.reports, || in_parallel(&hosts, read))?;

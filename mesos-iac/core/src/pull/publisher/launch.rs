@@ -24,6 +24,8 @@ pub(super) struct Launch {
     pub(super) number: u64,
     /// True if the launch continues or widens the last release.
     pub(super) is_same_release: bool,
+    /// True if the launch has the bundles of the last release, so its earlier stages must have succeeded.
+    pub(super) is_promotion: bool,
     /// Its records are those that all hosts have after the last stage.
     pub(super) manifest: Manifest,
     pub(super) course: Course,
@@ -41,14 +43,20 @@ pub(super) struct Launch {
 impl Launch {
     pub(super) fn new(past: &Past, manifest: Manifest, origin: RunOrigin, is_same_release: bool) -> Self {
         let mut course = past.release().map(|release| release.course.clone()).unwrap_or_default();
-        if !is_same_release {
+        // A stage whose promotion has begun is no state to go back to.
+        let complete = past
+            .as_earlier_release()
+            .filter(|_| !is_same_release || course.held == 0)
+            .or(course.equal.take());
+        if is_same_release {
+            course.equal = complete;
+        } else {
             let has_same_bundle = |(name, record): (&HostName, &Record)| {
                 past.last
                     .records
                     .get(name)
                     .is_some_and(|old| old.bundle.digest == record.bundle.digest)
             };
-            let complete = past.as_earlier_release().or(course.equal.take());
             // Going back to equal bundles would change nothing.
             match manifest.records.iter().all(has_same_bundle) {
                 true => course.equal = complete,
@@ -63,6 +71,7 @@ impl Launch {
                 past.next_number()
             },
             is_same_release,
+            is_promotion: false,
             manifest,
             course,
             origin,
@@ -80,13 +89,16 @@ impl Past {
     fn as_earlier_release(&self) -> Option<EarlierRelease> {
         let release = self
             .release()
-            .filter(|release| release.is_complete && self.parts.is_some())?;
-        let has_only_waited = release.waves == 0 && release.course.held > 0;
-        (!has_only_waited && self.last.records.values().all(|record| !record.is_unfinished)).then_some(EarlierRelease {
-            number: self.current.head.version.release,
-            index: release.index,
-            manifest: release.manifest,
-        })
+            .filter(|release| release.has_rolled_out() && self.parts.is_some())?;
+        self.last
+            .records
+            .values()
+            .all(|record| !record.is_unfinished)
+            .then_some(EarlierRelease {
+                number: self.current.head.version.release,
+                index: release.index,
+                manifest: release.manifest,
+            })
     }
 }
 
@@ -94,9 +106,9 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn launch(
         &mut self,
         definition: Option<&Definition<'_>>,
-        past: Past,
+        mut past: Past,
         mut launch: Launch,
-        sightings: Vec<Sighting>,
+        mut sightings: Vec<Sighting>,
     ) -> Result<(), F::Error> {
         for (name, record) in &mut launch.manifest.records {
             let is_pool = launch
@@ -121,6 +133,9 @@ impl<F: Frontend> Publisher<'_, F> {
         let pushes = self.find_replaced_pushes(&past.last, &sightings);
         let unapproved =
             self.find_unapproved(&mut launch, past.current.head.version.step.saturating_add(1), &pushes)?;
+        if launch.is_promotion {
+            self.check_promotion(&mut past, &mut sightings, &unapproved)?;
+        }
         let Launch {
             number,
             mut manifest,
@@ -129,7 +144,7 @@ impl<F: Frontend> Publisher<'_, F> {
         } = launch;
         manifest.outline.held.extend(unapproved.iter().cloned());
         hold(&mut manifest, &past);
-        let reports = self.make_rows(&mut manifest, &past, &course, sightings, pushes)?;
+        let reports = self.make_rows(&mut manifest, &past, &course, sightings, pushes, launch.is_promotion)?;
         let moved_pauses = past.moved_pauses(&manifest);
         self.show_new_windows(&past, &manifest, &course);
         let Past {
@@ -246,6 +261,7 @@ impl<F: Frontend> Publisher<'_, F> {
         course: &Course,
         sightings: Vec<Sighting>,
         mut pushes: BTreeMap<HostName, String>,
+        is_promotion: bool,
     ) -> Result<Vec<Option<Report>>, F::Error> {
         let (last, unfinished) = (&past.last, past.release().filter(|release| !release.is_complete));
         let checkpoint = unfinished.and(past.parts.as_ref()).map(|(root, _)| &root.checkpoint);
@@ -298,6 +314,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let is_unproven = was_open && old_row.is_some_and(|row| soaked.is_some_and(|soaked| row.place > soaked));
             let needs_place = !has_bundle || target.is_suspect || repeats || may_leave || is_unproven;
             let is_held = manifest.outline.held.contains(target.owner());
+            target.is_changed = needs_place || is_promotion && old.is_some_and(|old| old.is_changed);
             lacking.extend((is_held && needs_place).then(|| target.owner().clone()));
             let row = Row {
                 place: if is_held && needs_place {
@@ -361,7 +378,12 @@ fn hold(manifest: &mut Manifest, past: &Past) {
         } else if old.bundle.digest != record.bundle.digest || !record.prunes.is_subset(&old.prunes) {
             let mut kept = old.clone();
             kept.windows.clone_from(&record.windows);
-            kept.proven = record.proven;
+            // A rollback has declared its own bundle proven, which must not reach a held pool.
+            kept.proven = if is_unfinished {
+                old.proven
+            } else {
+                record.proven.map(|_| old.bundle)
+            };
             manifest.staged.insert(name.clone(), std::mem::replace(record, kept));
         }
         record.is_unfinished = is_unfinished;

@@ -7,7 +7,8 @@ use crate::collect::CollectTree as _;
 use crate::pull::format::{
     ApproverCopy, Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Row, Shard, mark, shard_number,
 };
-use crate::pull::reader::{CONTENTS, Reader, reports::ReadKeys};
+use crate::pull::reader::reports::{ReadKeys, Reporter};
+use crate::pull::reader::{CONTENTS, Reader};
 use crate::pull::site::Removal;
 use crate::pull::store::{Store as _, StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
@@ -61,6 +62,17 @@ impl Rules {
         self.max_failures
             .unwrap_or(0)
             .saturating_add(self.allowed_down.unwrap_or(0))
+    }
+
+    /// Returns the time in which hosts with this tick must answer a roll call.
+    pub(super) fn roll_call_timeout(&self, every: Duration) -> Duration {
+        self.roll_call
+            .map_or(3 * every + Duration::from_secs(30), |time| time.0)
+    }
+
+    /// Returns the time between two readings of the reports of hosts with this tick.
+    pub(super) fn poll_interval(&self, every: Duration) -> Duration {
+        (every.min(self.roll_call_timeout(every)) / 4).clamp(Duration::from_millis(100), Duration::from_secs(15))
     }
 
     pub(super) fn confirm_within(&self) -> HumanDuration {
@@ -233,12 +245,22 @@ pub(super) struct Target {
     /// True if the host runs its bundle again in order to reboot.
     #[serde(default)]
     pub(super) reboots: bool,
+    /// True if any stage of the release changes the host.
+    #[serde(default)]
+    pub(super) is_changed: bool,
 }
 
 impl Target {
     /// Returns its name in the definition.
     pub(super) fn owner(&self) -> &HostName {
         self.pool.as_ref().unwrap_or(&self.name)
+    }
+
+    pub(super) const fn reporter(&self) -> Reporter<'_> {
+        Reporter {
+            key: self.key,
+            pool: self.pool.as_ref(),
+        }
     }
 }
 

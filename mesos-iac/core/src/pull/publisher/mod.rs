@@ -8,6 +8,7 @@ mod bundles;
 mod damage;
 mod drafts;
 mod driver;
+mod earlier_stages;
 mod groups;
 mod inquiries;
 mod launch;
@@ -177,6 +178,11 @@ pub(crate) enum Event {
         release: u64,
     },
     RollCall {
+        hosts: usize,
+        timeout: HumanDuration,
+    },
+    /// A roll call of the earlier stages, before a promotion.
+    StageRollCall {
         hosts: usize,
         timeout: HumanDuration,
     },

@@ -86,9 +86,10 @@ impl<F: Frontend> Publisher<'_, F> {
                 .flat_map(|old| &old.prunes);
             record.prunes = undeclared(&mut unpruned.copied());
             if launch.is_same_release {
-                record
-                    .prunes
-                    .extend(last.staged.get(name).into_iter().flat_map(|staged| &staged.prunes));
+                // The record that a held host has kept may have the list of an earlier release.
+                if let Some(staged) = last.staged.get(name) {
+                    record.prunes.clone_from(&staged.prunes);
+                }
             } else if launch.course.is_rollback || !self.request.prunes && !orphans.is_subset(&record.prunes) {
                 // A host removes either all its orphans or none.
                 record.prunes.clear();

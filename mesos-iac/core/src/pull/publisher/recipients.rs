@@ -6,7 +6,7 @@ use super::release::Past;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Id, PublicKey, Report, Version, name_id};
-use crate::pull::reader::{reports::Reporter, scope::member_name};
+use crate::pull::reader::scope::member_name;
 use crate::pull::site::SiteError;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -154,6 +154,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 class: 0,
                 is_suspect: false,
                 reboots: false,
+                is_changed: false,
             };
             let Some(limit) = recipient.pool_limit else {
                 named.push(target);
@@ -196,13 +197,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let mut taken: BTreeSet<_> = recipients.iter().map(|recipient| recipient.key).collect_tree();
             members.retain(|(member, _)| taken.insert(member.key));
         }
-        let reporters: Vec<_> = named
-            .iter()
-            .map(|target| Reporter {
-                key: target.key,
-                pool: None,
-            })
-            .collect();
+        let reporters: Vec<_> = named.iter().map(Target::reporter).collect();
         let reports = timed(seconds, || reader.reports(keys, &reporters, valid_report))?;
         let sightings: Vec<_> = named.into_iter().zip(reports).chain(members).collect();
         self.refuse_restored_head(&sightings, past.current.head.version)?;

@@ -86,9 +86,6 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         self.refuse_freeze(&past)?;
         if is_same {
-            let outline = &past.last.outline;
-            let added = outline.waiting().filter(|name| outline.outside.contains(*name));
-            self.check_promotion(&past, &sightings, added)?;
             self.keep_rules(&past)?;
         }
         // A staged release keeps its number when it goes on to further hosts.
@@ -111,7 +108,7 @@ impl<F: Frontend> Publisher<'_, F> {
             is_staged && self.summary.bundles == 0,
         );
         (launch.course.windows, launch.obstacles, launch.written) = (windows, obstacles, written);
-        launch.attachments = Some(attachments);
+        (launch.attachments, launch.is_promotion) = (Some(attachments), is_same);
         self.launch(Some(&definition), past, launch, sightings)
     }
 
@@ -196,7 +193,13 @@ impl<F: Frontend> Publisher<'_, F> {
             let record = last
                 .wanted(target.owner())
                 .filter(|_| !last.outline.stranded.contains_key(target.owner()));
-            record.is_some_and(|it| reported_orphans(target, report.as_ref()).any(|(id, _)| !it.prunes.contains(&id)))
+            // A host reports an orphan only once it has the bundle without it.
+            let is_behind = last.staged.contains_key(target.owner())
+                || result_of(last, target, report.as_ref()) != Some(&Progress::Applied);
+            record.is_some_and(|it| {
+                is_behind && !it.dropped.is_subset(&it.prunes)
+                    || reported_orphans(target, report.as_ref()).any(|(id, _)| !it.prunes.contains(&id))
+            })
         };
         let adds_orphans = self.request.prunes && sightings.iter().any(adds_orphan);
         !adds_override
@@ -214,9 +217,11 @@ impl<F: Frontend> Publisher<'_, F> {
         let (Some(record), report) = (last.records.get(target.owner()), report.as_ref()) else {
             return false;
         };
-        let has_due_reboot = result_of(last, target, report) == Some(&Progress::Applied)
-            && self.may_reboot(&release.course.windows, &record.windows, report);
-        release.is_complete && (has_due_reboot || self.request.prunes && must_prune(record, target, report))
+        let is_applied = result_of(last, target, report) == Some(&Progress::Applied);
+        // Pruning may have waited for a reboot that a person has made since.
+        let may_prune = self.request.prunes || is_applied && report.is_some_and(|report| !report.awaits_reboot);
+        let has_due_reboot = is_applied && self.may_reboot(&release.course.windows, &record.windows, report);
+        release.is_complete && (has_due_reboot || may_prune && must_prune(record, target, report))
     }
 
     /// Returns whether a host has left a reboot for a window that is open now.

@@ -153,29 +153,32 @@ impl<F: Frontend> Publisher<'_, F> {
         })
     }
 
-    /// Reads the last copy of the head of a release. A replaced publish key may have been stolen, so its heads do not count.
+    /// Reads the last complete state of a release. A replaced publish key may have been stolen, so its heads do not count.
     fn read_from_log(&self, number: u64) -> Result<Option<EarlierRelease>, StoreError> {
-        let (reader, mut newest) = (self.reader, None);
+        let (reader, mut copies) = (self.reader, BTreeSet::new());
         reader.store.list(names::LOG, |entry| {
             if entry.name.split('-').nth(1).and_then(|digits| digits.parse().ok()) == Some(number) {
-                newest = newest.take().max(Some(entry.name));
+                copies.insert(entry.name);
             }
             ControlFlow::Continue(())
         })?;
-        let signed = newest
-            .map(|name| if_intact(reader.store.get(&name, ObjectKind::HEAD)))
-            .transpose()?
-            .flatten();
-        let head = signed.and_then(|signed| reader.verify_with_any_list(&signed));
-        let head = head.filter(|(keys, head)| keys.publish == reader.keys().publish && head.version.release == number);
-        let release = head
-            .and_then(|(_, head)| head.release)
-            .filter(|release| release.is_complete);
-        Ok(release.map(|release| EarlierRelease {
-            number,
-            index: release.index,
-            manifest: release.manifest,
-        }))
+        for name in copies.iter().rev() {
+            let signed = if_intact(reader.store.get(name, ObjectKind::HEAD))?;
+            let head = signed.and_then(|signed| reader.verify_with_any_list(&signed));
+            let head =
+                head.filter(|(keys, head)| keys.publish == reader.keys().publish && head.version.release == number);
+            let Some(release) = head.and_then(|(_, head)| head.release) else {
+                break;
+            };
+            if release.has_rolled_out() && (release.course.held == 0 || copies.last() == Some(name)) {
+                return Ok(Some(EarlierRelease {
+                    number,
+                    index: release.index,
+                    manifest: release.manifest,
+                }));
+            }
+        }
+        Ok(None)
     }
 
     /// Describes the effects of `current` that stay after a return to `earlier`.

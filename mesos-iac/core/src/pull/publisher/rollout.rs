@@ -126,6 +126,11 @@ impl Node {
     }
 }
 
+/// Returns the longest time between two ticks of the hosts with these reports.
+pub(super) fn longest_tick<'r>(reports: impl Iterator<Item = &'r Report>) -> Duration {
+    Duration::from_secs(reports.map(|report| report.every).max().unwrap_or(60).clamp(1, 3600))
+}
+
 pub(super) fn is_healthy(report: &Report) -> bool {
     report
         .roles
@@ -215,11 +220,8 @@ impl Rollout {
             node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group))
                 || checkpoint.rules.soak.is_some() && node.place > 0;
         }
-        let ticks = nodes
-            .iter()
-            .filter(|node| node.is_watched())
-            .filter_map(|node| Some(node.report.as_ref()?.every));
-        let every = Duration::from_secs(ticks.max().unwrap_or(60).clamp(1, 3600));
+        let watched = nodes.iter().filter(|node| node.is_watched());
+        let every = longest_tick(watched.filter_map(|node| node.report.as_ref()));
         let longest_check = limited
             .iter()
             .map(|group| groups[*group].timeout)
@@ -256,10 +258,7 @@ impl Rollout {
     }
 
     pub(super) fn roll_call_timeout(&self) -> Duration {
-        self.checkpoint
-            .rules
-            .roll_call
-            .map_or(3 * self.every + Duration::from_secs(30), |time| time.0)
+        self.checkpoint.rules.roll_call_timeout(self.every)
     }
 
     fn wave_timeout(&self) -> Duration {

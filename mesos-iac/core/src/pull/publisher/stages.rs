@@ -3,13 +3,12 @@
 use super::drafts::Definition;
 use super::launch::Launch;
 use super::manifest::{Manifest, Target};
-use super::recipients::{Recipient, Sighting};
-use super::release::{Past, result_of};
+use super::recipients::Recipient;
+use super::release::Past;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
-use crate::pull::format::{Progress, Release, Row};
-use crate::pull::now;
+use crate::pull::format::{Release, Row};
 use crate::words::{HostName, visible};
 use std::collections::BTreeSet;
 
@@ -68,7 +67,6 @@ impl<F: Frontend> Publisher<'_, F> {
             self.frontend.notify(Event::Warning { message });
         }
         let sightings = self.find_targets(&recipients, &past)?;
-        self.check_promotion(&past, &sightings, added.iter())?;
         self.show_stranded(outline);
         // The hosts of earlier stages stay selected.
         if let Some(stage) = &mut self.request.stage {
@@ -104,7 +102,7 @@ impl<F: Frontend> Publisher<'_, F> {
         origin.commit.clone_from(&release.origin.commit);
         origin.note = origin.note.or_else(|| release.origin.note.clone());
         let mut launch = Launch::new(&past, manifest, origin, true);
-        launch.needs_approvals_first = true;
+        (launch.is_promotion, launch.needs_approvals_first) = (true, true);
         self.launch(definition.as_ref(), past, launch, sightings)
     }
 
@@ -142,75 +140,4 @@ impl<F: Frontend> Publisher<'_, F> {
         let survey = self.survey(cluster)?;
         self.read_definition(survey).map(Some)
     }
-
-    /// Refuses to give a release to the selected hosts among `held` unless it has succeeded in the earlier stages.
-    pub(super) fn check_promotion<'h>(
-        &self,
-        past: &Past,
-        sightings: &[Sighting],
-        held: impl Iterator<Item = &'h HostName>,
-    ) -> Result<(), Refusal> {
-        let added: Vec<HostName> = held.filter(|name| self.request.selects(name)).cloned().collect();
-        let Some(release) = past.release().filter(|_| !added.is_empty()) else {
-            return Ok(());
-        };
-        let start = format!(
-            "cannot promote release {} to {}",
-            self.summary.release,
-            abridge_names(&added)
-        );
-        if !release.is_complete {
-            let state = if release.halted.is_some() {
-                "halted"
-            } else {
-                "unfinished"
-            };
-            return Err(Refusal::new(
-                format!("{start}: its rollout is {state}"),
-                "finish it with `promote --continue`, or go back with `rollback`",
-            ));
-        }
-        let mut details = list_stage_failures(past, sightings);
-        if details.len() <= self.request.rules.tolerated_hosts() {
-            return Ok(());
-        }
-        details.truncate(20);
-        Err(Refusal {
-            message: format!("{start}: it has not succeeded in the earlier stage"),
-            details,
-            hint: "see `status --from store`; `rollback` goes back, and `--max-failures N` tolerates such hosts"
-                .to_owned(),
-        })
-    }
-}
-
-/// Describes each host of the earlier stages that speaks against the release.
-fn list_stage_failures(past: &Past, sightings: &[Sighting]) -> Vec<String> {
-    let (last, number) = (&past.last, past.current.head.version.release);
-    let (mut failures, mut untried, mut has_succeeded) = (Vec::new(), Vec::new(), false);
-    for (target, report) in sightings
-        .iter()
-        .filter(|(target, _)| last.outline.has_reached(target.owner()))
-    {
-        let is_changed = last.rows.get(&target.key.row_id()).is_some_and(|row| row.place > 0);
-        let result = result_of(last, target, report.as_ref());
-        let is_applied = result == Some(&Progress::Applied);
-        let failure = report.as_ref().and_then(|report| match result {
-            _ if report.is_silent(now()) => {
-                (is_applied && report.seen.release == number).then(|| "silent since the release".to_owned())
-            }
-            Some(Progress::Failed(reason) | Progress::Reverted(reason)) => Some(reason.clone()),
-            _ if is_changed && report.awaits_reboot => Some("a reboot is due".to_owned()),
-            _ if is_changed => report.describe_relapse(),
-            _ => report.describe_failure(),
-        });
-        has_succeeded |= is_changed && is_applied;
-        match failure {
-            Some(reason) => failures.push(visible(&format!("{}: {reason}", target.name))),
-            None if is_changed && !is_applied => untried.push(format!("{}: the release is not applied", target.name)),
-            None => {}
-        }
-    }
-    failures.extend(untried.into_iter().filter(|_| !has_succeeded));
-    failures
 }

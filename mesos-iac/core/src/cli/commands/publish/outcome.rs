@@ -29,7 +29,7 @@ impl Outcome {
         let progress = format!("applied on {applied} of {changed} changed hosts");
         let stage = request.stage.as_ref().map(|stage| stage.text.as_str());
         let again = match (command, stage) {
-            ("publish", None) | ("rollback", _) => format!("run `{command}` again"),
+            ("publish" | "rollback", None) => format!("run `{command}` again"),
             _ => "run `promote --continue`".to_owned(),
         };
         let (mut code, mut result, mut text) = match (&summary.halted, &summary.closed_window) {

@@ -77,6 +77,10 @@ impl<'e> Output<'e> {
                 "roll call: waiting up to {timeout} for {hosts} host{}",
                 if *hosts == 1 { "" } else { "s" }
             ),
+            Event::StageRollCall { hosts, timeout } => format!(
+                "roll call of the earlier stages: waiting up to {timeout} for {hosts} host{}",
+                if *hosts == 1 { "" } else { "s" }
+            ),
             Event::WaveOpened { wave, hosts } => format!("wave {wave}: {}", abridge_names(hosts)),
             Event::Waiting { reason, hosts } if hosts.is_empty() => format!("  waiting for {reason}"),
             Event::Waiting { reason, hosts } => format!("  waiting for {reason}: {}", abridge_names(hosts)),

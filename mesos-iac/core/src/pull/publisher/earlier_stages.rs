@@ -1,0 +1,178 @@
+//! Judges whether a release has succeeded in its earlier stages, before it goes to further hosts.
+
+use super::driver::valid_report;
+use super::manifest::store_index;
+use super::recipients::Sighting;
+use super::release::{Past, result_of};
+use super::rollout::longest_tick;
+use super::{Event, Frontend, Publisher, Refusal, abridge_names};
+use crate::collect::CollectTree as _;
+use crate::pull::format::Progress;
+use crate::pull::now;
+use crate::pull::site::SiteError;
+use crate::words::{HostName, HumanDuration, visible};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+impl<F: Frontend> Publisher<'_, F> {
+    /// Refuses to give a release to further hosts unless it has succeeded in the earlier stages. Except in a plan,
+    /// writes a roll call to the head, and waits for the answers.
+    pub(super) fn check_promotion(
+        &mut self,
+        past: &mut Past,
+        sightings: &mut [Sighting],
+        unapproved: &BTreeSet<HostName>,
+    ) -> Result<(), F::Error> {
+        let outline = &past.last.outline;
+        let is_outside = |name: &HostName| outline.outside.contains(name);
+        let is_added =
+            |name: &&HostName| self.request.selects(name) && (is_outside(name) || !unapproved.contains(*name));
+        let added: Vec<HostName> = outline.waiting().filter(is_added).cloned().collect();
+        let Some(release) = past.release().filter(|_| !added.is_empty()) else {
+            return Ok(());
+        };
+        let start = format!(
+            "cannot promote release {} to {}",
+            self.summary.release,
+            abridge_names(&added)
+        );
+        if !release.is_complete {
+            let state = if release.halted.is_some() {
+                "halted"
+            } else {
+                "unfinished"
+            };
+            return Err(Refusal::new(
+                format!("{start}: its rollout is {state}"),
+                "finish it with `promote --continue`, or go back with `rollback`",
+            )
+            .into());
+        }
+        let skipped: Vec<HostName> = outline.waiting().filter(|name| !is_outside(name)).cloned().collect();
+        if skipped.len() > self.request.rules.tolerated_hosts() && added.iter().any(is_outside) {
+            return Err(Refusal::new(
+                format!("{start}: its earlier stage has not reached {}", abridge_names(&skipped)),
+                "get the approvals, and promote the release to that stage first; `--max-failures N` tolerates such hosts",
+            ).into());
+        }
+        let mut details = list_stage_failures(past, sightings, &BTreeSet::new());
+        if details.len() <= self.request.rules.tolerated_hosts() && !self.request.is_plan {
+            let missing = self.call_earlier_stages(past, sightings)?;
+            // `halt` finds no running rollout yet, and only renews the head.
+            if self.reader.head()?.head.version != past.current.head.version {
+                return Err(Refusal::new(
+                    format!("{start}: another command, such as `halt`, has written to the store during the roll call"),
+                    "see `status --from store`, and run the command again",
+                )
+                .into());
+            }
+            details = list_stage_failures(past, sightings, &missing);
+        }
+        if details.len() <= self.request.rules.tolerated_hosts() {
+            return Ok(());
+        }
+        details.truncate(20);
+        Err(Refusal {
+            message: format!("{start}: it has not succeeded in the earlier stage"),
+            details,
+            hint: "see `status --from store`; `rollback` goes back, and `--max-failures N` tolerates such hosts"
+                .to_owned(),
+        }
+        .into())
+    }
+
+    /// Asks the hosts with the release for fresh reports, because the last report of a dead host looks healthy.
+    /// Returns the indices of those that do not answer.
+    fn call_earlier_stages(
+        &mut self,
+        past: &mut Past,
+        sightings: &mut [Sighting],
+    ) -> Result<BTreeSet<usize>, SiteError> {
+        let is_expected = |sighting: &Sighting| {
+            has_release(past, sighting) && sighting.1.as_ref().is_some_and(|report| !report.is_silent(now()))
+        };
+        let mut missing: BTreeSet<usize> = (0..sightings.len())
+            .filter(|host| is_expected(&sightings[*host]))
+            .collect_tree();
+        // A member that has joined since the stage has no row, and so hears no roll call.
+        missing.retain(|host| past.last.rows.contains_key(&sightings[*host].0.key.row_id()));
+        let release = past.release().filter(|_| !missing.is_empty()).cloned();
+        let Some((mut release, (_, index))) = release.zip(past.parts.as_mut()) else {
+            return Ok(missing);
+        };
+        for host in &missing {
+            let row = past.last.rows.entry(sightings[*host].0.key.row_id());
+            row.and_modify(|row| row.is_watched = true);
+        }
+        release.index = store_index(self.reader, index, &past.last.rows)?;
+        self.write_release(&mut past.current, self.summary.release, release, true, &[])?;
+
+        let every = longest_tick(missing.iter().filter_map(|host| sightings[*host].1.as_ref()));
+        let rules = &self.request.rules;
+        let (timeout, interval) = (rules.roll_call_timeout(every), rules.poll_interval(every));
+        self.frontend.notify(Event::StageRollCall {
+            hosts: missing.len(),
+            timeout: HumanDuration(timeout),
+        });
+        let mut waited = Duration::ZERO;
+        while !missing.is_empty() && waited < timeout {
+            self.frontend.sleep(interval);
+            waited += interval;
+            let reporters: Vec<_> = missing.iter().map(|host| sightings[*host].0.reporter()).collect();
+            let reports = self.reader.reports(&self.read_keys, &reporters, valid_report)?;
+            for (host, report) in std::mem::take(&mut missing).into_iter().zip(reports) {
+                match report.filter(|report| report.seen >= past.current.head.version) {
+                    Some(answer) => sightings[host].1 = Some(answer),
+                    None => missing.extend([host]),
+                }
+            }
+        }
+        Ok(missing)
+    }
+}
+
+/// Returns whether a host of the earlier stages has reported the release as applied.
+fn has_release(past: &Past, (target, report): &Sighting) -> bool {
+    let report = report
+        .as_ref()
+        .filter(|report| report.seen.release == past.current.head.version.release);
+    past.last.outline.has_reached(target.owner()) && result_of(&past.last, target, report) == Some(&Progress::Applied)
+}
+
+/// Describes each host of the earlier stages that speaks against the release.
+fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<usize>) -> Vec<String> {
+    let last = &past.last;
+    let changed: BTreeSet<_> = last
+        .targets
+        .iter()
+        .filter(|it| it.is_changed)
+        .map(|it| it.key)
+        .collect_tree();
+    let (mut failures, mut untried, mut has_succeeded) = (Vec::new(), Vec::new(), false);
+    for (host, sighting @ (target, report)) in sightings
+        .iter()
+        .enumerate()
+        .filter(|(_, (target, _))| last.outline.has_reached(target.owner()))
+    {
+        let is_placed = last.rows.get(&target.key.row_id()).is_some_and(|row| row.place > 0);
+        let is_changed = is_placed || changed.contains(&target.key);
+        let result = result_of(last, target, report.as_ref());
+        let is_applied = result == Some(&Progress::Applied);
+        let failure = report.as_ref().and_then(|report| match result {
+            _ if missing.contains(&host) => Some("no answer to the roll call".to_owned()),
+            _ if report.is_silent(now()) => has_release(past, sighting).then(|| "silent since the release".to_owned()),
+            Some(Progress::Failed(reason) | Progress::Reverted(reason)) => Some(reason.clone()),
+            _ if is_changed && report.awaits_reboot => Some("a reboot is due".to_owned()),
+            _ if is_changed => report.describe_relapse(),
+            _ => report.describe_failure(),
+        });
+        has_succeeded |= is_placed && is_applied;
+        match failure {
+            Some(reason) => failures.push(visible(&format!("{}: {reason}", target.name))),
+            None if is_placed && !is_applied => untried.push(format!("{}: the release is not applied", target.name)),
+            None => {}
+        }
+    }
+    failures.extend(untried.into_iter().filter(|_| !has_succeeded));
+    failures
+}
