@@ -160,6 +160,11 @@ impl Declares for Base {
                 }
                 cx.add(nginx);
             }
+            "conditional-reboot" => {
+                let boot = cx.add(reboot().if_exists("/run/reboot-required"));
+                let hello = cx.add(package("hello").after(boot));
+                cx.add(file("/etc/module").content("late").after(hello));
+            }
             "leaver" => {
                 cx.add(user("leaver"));
                 cx.add(command(["true"]).name("always").on_every_apply());

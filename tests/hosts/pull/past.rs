@@ -13,6 +13,9 @@ pub(super) const TESTS: &[Test] = tests![
     host_follows_a_new_store,
     reboot_waits_for_its_window,
     later_reboot_defers_only_what_follows_it,
+    pruning_outlasts_a_reboot_by_hand,
+    needless_reboot_defers_nothing,
+    rollback_ends_a_turn_despite_a_deferred_reboot,
 ];
 
 const HOST: &str = "node-01";
@@ -125,5 +128,55 @@ fn later_reboot_defers_only_what_follows_it(site: &mut Site<'_>) {
     site.start_rollout("promote", "--continue --override").wait().expect(0);
     site.bed.run_on(HOST, "test ! -e /run/not-rebooted");
     site.await_state(site.nodes, "current");
+    site.discard();
+}
+
+fn pruning_outlasts_a_reboot_by_hand(site: &mut Site<'_>) {
+    site.set("CASE", "leaver");
+    site.publish("", 0);
+    site.set("REBOOT_WINDOW", &closed_window());
+    site.set("KERNEL", "first");
+    site.set("CASE", "left");
+    site.publish("--prune", 3);
+    site.bed.operate(Lab::reboot, site.nodes);
+    for host in site.nodes {
+        site.await_success(host, "mesos-iac-agent pull && test -e /etc/module && id leaver");
+    }
+    site.await_state(site.nodes, "behind");
+    site.start_rollout("promote", "--continue").wait().expect(0);
+    site.bed.run_on(HOST, "! id leaver");
+    site.await_state(site.nodes, "current");
+    site.discard();
+}
+
+fn needless_reboot_defers_nothing(site: &mut Site<'_>) {
+    site.set("REBOOT_WINDOW", &closed_window());
+    site.set("CASE", "conditional-reboot");
+    site.publish("", 0);
+    site.bed.run_on(HOST, "hello");
+    site.await_state(site.nodes, "current");
+
+    site.bed.run_on(
+        HOST,
+        "touch /run/reboot-required && rm /etc/module && mesos-iac-agent pull",
+    );
+    site.assert_file(&[HOST], "/etc/module", "late");
+    site.bed.run_on(HOST, "test -e /run/reboot-required");
+    site.discard();
+}
+
+fn rollback_ends_a_turn_despite_a_deferred_reboot(site: &mut Site<'_>) {
+    site.bed.run_on(HOST, "touch /run/not-rebooted");
+    site.set("CASE", "reboot");
+    site.set("REBOOT_WINDOW", &closed_window());
+    site.raise(&[HOST]);
+    site.publish("", 0);
+    let working = site.state.definition.clone();
+    site.set_release(&[HOST], "broken");
+    site.publish("", 4);
+    site.start_rollout("rollback", "").wait().expect(0);
+    site.state.definition = working;
+    site.assert_released(site.nodes);
+    site.bed.run_on(HOST, "test -e /run/not-rebooted");
     site.discard();
 }

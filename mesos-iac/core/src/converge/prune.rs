@@ -288,15 +288,34 @@ impl Run<'_, '_> {
     /// Takes the orphans that a failed service watches, if a pull prunes and only services have failed. Such an orphan
     /// would otherwise prevent its own removal, and no operator is logged in to delete it.
     fn take_causes_of_failure(&self, catalog: &Catalog, orphans: &mut Vec<Orphan>) -> Vec<Orphan> {
-        let may_prune = self.options.prune && self.exchange.extras().is_pulled && self.store.ledger().damage.is_none();
+        let may_prune = self.options.prune
+            && self.exchange.extras().is_pulled
+            && self.store.ledger().damage.is_none()
+            && self.turns.postponed.is_empty();
         if !may_prune || self.failed.is_empty() || self.failed.values().any(|id| id.kind.as_str() != "core.service") {
             return Vec::new();
         }
         let all = orphans.clone();
         let removals = Removals::new(catalog, &all, self.store.relations(), self.system);
+        if removals.find_veto().is_some() {
+            return Vec::new();
+        }
+        let refused = all
+            .iter()
+            .filter(|orphan| matches!(self.predict_removal(catalog, orphan, &removals), Planned::Failed(_)));
+        let holds = removals.find_holds(&refused.map(|orphan| orphan.id.clone()).collect_tree());
         let has_failed = |(watcher, _): &(ResourceId, _)| self.failed.values().any(|id| *id == watcher);
-        let is_cause = |orphan: &mut Orphan| removals.watchers_of(&orphan.id).iter().any(has_failed);
+        let is_cause = |orphan: &mut Orphan| {
+            !holds.contains_key(&orphan.id) && removals.watchers_of(&orphan.id).iter().any(has_failed)
+        };
         orphans.extract_if(.., is_cause).collect()
+    }
+
+    fn predict_removal(&self, catalog: &Catalog, orphan: &Orphan, removals: &Removals<'_>) -> Planned {
+        match removals.find_keeper(&orphan.id) {
+            Some(_) => Planned::NoChange,
+            None => plan_orphan(orphan.clone(), catalog, &PlanningSystem(self.system)).removal,
+        }
     }
 
     fn find_reason_not_to_prune(&self, catalog: &Catalog) -> Option<String> {
@@ -329,10 +348,7 @@ impl Run<'_, '_> {
             }
             return;
         }
-        let predict = |orphan: &Orphan| match removals.find_keeper(&orphan.id) {
-            Some(_) => Planned::NoChange,
-            None => plan_orphan(orphan.clone(), catalog, &PlanningSystem(system)).removal,
-        };
+        let predict = |orphan: &Orphan| self.predict_removal(catalog, orphan, &removals);
         let mut waiting: Vec<_> = orphans.iter().map(|orphan| (orphan, predict(orphan))).collect();
         let refused = waiting
             .iter()

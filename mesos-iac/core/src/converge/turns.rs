@@ -433,6 +433,7 @@ impl<'c> Run<'c, '_> {
             self.turns.continued_roles.contains(&role)
                 && self.turns.updates[role].resources.contains(&entry.id)
                 && !self.part.contains(&entry.id)
+                && !self.exchange.extras().deferred.contains(&entry.id)
                 && (self.store.ledger().owed.contains_key(&entry.id) || has_state && differs(entry))
         })
     }

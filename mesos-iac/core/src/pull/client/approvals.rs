@@ -51,10 +51,15 @@ impl Client<'_> {
     pub(super) fn pin_rules(&mut self) -> Result<()> {
         self.end_trial()?;
         self.settings.keys = self.state.trust.keys.clone();
-        self.settings.floor = self.settings.floor.max(Version {
-            keys: self.settings.keys.number,
-            ..Version::default()
-        });
+        let (floor, accepted) = (self.settings.floor, self.state.trust.version());
+        let keys = self.settings.keys.number;
+        // The release of the enrollment dates its login. A restored store may have a lower number.
+        let release = if accepted.keys == keys {
+            floor.release.min(accepted.release)
+        } else {
+            0
+        };
+        self.settings.floor = floor.max(Version { keys, release, step: 0 });
         self.directory.save(SETTINGS, &self.settings)
     }
 

@@ -45,7 +45,12 @@ impl State {
             .release()
             .filter(|_| contact == Contact::Current && self.pause.is_none())?;
         let rows = self.rows.as_ref()?;
-        let own = rows.own.as_ref().filter(|row| row.is_due(release) && !self.is_closed);
+        // In a freeze, an interrupted run may end, but no other may begin.
+        let is_frozen = self.freeze.is_some() && self.bundles.is_interrupted() && !self.is_overridden();
+        let own = rows
+            .own
+            .as_ref()
+            .filter(|row| row.is_due(release) && !self.is_closed && !is_frozen);
         let bundle = match own {
             Some(row) => row.bundle,
             None if self.bundles.installed().is_some() => return None,
@@ -167,9 +172,11 @@ impl State {
     pub(super) fn obeys_freeze(&self) -> bool {
         let is_joining =
             self.rows.as_ref().is_some_and(|rows| rows.pool.is_some()) && self.bundles.installed().is_none();
-        let is_overridden =
-            self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides);
-        !(is_joining || is_overridden || self.bundles.is_interrupted())
+        !(is_joining || self.is_overridden() || self.bundles.is_interrupted())
+    }
+
+    fn is_overridden(&self) -> bool {
+        self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides)
     }
 
     /// Returns whether the windows for changes and for reboots are open. Returns `None` while the row is unreadable.

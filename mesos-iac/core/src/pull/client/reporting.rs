@@ -21,7 +21,7 @@ impl Client<'_> {
         let (state, findings) = (&self.state, self.state.bundles.findings.clone());
         let newest = state.bundles.newest.as_ref();
         let has_deferred_reboot = findings.awaits_reboot && newest.is_some_and(|attempt| attempt.defers_reboots);
-        let pruner = newest.filter(|attempt| attempt.progress == Progress::Applied && !has_deferred_reboot);
+        let pruner = newest.filter(|attempt| attempt.progress == Progress::Applied && !attempt.defers_reboots);
         Report {
             generation: GENERATION,
             clock_offset: state.clock_offset,

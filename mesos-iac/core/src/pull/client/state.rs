@@ -163,7 +163,7 @@ pub(super) struct Attempt {
     /// Object with the orphans to remove.
     #[serde(default)]
     pub(super) prunes: Option<Digest>,
-    /// True if the run starts outside of the reboot windows.
+    /// True from the start of a run outside of the reboot windows, until a run has left nothing for a reboot.
     #[serde(default)]
     pub(super) defers_reboots: bool,
 }

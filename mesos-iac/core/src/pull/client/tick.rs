@@ -199,10 +199,7 @@ impl<'h> Client<'h> {
                 if attempt.is_join {
                     attempt.origin = self.own_origin("join");
                 }
-                let is_rollback = self.state.trust.release().is_some_and(|it| it.course.is_rollback);
-                // A login that the host has replaced may have been revoked since.
-                let is_former = |login: &Login| is_rollback && self.state.former_logins.contains(&login.digest());
-                if !header.login.as_ref().is_some_and(is_former)
+                if !header.login.as_ref().is_some_and(|login| self.is_outdated_login(login))
                     && (!attempt.is_join || self.is_newer_than_join_script(attempt.bundle))
                 {
                     self.state.untested_login = header.login.filter(|login| Some(login) != self.login());
@@ -223,6 +220,18 @@ impl<'h> Client<'h> {
             .into()),
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether a rollback brings a login that is older than that of the host, and so may be stolen or revoked.
+    fn is_outdated_login(&self, login: &Login) -> bool {
+        let rollback = self.state.trust.release().filter(|it| it.course.is_rollback);
+        rollback.is_some_and(|release| {
+            let predates_enrollment = release
+                .course
+                .previous
+                .is_some_and(|it| it.number <= self.settings.floor.release);
+            predates_enrollment || self.state.former_logins.contains(&login.digest())
+        })
     }
 
     /// Returns the origin of a run that no operator has started.
@@ -326,6 +335,11 @@ impl<'h> Client<'h> {
                 return self.reboot();
             }
             JobResult::Ended(progress, findings) => {
+                let has_deferred_nothing =
+                    progress == Progress::Applied && findings.plan.is_some() && !findings.awaits_reboot;
+                if let Some(newest) = self.state.bundles.newest.as_mut().filter(|_| has_deferred_nothing) {
+                    newest.defers_reboots = false;
+                }
                 self.keep_findings(*findings);
                 if matches!(progress, Progress::Reverted(_)) {
                     self.state.bundles.checked = None;

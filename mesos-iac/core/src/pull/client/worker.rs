@@ -317,12 +317,22 @@ impl Worker<'_> {
         let Some(after) = &rest else {
             return Ok((progress, rest));
         };
-        let still_deferred = self.find_deferred(Some(attempt), after);
+        // After a success, only a deferred package can leave a reboot in doubt. The package must not wait for a
+        // reboot that only its own installation could require.
+        let mut certain = after.clone();
+        certain.resources.retain(|resource| {
+            progress != Progress::Applied || !matches!(resource.planned, Planned::Unknown { as_it_stands: None, .. })
+        });
+        let still_deferred = self.find_deferred(Some(attempt), &certain);
+        // Only the changes could show that no reboot is needed.
+        let needs_no_reboot = !deferred.is_empty() && still_deferred.is_empty();
         let runs_again = match progress {
-            // Only the changes could show that no reboot is needed.
-            Progress::Applied => !deferred.is_empty() && still_deferred.is_empty(),
-            // The run has removed an orphan that may have kept a service from starting.
-            Progress::Failed(_) => attempt.prunes.is_some() && after.orphans.len() < plan.orphans.len(),
+            Progress::Applied => needs_no_reboot,
+            // The cause may have been a deferred restart, or an orphan that the run has removed.
+            Progress::Failed(_) => {
+                needs_no_reboot && after.refreshes.iter().any(|it| deferred.contains(&it.target))
+                    || attempt.prunes.is_some() && after.orphans.len() < plan.orphans.len()
+            }
             _ => false,
         };
         if !runs_again {

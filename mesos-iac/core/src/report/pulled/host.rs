@@ -398,9 +398,16 @@ impl<'h> Assessor<'h> {
         }
         let must_repeat = row.repeats && report.origin.as_ref() != Some(&release.origin.id);
         if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting && !must_repeat {
+            let must_prune = row.prunes.is_some()
+                && report.pruned != row.prunes
+                && !report.awaits_reboot
+                && report.plan.as_ref().is_some_and(|plan| !plan.orphans.is_empty());
             let reason = match report.progress {
                 Progress::Running => "the host is applying the release",
                 Progress::Applied if row.is_staged => "the host waits for `promote`",
+                Progress::Applied if must_prune => {
+                    "the host has yet to prune; run `promote --continue` or `publish --prune`"
+                }
                 _ => return None,
             };
             return Some(reason.to_owned());

@@ -3,7 +3,7 @@
 use super::fixture::{DRIFT_SECONDS, FakeHost, PUBLISH};
 use crate::pull::client::agents::{MAX_CRASHES, TRIAL_TICKS};
 use crate::pull::client::job::{Job, Task};
-use crate::pull::format::{DAY, Pause, Progress};
+use crate::pull::format::{DAY, EarlierRelease, Pause, Progress};
 use crate::pull::store::Login;
 use crate::state::pushes::PushLog;
 
@@ -165,4 +165,39 @@ fn outage_in_the_trial_of_an_agent_is_no_failure() {
     assert!(host.tick().is_empty());
     assert_eq!(host.report().progress, Progress::Running);
     assert!(host.report().problem.unwrap().contains("waits: 503"));
+}
+
+#[test]
+fn going_back_brings_no_login_from_before_the_enrollment() {
+    let (mut host, object) = FakeHost::current();
+    (host.settings.login, host.settings.floor) = (Login::parse("a:new"), host.head.version);
+    host.save_settings();
+    (host.header.login, host.course.is_rollback) = (Login::parse("a:stolen"), true);
+    host.course.previous = Some(EarlierRelease {
+        number: 1,
+        index: object,
+        manifest: object,
+    });
+    host.publish("earlier");
+    assert_eq!(tasks(&host.tick()), ["release"]);
+    assert_eq!(host.client().login(), Login::parse("a:new").as_ref());
+}
+
+#[test]
+fn interrupted_host_starts_no_other_bundle_in_a_freeze() {
+    let (mut host, _) = FakeHost::current();
+    let interrupted = host.publish("two");
+    host.tick_with(None);
+    host.head.freeze = Some(Pause {
+        is_freeze: true,
+        ..pause(Pause::ENDLESS)
+    });
+    host.publish("three");
+    host.amend(|release| release.is_complete = true);
+    assert_eq!(tasks(&host.tick()), ["release"]);
+    host.tick();
+    assert_eq!(
+        (host.report().bundle, host.report().progress),
+        (Some(interrupted), Progress::Applied)
+    );
 }
