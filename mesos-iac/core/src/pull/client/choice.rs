@@ -113,7 +113,9 @@ impl State {
             Progress::Running => may_start.then_some(Advance::Run),
             // Another try may make changes that no run has confirmed yet, so it needs the store.
             Progress::Failed(_) | Progress::Pushed(_) => {
-                (may_start && is_check_due && !self.is_closed && contact != Contact::Unreachable)
+                // `--override` lifts the freeze only for the hosts that its rollout changes.
+                let is_frozen = self.freeze.is_some() && self.own_rollout().is_none();
+                (may_start && is_check_due && !self.is_closed && !is_frozen && contact != Contact::Unreachable)
                     .then_some(Advance::Run)
             }
             Progress::Waiting | Progress::Applied | Progress::Reverted(_) => None,

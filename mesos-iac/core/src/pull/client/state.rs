@@ -91,6 +91,8 @@ pub(super) struct Bundles {
     pub(super) seen: Version,
     /// Time of the latest check for drift, and the stamp of the push log after it.
     pub(super) checked: Option<(u64, [Option<SystemTime>; 2])>,
+    /// ID of the boot in which that check has found a due reboot.
+    pub(super) outdated_boot: Option<String>,
 }
 
 impl Bundles {

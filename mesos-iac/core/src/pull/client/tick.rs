@@ -175,13 +175,21 @@ impl<'h> Client<'h> {
     }
 
     fn is_check_due(&self) -> bool {
-        self.state.bundles.checked.is_none_or(|(time, stamp)| {
-            has_passed(self.settings.drift_every.0.as_secs(), time, self.host.now())
-                || stamp != PushLog::of(&self.directory.state).stamp()
-        })
+        let has_rebooted = self
+            .state
+            .bundles
+            .outdated_boot
+            .as_ref()
+            .is_some_and(|boot| *boot != self.host.boot_id());
+        has_rebooted
+            || self.state.bundles.checked.is_none_or(|(time, stamp)| {
+                has_passed(self.settings.drift_every.0.as_secs(), time, self.host.now())
+                    || stamp != PushLog::of(&self.directory.state).stamp()
+            })
     }
 
     pub(super) fn note_check(&mut self) {
+        self.state.bundles.outdated_boot = self.state.bundles.findings.awaits_reboot.then(|| self.host.boot_id());
         self.state.bundles.checked = Some((self.host.now(), PushLog::of(&self.directory.state).stamp()));
     }
 

@@ -1,6 +1,6 @@
 //! Freezes, windows and soaks hold a host, by the clock of the store.
 
-use super::fixture::{DRIFT_SECONDS, FakeHost, PUBLISH};
+use super::fixture::{DRIFT_SECONDS, FakeHost, PUBLISH, ended};
 use crate::pull::client::agents::{MAX_CRASHES, TRIAL_TICKS};
 use crate::pull::client::job::{Job, Task};
 use crate::pull::format::{DAY, EarlierRelease, Pause, Progress};
@@ -200,4 +200,20 @@ fn interrupted_host_starts_no_other_bundle_in_a_freeze() {
         (host.report().bundle, host.report().progress),
         (Some(interrupted), Progress::Applied)
     );
+}
+
+#[test]
+fn override_of_another_stage_retries_no_failed_bundle() {
+    let (mut host, _) = FakeHost::current();
+    host.publish("two");
+    host.tick_with(Some(ended(Progress::Failed("no space".to_owned()))));
+    host.head.freeze = Some(Pause {
+        is_freeze: true,
+        ..pause(Pause::ENDLESS)
+    });
+    (host.row.place, host.row.is_watched, host.course.overrides) = (2, true, true);
+    host.publish_row();
+    assert_eq!(tasks(&host.check_drift()), ["plan"]);
+    host.amend(|release| release.open = 2);
+    assert_eq!(tasks(&host.tick()), ["release"]);
 }
