@@ -10,6 +10,8 @@ pub(super) const TESTS: &[Test] = tests![
     restored_host_overwrites_no_run,
     pause_outlasts_a_new_key,
     rollback_removes_the_file_that_breaks_a_service,
+    promotion_asks_the_canary_again,
+    replaced_canary_proves_nothing,
     host_follows_a_new_store,
     reboot_waits_for_its_window,
     later_reboot_defers_only_what_follows_it,
@@ -79,6 +81,41 @@ fn rollback_removes_the_file_that_breaks_a_service(site: &mut Site<'_>) {
     site.await_state(site.nodes, "current");
 }
 
+fn promotion_asks_the_canary_again(site: &mut Site<'_>) {
+    site.raise(site.nodes);
+    site.publish(&format!("--to={HOST}"), 0);
+    // This release leaves the canary alone.
+    site.bed.run_on(HOST, "systemctl stop mesos-iac-pull.timer");
+    site.raise(&["node-02"]);
+    site.publish(&format!("--to={HOST}"), 0);
+    let promote = |options, status| site.start_rollout("promote *", options).wait().expect(status);
+    promote("--roll-call=3s", 1).assert_output_contains("no answer to the roll call");
+
+    site.bed.run_on(
+        HOST,
+        "echo broken >/run/app/loaded && systemctl start mesos-iac-pull.timer",
+    );
+    promote("", 1).assert_output_contains("a health check");
+    site.bed.run_on(HOST, "systemctl restart app");
+    promote("", 0);
+    site.assert_released(site.nodes);
+}
+
+fn replaced_canary_proves_nothing(site: &mut Site<'_>) {
+    let before = site.apps(&["node-02"]);
+    site.set_release(site.nodes, "broken");
+    site.publish(&format!("--to={HOST}"), 4);
+    site.run(&format!("enroll {HOST} --remove --force"), 0);
+    site.enroll(&[HOST], "");
+    let roll = |command, options, status| site.start_rollout(command, options).wait().expect(status);
+    roll("promote", "--continue", 1).assert_output_contains("has lost all its changed hosts");
+    roll("promote *", "", 1);
+    roll("promote", "--continue --max-failures=1", 0);
+    roll("rollback", "", 3).assert_output_contains("no bundle for this key");
+    assert_eq!(site.apps(&["node-02"]), before);
+    site.discard();
+}
+
 fn host_follows_a_new_store(site: &mut Site<'_>) {
     site.roll_out("");
     std::fs::remove_dir_all(site.bed.path(".machines/pulling.pull")).unwrap();
@@ -140,9 +177,11 @@ fn pruning_outlasts_a_reboot_by_hand(site: &mut Site<'_>) {
     site.publish("--prune", 3);
     site.bed.operate(Lab::reboot, site.nodes);
     for host in site.nodes {
-        site.await_success(host, "mesos-iac-agent pull && test -e /etc/module && id leaver");
+        site.await_success(host, "test -e /etc/module && id leaver");
     }
-    site.await_state(site.nodes, "behind");
+    site.await_tick(site.nodes);
+    site.run("status --from=store", 0)
+        .assert_output_contains("has yet to prune");
     site.start_rollout("promote", "--continue").wait().expect(0);
     site.bed.run_on(HOST, "! id leaver");
     site.await_state(site.nodes, "current");

@@ -330,7 +330,10 @@ fn approval_skips_no_stage() {
         read["code"].as_str().unwrap()
     ));
     assert_has(&signed.expect(0).stdout, &["run `promote web-2`"]);
-    assert_has(&site.roll_out("promote *").expect(1).stderr, &["has not reached web-2"]);
+    assert_has(
+        &site.roll_out("promote * --allow-down 1").expect(1).stderr,
+        &["has not reached web-2"],
+    );
     assert_eq!(site.releases(), ["1"; 7]);
     site.roll_out("promote web-2").expect(0);
     site.roll_out("promote *").expect(0);

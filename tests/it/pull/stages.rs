@@ -378,3 +378,14 @@ fn first_stage_still_counts_after_the_second() {
         &["web-1: a reboot is due"],
     );
 }
+
+#[test]
+fn pause_hides_no_unhealthy_stage() {
+    let site = staged();
+    site.run("pause web-1 --for 1h --reason debugging").expect(0);
+    site.report(1, News::UnhealthyRole("web"));
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["web-1: paused and unhealthy"],
+    );
+}

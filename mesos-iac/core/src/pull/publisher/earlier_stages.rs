@@ -4,7 +4,7 @@ use super::driver::valid_report;
 use super::manifest::store_index;
 use super::recipients::Sighting;
 use super::release::{Past, result_of};
-use super::rollout::longest_tick;
+use super::rollout::{is_healthy, longest_tick};
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::Progress;
@@ -23,7 +23,19 @@ impl<F: Frontend> Publisher<'_, F> {
         sightings: &mut [Sighting],
         unapproved: &BTreeSet<HostName>,
     ) -> Result<(), F::Error> {
-        let outline = &past.last.outline;
+        let (outline, max_failures) = (&past.last.outline, self.request.rules.max_failures.unwrap_or(0));
+        let lost = find_lost_stage(past, sightings);
+        if lost.len() > max_failures {
+            return Err(Refusal::new(
+                format!(
+                    "cannot continue release {}: its stage has lost all its changed hosts: {}",
+                    self.summary.release,
+                    abridge_names(&lost)
+                ),
+                "run `publish --to` with a stage, or go back with `rollback`; `--max-failures N` tolerates such hosts",
+            )
+            .into());
+        }
         let is_outside = |name: &HostName| outline.outside.contains(name);
         let is_added =
             |name: &&HostName| self.request.selects(name) && (is_outside(name) || !unapproved.contains(*name));
@@ -49,25 +61,26 @@ impl<F: Frontend> Publisher<'_, F> {
             .into());
         }
         let skipped: Vec<HostName> = outline.waiting().filter(|name| !is_outside(name)).cloned().collect();
-        if skipped.len() > self.request.rules.tolerated_hosts() && added.iter().any(is_outside) {
+        if skipped.len() > max_failures && added.iter().any(is_outside) {
             return Err(Refusal::new(
                 format!("{start}: its earlier stage has not reached {}", abridge_names(&skipped)),
                 "get the approvals, and promote the release to that stage first; `--max-failures N` tolerates such hosts",
             ).into());
         }
-        let mut details = list_stage_failures(past, sightings, &BTreeSet::new());
-        if details.len() <= self.request.rules.tolerated_hosts() && !self.request.is_plan {
-            let missing = self.call_earlier_stages(past, sightings)?;
+        let mut missing = BTreeSet::new();
+        if !self.request.is_plan {
+            let before = past.current.head.version;
+            missing = self.call_earlier_stages(past, sightings)?;
             // `halt` finds no running rollout yet, and only renews the head.
-            if self.reader.head()?.head.version != past.current.head.version {
+            if past.current.head.version != before && self.reader.head()?.head.version != past.current.head.version {
                 return Err(Refusal::new(
                     format!("{start}: another command, such as `halt`, has written to the store during the roll call"),
                     "see `status --from store`, and run the command again",
                 )
                 .into());
             }
-            details = list_stage_failures(past, sightings, &missing);
         }
+        let mut details = list_stage_failures(past, sightings, &missing);
         if details.len() <= self.request.rules.tolerated_hosts() {
             return Ok(());
         }
@@ -88,8 +101,10 @@ impl<F: Frontend> Publisher<'_, F> {
         past: &mut Past,
         sightings: &mut [Sighting],
     ) -> Result<BTreeSet<usize>, SiteError> {
-        let is_expected = |sighting: &Sighting| {
-            has_release(past, sighting) && sighting.1.as_ref().is_some_and(|report| !report.is_silent(now()))
+        let is_expected = |(target, report): &Sighting| {
+            let report = report.as_ref().filter(|report| !report.is_silent(now()));
+            past.last.outline.has_reached(target.owner())
+                && result_of(&past.last, target, report) == Some(&Progress::Applied)
         };
         let mut missing: BTreeSet<usize> = (0..sightings.len())
             .filter(|host| is_expected(&sightings[*host]))
@@ -131,17 +146,27 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 }
 
-/// Returns whether a host of the earlier stages has reported the release as applied.
-fn has_release(past: &Past, (target, report): &Sighting) -> bool {
-    let report = report
-        .as_ref()
-        .filter(|report| report.seen.release == past.current.head.version.release);
-    past.last.outline.has_reached(target.owner()) && result_of(&past.last, target, report) == Some(&Progress::Applied)
+/// Returns the changed hosts of an unfinished stage if all have left or have a new key. Nothing would try the release.
+fn find_lost_stage(past: &Past, sightings: &[Sighting]) -> Vec<HostName> {
+    let outline = &past.last.outline;
+    if past.was_complete() || outline.waiting().next().is_none() {
+        return Vec::new();
+    }
+    let present: BTreeSet<_> = sightings.iter().map(|(target, _)| target.key).collect_tree();
+    let changed = past
+        .last
+        .targets
+        .iter()
+        .filter(|it| it.is_changed && outline.has_reached(it.owner()));
+    let lost: Option<_> = changed
+        .map(|it| (!present.contains(&it.key)).then(|| it.name.clone()))
+        .collect();
+    lost.unwrap_or_default()
 }
 
 /// Describes each host of the earlier stages that speaks against the release.
 fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<usize>) -> Vec<String> {
-    let last = &past.last;
+    let (last, number) = (&past.last, past.current.head.version.release);
     let changed: BTreeSet<_> = last
         .targets
         .iter()
@@ -149,7 +174,7 @@ fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<u
         .map(|it| it.key)
         .collect_tree();
     let (mut failures, mut untried, mut has_succeeded) = (Vec::new(), Vec::new(), false);
-    for (host, sighting @ (target, report)) in sightings
+    for (host, (target, report)) in sightings
         .iter()
         .enumerate()
         .filter(|(_, (target, _))| last.outline.has_reached(target.owner()))
@@ -160,9 +185,14 @@ fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<u
         let is_applied = result == Some(&Progress::Applied);
         let failure = report.as_ref().and_then(|report| match result {
             _ if missing.contains(&host) => Some("no answer to the roll call".to_owned()),
-            _ if report.is_silent(now()) => has_release(past, sighting).then(|| "silent since the release".to_owned()),
+            _ if report.is_silent(now()) => {
+                (is_applied && report.seen.release == number).then(|| "silent since the release".to_owned())
+            }
             Some(Progress::Failed(reason) | Progress::Reverted(reason)) => Some(reason.clone()),
             _ if is_changed && report.awaits_reboot => Some("a reboot is due".to_owned()),
+            _ if is_changed && is_applied && report.pause.is_some() && !is_healthy(report) => {
+                Some("paused and unhealthy".to_owned())
+            }
             _ if is_changed => report.describe_relapse(),
             _ => report.describe_failure(),
         });

@@ -128,15 +128,18 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(recipients)
     }
 
-    /// Returns the hosts and pools of the last release that now pull with another key.
+    /// Returns the hosts and pools that have a new key, which the last release lacks.
     pub(super) fn find_reenrolled(&self, past: &Past, recipients: &[Recipient]) -> Result<Vec<HostName>, SiteError> {
         let (hosts, pools) = (self.reader.site.hosts()?, &self.reader.settings.pools);
         let names: HashSet<&HostName> = recipients.iter().map(|recipient| &recipient.name).collect();
         let removed = past.removed_rows();
+        let replaced: HashSet<Id> = past.removed.iter().map(|removal| removal.name).collect();
         let keys = hosts.iter().map(|(name, host)| (name, host.key));
         let enrolled = keys.chain(pools.iter().map(|(name, pool)| (name, pool.key)));
         let reenrolled = enrolled.filter(|(name, key)| {
-            let is_known = past.last.records.contains_key(*name) || past.last.outline.stranded.contains_key(*name);
+            let is_known = past.last.records.contains_key(*name)
+                || past.last.outline.stranded.contains_key(*name)
+                || replaced.contains(&name_id(&past.current.head.cluster, name));
             is_known && !names.contains(name) && !removed.contains(&key.row_id())
         });
         Ok(reenrolled.map(|(name, _)| name.clone()).collect())
