@@ -22,6 +22,7 @@ pub(super) const CASES: &[Case] = &[
     ("crash-loop", |cx| declare_crashing_service(cx, "always")),
     ("needs-token", declare_service_that_needs_a_token),
     ("loop-stopped", |cx| declare_service(cx, service("looping").stopped())),
+    ("mended", |cx| declare_service(cx, service("mended").running())),
     ("late-crash", declare_service_that_crashes_late),
     ("silent-crash", |cx| declare_service_without_enabling(cx, "/bin/false")),
     ("not-enabled-ends", |cx| {

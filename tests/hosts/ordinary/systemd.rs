@@ -23,6 +23,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
     ("plan_notices_a_loop_of_restarts", plan_notices_a_loop_of_restarts),
+    (
+        "restart_before_a_repair_is_no_failure",
+        restart_before_a_repair_is_no_failure,
+    ),
     ("late_service_crash_fails_apply", late_service_crash_fails_apply),
     ("restart_error_shows_the_real_cause", restart_error_shows_the_real_cause),
     (
@@ -337,4 +341,35 @@ fn units_are_as_declared_after_reboot(host: &Host<'_>) {
     let states = host.sh("systemctl is-active boot-moved boot-linked boot-runtime boot-timed || true");
     assert_eq!(states, "active\nactive\nactive\ninactive\n");
     host.assert_converged("boot");
+}
+
+fn restart_before_a_repair_is_no_failure(host: &Host<'_>) {
+    // The wrapper delays the run's restart until systemd has made one of its own.
+    host.sh(r#"set -e
+cat >/etc/systemd/system/mended.service <<'END'
+[Unit]
+StartLimitIntervalSec=0
+[Service]
+ExecStart=/bin/sh -c 'test -e /run/mended && exec sleep infinity'
+Restart=always
+RestartSec=2
+END
+cat >/usr/local/sbin/systemctl <<'END'
+#!/bin/sh
+case "$*" in *start*mended.service)
+    for _ in $(seq 100); do
+        [ "$(/bin/systemctl show -P NRestarts mended)" = 0 ] || break
+        sleep 0.1
+    done
+    sleep 0.3
+    touch /run/mended
+esac
+exec /bin/systemctl "$@"
+END
+chmod +x /usr/local/sbin/systemctl
+systemctl daemon-reload
+systemctl start mended
+timeout 30 sh -c 'until systemctl show -P NRestarts mended | grep -qvx 0; do sleep 0.1; done'"#);
+    host.apply("mended");
+    host.sh("rm /usr/local/sbin/systemctl && systemctl is-active mended && systemctl stop mended");
 }

@@ -122,12 +122,19 @@ impl Systemd {
         }
         let changes_links = changes_links(action);
         let since = SystemTime::now();
-        let disturbance = match state.active.as_str() {
-            "failed" | AUTO_RESTART_STATE if is_start => Some(Disturbance::StartAfterFailure),
-            _ if is_start => Some(Disturbance::Start),
-            _ => (action == UnitAction::Reload).then_some(Disturbance::Reload),
+        // In a loop of restarts, systemd can count another restart before the action takes effect. That is no failure
+        // of this start, so the watch then counts from the end of the action, and lasts longer.
+        let may_loop = is_start
+            && matches!(
+                state.active.as_str(),
+                AUTO_RESTART_STATE | "activating" | "deactivating"
+            );
+        let disturbance = match is_start {
+            true if may_loop || state.active == "failed" => Some(Disturbance::StartAfterFailure),
+            true => Some(Disturbance::Start),
+            false => (action == UnitAction::Reload).then_some(Disturbance::Reload),
         };
-        let watch = disturbance
+        let mut watch = disturbance
             .map(|disturbance| Watch::prepare(self, name, disturbance, since, watch))
             .transpose()?;
         let verb = match action {
@@ -158,6 +165,9 @@ impl Systemd {
         if output.ended == Ended::Exit(0) {
             if changes_links {
                 self.reload()?;
+            }
+            if let Some(watch) = watch.as_mut().filter(|_| may_loop) {
+                watch.ignore_earlier_restarts()?;
             }
             return watch.map_or(Ok(()), Watch::run);
         }

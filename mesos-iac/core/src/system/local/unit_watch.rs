@@ -155,6 +155,11 @@ impl<'w> Watch<'w> {
         Ok((watch, has_process))
     }
 
+    pub(super) fn ignore_earlier_restarts(&mut self) -> Result<()> {
+        self.restarts_before = self.sample()?.restarts;
+        Ok(())
+    }
+
     /// Watches the service, and returns an error with the end of its journal if it does not keep running. Except after
     /// a start, the service may end once if systemd brings it back: some programs reload in that way.
     pub(super) fn run(mut self) -> Result<()> {
