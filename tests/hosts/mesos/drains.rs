@@ -47,6 +47,8 @@ pub(super) fn agent_in_maintenance_is_updated(bed: &Bed) {
     for action in ["register_agents", "drain_agents", "reactivate_agents"] {
         allow(&mut cluster, &[(action, "agents")]);
     }
+    // Restart the masters in a run of their own. An agent that has not registered again would go first.
+    cluster.apply();
     cluster.set_agent_flag("gc_delay", "4.5days");
     assert_eq!(turns(&cluster.apply(), "mesos-agent"), AGENTS);
     assert_eq!(Cluster::start(bed).ask_leader(path, "{}").0, 200);

@@ -15,7 +15,10 @@ pub(super) fn upgrade_restarts_the_leading_master_last(bed: &Bed) {
     cluster.setup.agents.drains = false;
     let report = cluster.apply();
     assert_eq!(turns(&report, "mesos-master").last().unwrap(), leader);
-    assert_eq!(turns(&report, "mesos-agent"), AGENTS);
+    // The order is open: an agent that has not yet registered with the new leader goes first.
+    let mut updated_agents = turns(&report, "mesos-agent");
+    updated_agents.sort();
+    assert_eq!(updated_agents, AGENTS);
     for host in MASTERS.into_iter().chain(AGENTS) {
         bed.run_on(host, "dpkg-query --show mesos | grep test2");
     }
