@@ -3,6 +3,7 @@
 //! It reads the secrets `BLOG_PASSWORD`, `SHOP_PASSWORD`, `REDIS_PASSWORD`, `BACKUP_PASSWORD`, `BACKUP_SSH_KEY` and
 //! `ALERT_WEBHOOK` from the environment. `cargo run --example php_company -- render web` needs none of them.
 
+use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use mesos_iac::servers::{
     Account, AcmeSettings, AlertSettings, Alertmanager, BackupSettings, Backups, Firewall, MariaDatabase, NodeExporter,
@@ -62,6 +63,8 @@ pub fn cluster(debian: &str) -> Result<Cluster> {
     let monitor = host("monitor").addr("10.0.0.31").role(Prometheus).role(Alertmanager);
     let storage_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX";
     Cluster::new("company")
+        .provider(Heat::new())
+        .set(Machine::IMAGE, format!("debian-{debian}"))
         .role(Base)
         .hosts(web.and(db).and(monitor))
         .hosts_matching("*", |host| host.os(Os::debian(debian)))
