@@ -23,6 +23,10 @@ pub(super) const CASES: &[Case] = &[
     ("needs-token", declare_service_that_needs_a_token),
     ("loop-stopped", |cx| declare_service(cx, service("looping").stopped())),
     ("mended", |cx| declare_service(cx, service("mended").running())),
+    ("mended-part", |cx| declare_service(cx, service("whole").running())),
+    ("slow-loop", |cx| declare_service(cx, service("slow-loop").running())),
+    ("loop-beside-slow", |cx| declare_restarts(cx, &["slow-loop", "slow"])),
+    ("restarted-whole", |cx| declare_restarts(cx, &["whole"])),
     ("late-crash", declare_service_that_crashes_late),
     ("silent-crash", |cx| declare_service_without_enabling(cx, "/bin/false")),
     ("not-enabled-ends", |cx| {
@@ -95,6 +99,14 @@ fn declare_service_that_needs_a_token(cx: &mut Cx<'_>) -> Result<()> {
             .service("RestartSec", "0"),
     );
     cx.add(service("looping").running());
+    Ok(())
+}
+
+fn declare_restarts(cx: &mut Cx<'_>, services: &[&str]) -> Result<()> {
+    let settings = cx.add(file("/etc/neighbours.conf").content(services.join(" ")));
+    for name in services {
+        cx.add(service(*name).running().restart_on(settings));
+    }
     Ok(())
 }
 

@@ -23,6 +23,7 @@ const CASES: Cases = Cases {
 pub(crate) fn groups() -> Vec<Group> {
     vec![
         CASES.group("systemd", &["systemd"], systemd::TESTS).quick(),
+        CASES.group("slow_loops", &["systemd"], systemd::SLOW_LOOP_TESTS),
         CASES.group("packages", &["packages"], packages::TESTS).quick(),
         CASES.group("login", &["login"], login::TESTS).quick(),
         CASES.group("reboots", &["node-1", "node-2"], reboots::TESTS).quick(),

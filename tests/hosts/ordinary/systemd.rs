@@ -62,6 +62,17 @@ pub(crate) const TESTS: &[Test] = &[
     ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
 ];
 
+pub(crate) const SLOW_LOOP_TESTS: &[Test] = &[
+    ("repaired_part_is_no_failure", repaired_part_is_no_failure),
+    (
+        "old_restart_of_a_part_hides_no_failure",
+        old_restart_of_a_part_hides_no_failure,
+    ),
+    ("loop_with_a_slow_start_is_noticed", loop_with_a_slow_start_is_noticed),
+    ("slow_neighbour_hides_no_failure", slow_neighbour_hides_no_failure),
+    ("slow_recovery_is_no_loop", slow_recovery_is_no_loop),
+];
+
 /// Writes a unit file to `/usr/lib/systemd/system`, as a package would, and reloads systemd.
 fn install_packaged_unit(host: &Host<'_>, name: &str, text: &str) {
     host.sh(&format!(
@@ -352,7 +363,7 @@ StartLimitIntervalSec=0
 [Service]
 ExecStart=/bin/sh -c 'test -e /run/mended && exec sleep infinity'
 Restart=always
-RestartSec=2
+RestartSec=4
 END
 cat >/usr/local/sbin/systemctl <<'END'
 #!/bin/sh
@@ -372,4 +383,76 @@ systemctl start mended
 timeout 30 sh -c 'until systemctl show -P NRestarts mended | grep -qvx 0; do sleep 0.1; done'"#);
     host.apply("mended");
     host.sh("rm /usr/local/sbin/systemctl && systemctl is-active mended && systemctl stop mended");
+}
+
+fn repaired_part_is_no_failure(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "whole.service",
+        "[Unit]\nWants=part.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n",
+    );
+    install_packaged_unit(
+        host,
+        "part.service",
+        "[Unit]\nPartOf=whole.service\nBefore=whole.service\n\
+         [Service]\nExecStart=/bin/sh /run/part\nRestart=on-failure\nRestartSec=15\n",
+    );
+    host.sh("systemctl start part
+        until test $(systemctl show -P SubState part) = auto-restart; do sleep 0.1; done
+        echo 'exec sleep infinity' >/run/part");
+    host.apply("mended-part");
+    host.sh("systemctl is-active part");
+}
+
+/// Starts a service whose start outlasts a watch, and waits for its first automatic restart. Its program is
+/// `/run/slow-loop`.
+fn start_slow_loop(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "slow-loop.service",
+        "[Unit]\nStartLimitIntervalSec=0\n\
+         [Service]\nExecStartPre=/bin/sleep 12\nExecStart=/bin/sh /run/slow-loop\nRestart=on-failure\nRestartSec=0\n",
+    );
+    host.sh("systemctl stop slow-loop; systemctl start slow-loop
+        until test $(systemctl show -P NRestarts slow-loop) -gt 0; do sleep 0.1; done");
+}
+
+fn loop_with_a_slow_start_is_noticed(host: &Host<'_>) {
+    start_slow_loop(host);
+    let plan = host.program("slow-loop").run_and_parse_report(&["plan"], 0);
+    assert_eq!(plan.planned_resources(), ["systemd: service[slow-loop]"]);
+    host.assert_apply_fails("slow-loop", "slow-loop.service failed right after its start");
+}
+
+fn slow_neighbour_hides_no_failure(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "slow.service",
+        "[Service]\nExecStartPre=/bin/sleep 14\nExecStart=/bin/sleep infinity\n",
+    );
+    host.sh("systemctl start --no-block slow");
+    start_slow_loop(host);
+    host.assert_apply_fails("loop-beside-slow", "slow-loop.service failed right after its start");
+    host.sh("systemctl is-active slow");
+}
+
+fn slow_recovery_is_no_loop(host: &Host<'_>) {
+    host.sh("echo 'exec sleep infinity' >/run/slow-loop
+        systemctl stop slow-loop; systemctl start slow-loop; sleep 4; systemctl kill --signal=KILL slow-loop
+        until test $(systemctl show -P NRestarts slow-loop) -gt 0; do sleep 0.1; done");
+    let plan = host.program("slow-loop").run_and_parse_report(&["plan"], 0);
+    assert!(plan.planned_resources().is_empty(), "{:?}", plan.planned_resources());
+}
+
+fn old_restart_of_a_part_hides_no_failure(host: &Host<'_>) {
+    install_packaged_unit(
+        host,
+        "part.service",
+        "[Unit]\nPartOf=whole.service\nBefore=whole.service\nStartLimitIntervalSec=0\n\
+         [Service]\nExecStartPre=/bin/sleep 12\nExecStart=/bin/false\nRestart=on-failure\nRestartSec=0\n",
+    );
+    host.sh("systemctl stop whole part; systemctl start whole
+        until test $(systemctl show -P NRestarts part) -gt 0; do sleep 0.1; done");
+    host.assert_apply_fails("restarted-whole", "part.service failed right after its start");
+    host.sh("systemctl stop whole part");
 }

@@ -9,6 +9,7 @@ pub(super) enum Value {
     Text(String),
     Flag(bool),
     Number(u32),
+    LongNumber(u64),
     /// A list of strings. A list of pairs is flattened.
     Texts(Vec<String>),
     /// Properties by name.
@@ -311,6 +312,16 @@ impl<'a> Reader<'a> {
         })
     }
 
+    fn read_long_number(&mut self) -> Option<u64> {
+        self.skip_padding(8);
+        let bytes = self.take(8)?.try_into().ok()?;
+        Some(if self.is_little {
+            u64::from_le_bytes(bytes)
+        } else {
+            u64::from_be_bytes(bytes)
+        })
+    }
+
     fn read_text(&mut self) -> Option<String> {
         let length = usize::try_from(self.read_number()?).ok()?;
         self.read_nul_terminated_text(length)
@@ -351,7 +362,7 @@ impl<'a> Reader<'a> {
         while self.position < end {
             self.skip_padding(8);
             let (name, signature) = (self.read_text()?, self.read_signature()?);
-            if ["s", "o", "b", "u", "as", "a(ss)", "(ss)"].contains(&signature.as_str()) {
+            if ["s", "o", "b", "u", "t", "as", "a(ss)", "(ss)"].contains(&signature.as_str()) {
                 properties.insert(name, self.read_value(&signature)?);
             } else if self.skip_values(signature.as_bytes()).is_none() {
                 // The caller asks for each property if a value cannot be skipped.
@@ -393,6 +404,7 @@ impl<'a> Reader<'a> {
             "s" | "o" => self.read_text().map(Value::Text),
             "b" => self.read_number().map(|number| Value::Flag(number != 0)),
             "u" => self.read_number().map(Value::Number),
+            "t" => self.read_long_number().map(Value::LongNumber),
             "as" => self.read_texts(4).map(Value::Texts),
             "a{sv}" => self.read_properties().map(Value::Properties),
             "a(ss)" => self.read_texts(8).map(Value::Texts),
@@ -519,6 +531,11 @@ mod tests {
         assert_eq!(
             decode_outcome(&encode_answer(METHOD_RETURN, 5, "at", None, b"\x00\x00\x00\x00")),
             Ok(Value::Other)
+        );
+        let long = b"\x01t\0\0\0\0\0\0\x07\0\0\0\x01\0\0\0";
+        assert_eq!(
+            decode_outcome(&encode_answer(METHOD_RETURN, 5, "v", None, long)),
+            Ok(Value::LongNumber(0x1_0000_0007))
         );
     }
 

@@ -74,7 +74,10 @@ impl Systemd {
         // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
         // normally. Report `AUTO_RESTART_STATE` instead, so that callers can tell the difference.
         let sub_state = into_text(sub_state);
-        if sub_state.starts_with(AUTO_RESTART_STATE) || sub_state == "running" && self.is_in_restart_loop(name)? {
+        if sub_state.starts_with(AUTO_RESTART_STATE)
+            || sub_state == "running" && self.is_in_restart_loop(name)?
+            || active == "activating" && self.restarts_after_early_end(name)?
+        {
             AUTO_RESTART_STATE.clone_into(&mut active);
         }
         // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not
@@ -122,17 +125,11 @@ impl Systemd {
         }
         let changes_links = changes_links(action);
         let since = SystemTime::now();
-        // In a loop of restarts, systemd can count another restart before the action takes effect. That is no failure
-        // of this start, so the watch then counts from the end of the action, and lasts longer.
-        let may_loop = is_start
-            && matches!(
-                state.active.as_str(),
-                AUTO_RESTART_STATE | "activating" | "deactivating"
-            );
-        let disturbance = match is_start {
-            true if may_loop || state.active == "failed" => Some(Disturbance::StartAfterFailure),
-            true => Some(Disturbance::Start),
-            false => (action == UnitAction::Reload).then_some(Disturbance::Reload),
+        let disturbance = match state.active.as_str() {
+            AUTO_RESTART_STATE | "activating" | "deactivating" if is_start => Some(Disturbance::StartInLoop),
+            "failed" if is_start => Some(Disturbance::StartAfterFailure),
+            _ if is_start => Some(Disturbance::Start),
+            _ => (action == UnitAction::Reload).then_some(Disturbance::Reload),
         };
         let mut watch = disturbance
             .map(|disturbance| Watch::prepare(self, name, disturbance, since, watch))
@@ -156,18 +153,22 @@ impl Systemd {
         }
         words.extend(["--", name]);
         let command = command(words)?;
-        let output = if watch.is_some() && self.jobs.has_tasks() {
-            self.jobs.submit(verb, name, || self.disconnect())?
-        } else {
+        let run_alone = || {
             self.disconnect();
-            Call::new(&command, CONTROL_TIMEOUT).run()?
+            Call::new(&command, CONTROL_TIMEOUT).run()
+        };
+        let output = match &mut watch {
+            // A shared `systemctl` returns only after its slowest job, when this service may have failed again.
+            Some(watch) if watch.may_loop() => self.jobs.run_apart(|| {
+                let output = run_alone()?;
+                watch.excuse_earlier_restart().map(|()| output)
+            })?,
+            Some(_) if self.jobs.has_tasks() => self.jobs.submit(verb, name, || self.disconnect())?,
+            _ => run_alone()?,
         };
         if output.ended == Ended::Exit(0) {
             if changes_links {
                 self.reload()?;
-            }
-            if let Some(watch) = watch.as_mut().filter(|_| may_loop) {
-                watch.ignore_earlier_restarts()?;
             }
             return watch.map_or(Ok(()), Watch::run);
         }

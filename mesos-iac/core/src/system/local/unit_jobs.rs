@@ -21,6 +21,8 @@ pub(super) struct UnitJobs {
 struct State {
     /// Number of tasks that have not ended.
     tasks: usize,
+    /// Number of tasks for which the others do not wait.
+    apart: usize,
     /// Verb and unit of each task that waits for the others.
     waiting: Vec<(&'static str, String)>,
     results: HashMap<String, Result<Output>>,
@@ -59,6 +61,15 @@ impl UnitJobs {
         self.lock().tasks > 0
     }
 
+    /// Runs a job at once, and lets the other tasks submit theirs meanwhile.
+    pub(super) fn run_apart<T>(&self, job: impl FnOnce() -> T) -> T {
+        self.lock().apart += 1;
+        self.changed.notify_all();
+        let result = job();
+        self.lock().apart -= 1;
+        result
+    }
+
     /// Waits until each task has a job or has ended. The last task calls `prepare` and submits all jobs. Returns the
     /// result that `systemctl` would have had for this unit alone.
     pub(super) fn submit(&self, verb: &'static str, unit: &str, prepare: impl Fn()) -> Result<Output> {
@@ -68,7 +79,7 @@ impl UnitJobs {
             if let Some(result) = state.results.remove(unit) {
                 return result;
             }
-            if state.waiting.len() < state.tasks {
+            if state.waiting.len() + state.apart < state.tasks {
                 state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
                 continue;
             }

@@ -16,7 +16,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// does not shorten the watch.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
-/// Time for which a service must stay active if it has failed before.
+/// Time for which a service must stay active if it has failed before, or may be in a loop of restarts.
 const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 /// Limit on the time that a watch adds for a service that is busy or between two states.
@@ -46,9 +46,17 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) enum Disturbance {
     Start,
     StartAfterFailure,
+    /// A start of a service that is between two states, as in a loop of restarts.
+    StartInLoop,
     Reload,
     /// Other changes on the host, such as a command. Holds the time since the last of them.
     OtherChanges(Duration),
+}
+
+impl Disturbance {
+    const fn is_start(self) -> bool {
+        matches!(self, Self::Start | Self::StartAfterFailure | Self::StartInLoop)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -96,14 +104,24 @@ impl<'w> Watch<'w> {
         since: SystemTime,
         declared_time: Option<Duration>,
     ) -> Result<Self> {
-        let prepare = |unit: &str| Self::prepare_alone(systemd, unit, disturbance, since, declared_time);
-        let (mut watch, has_process) = prepare(unit)?;
+        let prepare = |unit: &str, disturbance| Self::prepare_alone(systemd, unit, disturbance, since, declared_time);
+        let (mut watch, has_process) = prepare(unit, disturbance)?;
         if !has_process {
             for (name, is_wanted) in systemd.parts_of(unit)? {
-                let (mut part, _) = prepare(&name)?;
-                part.may_end = true;
-                if is_wanted || part.sample()?.phase == Phase::Active {
-                    watch.parts.push(part);
+                let phase = systemd.sample(&name)?.phase;
+                let may_loop = matches!(phase, Phase::Loading | Phase::Stopping | Phase::AwaitsRestart);
+                let disturbance = match disturbance {
+                    _ if may_loop && disturbance.is_start() => Disturbance::StartInLoop,
+                    Disturbance::StartInLoop => Disturbance::StartAfterFailure,
+                    other => other,
+                };
+                if is_wanted || phase == Phase::Active {
+                    if disturbance.is_start() {
+                        // A start resets the count of restarts, so new failures could hide below the old count.
+                        systemd.call_manager("ResetFailedUnit", &name)?;
+                    }
+                    let (part, _) = prepare(&name, disturbance)?;
+                    watch.parts.push(Self { may_end: true, ..part });
                 }
             }
         }
@@ -137,7 +155,9 @@ impl<'w> Watch<'w> {
             }
             Disturbance::OtherChanges(_) => Duration::ZERO,
             _ if !has_process => declared_time.unwrap_or_default(),
-            Disturbance::StartAfterFailure => declared_time.unwrap_or(WATCH_TIME_AFTER_FAILURE),
+            Disturbance::StartAfterFailure | Disturbance::StartInLoop => {
+                declared_time.unwrap_or(WATCH_TIME_AFTER_FAILURE)
+            }
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
         let watch = Self {
@@ -155,9 +175,21 @@ impl<'w> Watch<'w> {
         Ok((watch, has_process))
     }
 
-    pub(super) fn ignore_earlier_restarts(&mut self) -> Result<()> {
-        self.restarts_before = self.sample()?.restarts;
-        Ok(())
+    pub(super) fn may_loop(&self) -> bool {
+        self.disturbance == Disturbance::StartInLoop || self.parts.iter().any(Self::may_loop)
+    }
+
+    /// Excuses the one restart that systemd can make in a loop before the run's start takes effect. Call this as soon
+    /// as that start has ended. If the service is not up at that moment, it has failed again.
+    pub(super) fn excuse_earlier_restart(&mut self) -> Result<()> {
+        if self.disturbance == Disturbance::StartInLoop {
+            // Read the count first, so that it cannot include a failure after the look at the phase.
+            let restarts = self.sample()?.restarts;
+            if matches!(self.sample()?.phase, Phase::Active | Phase::Ended) {
+                self.restarts_before = restarts.min(self.restarts_before.map(|count| count + 1));
+            }
+        }
+        self.parts.iter_mut().try_for_each(Self::excuse_earlier_restart)
     }
 
     /// Watches the service, and returns an error with the end of its journal if it does not keep running. Except after
@@ -172,7 +204,7 @@ impl<'w> Watch<'w> {
     }
 
     fn run_alone(&mut self) -> Result<()> {
-        let is_start = matches!(self.disturbance, Disturbance::Start | Disturbance::StartAfterFailure);
+        let is_start = self.disturbance.is_start();
         let (mut remaining, mut deadline) = (self.time, Instant::now() + self.time + MAX_EXTRA_TIME);
         let (mut has_ended, mut has_returned) = (false, false);
         let mut first_times = BTreeMap::new();
@@ -254,6 +286,23 @@ impl<'w> Watch<'w> {
     }
 
     fn sample(&self) -> Result<Sample> {
+        self.systemd.sample(&self.unit)
+    }
+
+    fn error(&self, verb: &str) -> SystemError {
+        let moment = match self.disturbance {
+            Disturbance::Start | Disturbance::StartAfterFailure | Disturbance::StartInLoop => "right after its start",
+            Disturbance::Reload => "right after its reload",
+            Disturbance::OtherChanges(_) => "during the run",
+        };
+        let journal = journal_entries(&self.unit, Some(self.since), JOURNAL_LINES);
+        let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
+        SystemError::Other(format!("{} {verb} {moment}:\n{reason}", self.unit))
+    }
+}
+
+impl Systemd {
+    fn sample(&self, unit: &str) -> Result<Sample> {
         let names = [
             (UNIT_INTERFACE, "ActiveState"),
             (UNIT_INTERFACE, "SubState"),
@@ -261,7 +310,7 @@ impl<'w> Watch<'w> {
             (SERVICE_INTERFACE, "MainPID"),
             (SERVICE_INTERFACE, "ControlGroup"),
         ];
-        let [active, sub_state, restarts, process, cgroup] = self.systemd.optional_properties(&self.unit, names)?;
+        let [active, sub_state, restarts, process, cgroup] = self.optional_properties(unit, names)?;
         let awaits_restart = into_text(sub_state).contains(AUTO_RESTART_STATE);
         let phase = match into_text(active).as_str() {
             _ if awaits_restart => Phase::AwaitsRestart,
@@ -279,19 +328,6 @@ impl<'w> Watch<'w> {
         })
     }
 
-    fn error(&self, verb: &str) -> SystemError {
-        let moment = match self.disturbance {
-            Disturbance::Start | Disturbance::StartAfterFailure => "right after its start",
-            Disturbance::Reload => "right after its reload",
-            Disturbance::OtherChanges(_) => "during the run",
-        };
-        let journal = journal_entries(&self.unit, Some(self.since), JOURNAL_LINES);
-        let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
-        SystemError::Other(format!("{} {verb} {moment}:\n{reason}", self.unit))
-    }
-}
-
-impl Systemd {
     /// Returns whether systemd has just restarted a service that ends again within three seconds. Such a service is
     /// active at most moments, so this waits until its process has ended or is old enough.
     pub(super) fn is_in_restart_loop(&self, unit: &str) -> Result<bool> {
@@ -309,6 +345,26 @@ impl Systemd {
         // A restart by hand resets the count, and a daemon may hand over to another main process.
         let [restarts_now, process_now] = self.optional_properties(unit, names)?.map(into_number);
         Ok(process_now == Some(0) || restarts_now > Some(restarts))
+    }
+
+    /// Returns whether systemd is restarting a service that was last active for less than three seconds. With a slow
+    /// start, a service in a loop of restarts is starting at most moments.
+    pub(super) fn restarts_after_early_end(&self, unit: &str) -> Result<bool> {
+        let names = [
+            (SERVICE_INTERFACE, "NRestarts"),
+            (UNIT_INTERFACE, "ActiveEnterTimestampMonotonic"),
+            (UNIT_INTERFACE, "ActiveExitTimestampMonotonic"),
+        ];
+        let [
+            Value::Number(1..),
+            Value::LongNumber(entered @ 1..),
+            Value::LongNumber(left),
+        ] = self.optional_properties(unit, names)?
+        else {
+            return Ok(false);
+        };
+        let active_time = left.checked_sub(entered).map(Duration::from_micros);
+        Ok(active_time.is_some_and(|time| time < WATCH_TIME_AFTER_FAILURE))
     }
 
     /// Returns the services that restart or reload with a unit, as `postgresql@15-main` does with `postgresql`. Each
