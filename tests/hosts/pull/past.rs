@@ -69,7 +69,8 @@ fn rollback_removes_the_file_that_breaks_a_service(site: &mut Site<'_>) {
     site.publish("", 0);
     site.set("CASE", "broken-site");
     site.publish("", 4);
-    site.start_rollout("rollback", "").wait().expect(4);
+    let halted = site.start_rollout("rollback", "").wait().expect(4);
+    halted.assert_output_contains("add `--prune` if an added resource is the cause");
     site.start_rollout("rollback", "--prune").wait().expect(0);
     site.set("CASE", "site");
     for host in site.nodes {
@@ -79,6 +80,12 @@ fn rollback_removes_the_file_that_breaks_a_service(site: &mut Site<'_>) {
         );
     }
     site.await_state(site.nodes, "current");
+    // The failed host needs a second run, which must be its last one in the history.
+    let line = format!("history --from=store --limit={HOST} --last=1 --format=json");
+    let history: Value = site.run(&line, 0).stdout.parse().unwrap();
+    let last = &history["runs"][0];
+    assert_eq!(last["command"], "rollback", "{history}");
+    assert_eq!(last["groups"][0]["result"], "succeeded", "{history}");
 }
 
 fn promotion_asks_the_canary_again(site: &mut Site<'_>) {

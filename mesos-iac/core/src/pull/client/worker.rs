@@ -340,6 +340,8 @@ impl Worker<'_> {
         }
         let mut again = attempt.clone();
         again.origin.id = self.client.own_origin(RunOrigin::REPAIR).id;
+        // The history would order two runs with the same time by their random IDs.
+        again.origin.time += 1;
         self.run_release(&again, &still_deferred)
     }
 
