@@ -24,7 +24,7 @@ pub(super) const HOSTS_13: &[&str] = &[
 
 pub(super) const TESTS: &[Test] = &[("company_runs_for_years", company_runs_for_years)];
 
-/// Lifetime of certificates. The certbot of Debian 13 renews them after half of it.
+/// Lifetime of certificates. certbot renews them after half of it at the latest.
 const CERTIFICATE_SECONDS: u32 = 400;
 
 fn company_runs_for_years(web: &Host<'_>) {
@@ -91,5 +91,10 @@ fn company_runs_for_years(web: &Host<'_>) {
         serial() != first_serial
     });
     assert!(visit("blog").starts_with("blog has"));
+    // A run counts an unfinished renewal as a change, and the timers start one each minute. So hold their lock.
+    web.sh(
+        "systemd-run -q flock /var/lib/acme/lock sh -c 'touch /run/renewals-wait; sleep 900'
+        timeout 120 sh -c 'until test -e /run/renewals-wait; do sleep 0.1; done'",
+    );
     program.run(&["apply", "--detailed-exitcode"], 0);
 }
