@@ -593,7 +593,10 @@ mod tests {
             }
             .read_properties()
         };
-        let expected = BTreeMap::from([("Id".to_owned(), Value::Text("cron.service".to_owned()))]);
+        let expected = BTreeMap::from([
+            ("Id".to_owned(), Value::Text("cron.service".to_owned())),
+            ("Time".to_owned(), Value::LongNumber(5)),
+        ]);
         assert_eq!(read(&body.0), Some(expected.clone()));
         for length in 0..body.0.len() {
             assert_ne!(read(&body.0[..length]), Some(expected.clone()));
