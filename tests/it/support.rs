@@ -196,9 +196,16 @@ impl std::fmt::Display for ProgramOutput {
     }
 }
 
+/// Returns a line without the duration that a step shows only if it was slow, such as `  (1.1 s)`.
+pub(crate) fn without_step_duration(line: &str) -> &str {
+    let step = line.strip_suffix(" s)").and_then(|line| line.rsplit_once("  ("));
+    step.map_or(line, |(step, _)| step)
+}
+
 /// Replaces the duration at the end of each summary line, such as `apply: …`, and the time of a page with `{time}`.
+/// Removes the durations of steps.
 fn without_duration(text: &str) -> String {
-    let mut lines: Vec<String> = text.split('\n').map(ToOwned::to_owned).collect();
+    let mut lines: Vec<String> = text.split('\n').map(without_step_duration).map(str::to_owned).collect();
     for line in &mut lines {
         if let Some(start) = line.find("As of 2")
             && let Some(length) = line[start..].find("Z, commit ")

@@ -2,7 +2,7 @@
 //!
 //! The program `shop` has a definition of `tests/clusters/shop.rs`. `INSTA_UPDATE=always` updates the page instead.
 
-use crate::support::repository;
+use crate::support::{repository, without_step_duration};
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -194,9 +194,7 @@ fn mask_line(line: &str) -> String {
     {
         return format!("age of reports: {{time}};{rest}");
     }
-    // Only a slow step ends with its duration.
-    let step = line.strip_suffix(" s)").and_then(|line| line.rsplit_once("  ("));
-    let words: Vec<&str> = step.map_or(line, |(step, _)| step).split(' ').collect();
+    let words: Vec<&str> = without_step_duration(line).split(' ').collect();
     let mask = |(index, word): (usize, &&str)| {
         let shape: String = word.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
         // The last form is a process ID of nginx.
