@@ -64,6 +64,7 @@ fn run_rustc(source: &Path, name: &str, output: &Path, options: &[OsString]) {
     } else {
         "rustc".into()
     };
+    let project = project_of(source.to_str().unwrap());
     let compiled = Command::new(std::env::var_os("RUSTC").unwrap_or(default.into()))
         .args([
             "--edition=2024",
@@ -78,7 +79,10 @@ fn run_rustc(source: &Path, name: &str, output: &Path, options: &[OsString]) {
         .arg("-o")
         .arg(&draft)
         .env("CARGO_CRATE_NAME", name)
-        .env("CARGO_MANIFEST_DIR", repository())
+        .env(
+            "CARGO_MANIFEST_DIR",
+            project.map_or(repository().to_owned(), |path| repository().join(path)),
+        )
         .current_dir(repository())
         .output()
         .expect("cannot run rustc");
@@ -96,10 +100,29 @@ pub(crate) fn executable_of(source: &str) -> PathBuf {
     static BUILT: Mutex<BTreeMap<String, Arc<OnceLock<PathBuf>>>> = Mutex::new(BTreeMap::new());
     let cell = Arc::clone(BUILT.lock().unwrap().entry(source.to_owned()).or_default());
     let compile = || {
-        let stem = source.trim_end_matches("/main.rs").trim_end_matches(".rs");
+        let stem = project_of(source).unwrap_or(source.trim_end_matches("/main.rs").trim_end_matches(".rs"));
         let (name, executable) = (stem.rsplit('/').next().unwrap(), output_path(stem));
         run_rustc(&Path::new("tests/released").join(source), name, &executable, &LIBRARIES);
         executable
     };
     cell.get_or_init(compile).clone()
+}
+
+/// Returns the directory of the project whose root is `source`. That directory names the crate, and has its templates.
+pub(crate) fn project_of(source: &str) -> Option<&str> {
+    source
+        .strip_suffix("/src/main.rs")
+        .or(source.strip_suffix("/src/lib.rs"))
+}
+
+/// Compiles the unit tests of a project below `tests/released`, and returns their executable.
+pub(crate) fn compile_tests(source: &str) -> PathBuf {
+    let project = project_of(source).unwrap();
+    let (name, executable) = (
+        project.rsplit('/').next().unwrap(),
+        output_path(&format!("{project}-tests")),
+    );
+    let options = [&LIBRARIES[..], &["--test".into()]].concat();
+    run_rustc(&Path::new("tests/released").join(source), name, &executable, &options);
+    executable
 }
