@@ -2,7 +2,7 @@
 
 use super::programs;
 use crate::cf2cff53::catalogs::{compile, describe_compiled, describe_tree};
-use crate::cf2cff53::literals::texts_in_sources;
+use crate::cf2cff53::literals::TEXTS_IN_SOURCES;
 use crate::pins::{self, ADVICE, assert_kept, assert_unchanged};
 use mesos_iac::testing::{FakeHost, grouped_snapshot_text};
 use mesos_iac_jinja::{Context, Program, parse_ordered_json, render};
@@ -64,5 +64,5 @@ fn dialect_renders_the_same_text() {
 
 #[test]
 fn sources_keep_the_texts_for_real_hosts() {
-    assert_kept("1ed8d685/pins/literals.txt", &texts_in_sources());
+    assert_kept("1ed8d685/pins/literals.txt", &TEXTS_IN_SOURCES);
 }

@@ -7,20 +7,21 @@ use proc_macro2::{TokenStream, TokenTree};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 #[test]
 fn sources_keep_the_texts_for_real_hosts() {
-    assert_kept("cf2cff53/pins/literals.txt", &texts_in_sources());
+    assert_kept("cf2cff53/pins/literals.txt", &TEXTS_IN_SOURCES);
 }
 
-pub(crate) fn texts_in_sources() -> BTreeSet<String> {
+pub(crate) static TEXTS_IN_SOURCES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let mut texts = Vec::new();
     for directory in ["mesos-iac/src", "mesos-iac/core/src"] {
         collect_texts(&repository().join(directory), &mut texts);
     }
     let quoted = |text: &String| serde_json::to_string(&without_placeholder_names(text)).unwrap();
     texts.iter().map(quoted).collect()
-}
+});
 
 /// Collects the string literals of the Rust files below a directory, except those of unit tests, and all other files.
 fn collect_texts(path: &Path, texts: &mut Vec<String>) {

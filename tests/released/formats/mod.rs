@@ -131,7 +131,7 @@ fn describe_format(
             if !member.path.is_empty() {
                 lines.insert(format!("{path}{}", if member.is_required { " required" } else { "" }));
             }
-            for inner in types.resolve(current, member) {
+            for &inner in types.resolve(current, member) {
                 match roots.iter().find(|(_, index)| *index == inner) {
                     Some((format, _)) => drop(lines.insert(format!("{path} has {format}"))),
                     None if ancestors.contains(&inner) => {}

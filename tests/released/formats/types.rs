@@ -5,6 +5,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::{LazyLock, OnceLock};
 use syn::{Attribute, Fields, Item, Meta, UseTree};
 
 /// A field or a variant.
@@ -15,8 +16,11 @@ pub(super) struct Member {
     pub(super) is_required: bool,
     /// Identifiers in the type of the member.
     words: Vec<String>,
+    /// Cached result of [`Types::resolve`].
+    types: OnceLock<Vec<usize>>,
 }
 
+#[derive(Clone)]
 pub(super) struct Type {
     pub(super) name: String,
     /// Path below `mesos-iac`.
@@ -40,7 +44,7 @@ impl Type {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Types {
     pub(super) all: Vec<Type>,
     /// Path from which each file imports each name.
@@ -51,6 +55,11 @@ pub(super) struct Types {
 
 impl Types {
     pub(super) fn read() -> Self {
+        static TYPES: LazyLock<Types> = LazyLock::new(Types::parse_sources);
+        TYPES.clone()
+    }
+
+    fn parse_sources() -> Self {
         let mut types = Self::default();
         for directory in ["core/src", "src"] {
             types.read_path(&repository().join("mesos-iac").join(directory));
@@ -133,6 +142,7 @@ impl Types {
                 path: format!("/{tag}"),
                 is_required: true,
                 words: Vec::new(),
+                types: OnceLock::new(),
             });
         }
         self.all.push(Type {
@@ -170,7 +180,11 @@ impl Types {
     }
 
     /// Returns the types that a member of the type `owner` contains.
-    pub(super) fn resolve(&self, owner: usize, member: &Member) -> Vec<usize> {
+    pub(super) fn resolve<'m>(&self, owner: usize, member: &'m Member) -> &'m [usize] {
+        member.types.get_or_init(|| self.resolve_words(owner, member))
+    }
+
+    fn resolve_words(&self, owner: usize, member: &Member) -> Vec<usize> {
         let file = &self.all[owner].file;
         let expand = |word: &String| {
             let exported = || {
@@ -241,6 +255,7 @@ fn wrapped(words: Vec<String>) -> Member {
         path: String::new(),
         is_required: false,
         words,
+        types: OnceLock::new(),
     }
 }
 
@@ -253,6 +268,7 @@ fn read_variants(item: &syn::ItemEnum) -> Vec<Member> {
             path,
             is_required: false,
             words: Vec::new(),
+            types: OnceLock::new(),
         });
     }
     members
@@ -283,6 +299,7 @@ fn read_fields(fields: &Fields, outer: &[Attribute], prefix: &str) -> Vec<Member
             },
             is_required: !is_wrapper && !has_default && words.first().is_none_or(|word| word != "Option"),
             words,
+            types: OnceLock::new(),
         }
     };
     stored.map(describe).collect()
