@@ -17,6 +17,7 @@ mod cf2cff53;
 mod executables;
 mod formats;
 mod frozen;
+mod options;
 mod paths;
 mod pins;
 #[path = "1ed8d685/mod.rs"]

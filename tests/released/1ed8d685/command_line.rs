@@ -1,7 +1,7 @@
-//! Pins the command line: options, JSON fields, metrics, and the names of kinds, lints and attributes.
+//! Pins the command line: JSON fields, metrics, and the names of kinds, lints and attributes.
 
 use super::stored_data::{PUBLISH, restored_site};
-use crate::cf2cff53::command_line::{Fields, describe_command};
+use crate::cf2cff53::command_line::Fields;
 use crate::frozen::Frozen;
 use crate::pins::assert_kept;
 use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews};
@@ -9,21 +9,14 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 #[test]
-fn commands_keep_their_options() {
-    let programs = [
-        (Frozen::listed("1ed8d685/shop"), "options"),
-        (Frozen::new("mesos-iac"), "options-of-mesos-iac"),
-    ];
-    for (program, pin) in programs {
-        let mut lines = BTreeSet::new();
-        describe_command(&program, "", &mut lines);
-        assert_kept(&format!("1ed8d685/pins/{pin}.txt"), &lines);
-    }
+fn kinds_lints_and_attributes_keep_names() {
+    assert_kept(
+        "1ed8d685/pins/names.txt",
+        &list_names(&Frozen::listed("1ed8d685/servers")),
+    );
 }
 
-#[test]
-fn kinds_lints_and_attributes_keep_names() {
-    let program = Frozen::listed("1ed8d685/servers");
+pub(crate) fn list_names(program: &Frozen) -> BTreeSet<String> {
     let parse = |line: &str| serde_json::from_str::<Value>(&program.expect(0, line).stdout).unwrap();
     let mut lines = BTreeSet::new();
     for (name, version) in parse("kinds").as_object().unwrap() {
@@ -39,7 +32,7 @@ fn kinds_lints_and_attributes_keep_names() {
             name.as_str().unwrap()
         ));
     }
-    assert_kept("1ed8d685/pins/names.txt", &lines);
+    lines
 }
 
 #[test]
