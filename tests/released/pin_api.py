@@ -3,7 +3,7 @@
 
 usage: pin_api.py RUSTDOC_JSON_DIRECTORY OUTPUT_DIRECTORY
 
-Reads the rustdoc JSON of Rust 1.95. README.md shows how to create it. Omits the signatures that other releases pin.
+Reads the rustdoc JSON of Rust 1.95. README.md shows how to create it. Omits the paths and signatures that other releases pin.
 """
 import json, pathlib, re, sys, textwrap
 from collections import defaultdict
@@ -39,7 +39,9 @@ def members(module):
     for id in item(module)["inner"]["module"]["items"]:
         it = item((module[0], id))
         use = it["inner"].get("use")
-        if is_hidden(it):
+        # The front page hides its glob imports only to stay short.
+        is_front_glob = use and use["is_glob"] and module[1] == CRATES[module[0]]["root"]
+        if is_hidden(it) and not is_front_glob:
             continue
         if not use:
             own.append((it["name"], (module[0], id)))
@@ -348,13 +350,21 @@ def write(name, lines):
 
 for crate, doc in CRATES.items():
     walk(crate, (crate, doc["root"]))
+
+
+def read_other_pins(name):
+    paths = pathlib.Path(__file__).parent.glob(f"*/api/{name}")
+    return "".join(path.read_text() for path in paths if not path.parent.samefile(sys.argv[2]))
+
+
+for path, names in re.findall(r"use ([\w:]+)::\{([^}]*)\}", read_other_pins("paths.rs")):
+    MODULES[path] = sorted(set(MODULES.get(path, ())) - set(names.replace(",", " ").split()))
 imports = [f"const _: () = {{ use {path}::{{\n{textwrap.fill(', '.join(names), 120, initial_indent='    ', subsequent_indent='    ')}\n}}; }};"
            for path, names in sorted(MODULES.items()) if names]
 write("paths.rs", imports)
 PINNED_IMPLS = defaultdict(set)
 for key in sorted(filter(item, PATHS), key=public_path):
     pin_item(key)
-others = [path for path in pathlib.Path(__file__).parent.glob("*/api/signatures.rs") if not path.parent.samefile(sys.argv[2])]
-pinned_earlier = {line for path in others for line in path.read_text().splitlines()}
+pinned_earlier = read_other_pins("signatures.rs")
 write("signatures.rs", ["use mesos_iac as m;", ""] + [line for line in LINES if line not in pinned_earlier])
-print(f"{sum(map(len, MODULES.values()))} paths in {len(MODULES)} modules, {dict(COUNTS)}")
+print(f"{sum(map(len, MODULES.values()))} new paths in {len(MODULES)} modules, {dict(COUNTS)}")
