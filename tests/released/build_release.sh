@@ -19,10 +19,18 @@ serde.workspace = true
 serde_json.workspace = true
 END
 for source in $(awk -v release="^$1/" '$1 ~ release { print $2 }' "$here/programs.txt" | sort -u); do
-    name=$(basename "${source%/main.rs}" .rs)
+    project=${source%/src/main.rs}
+    name=$(basename "${project%/main.rs}" .rs)
     [ "$name" != program ] || name=released_stacki_mesos
-    printf '\n[[bin]]\nname = "%s"\npath = "tests/released/%s"\n' "$name" "$source" >>frozen/Cargo.toml
+    if [ "$project" != "$source" ]; then
+        # A project finds its templates beside its own manifest.
+        cp -rT "$here/$project" "frozen/$name"
+        sed -e '/^\[\[bin/,$d' -e "s/\"frozen\"/\"$name\"/" -e 's|"\.\./|&../|' frozen/Cargo.toml >"frozen/$name/Cargo.toml"
+        sed -i "s|^members = \[|&\"frozen/$name\", |" Cargo.toml
+    else
+        printf '\n[[bin]]\nname = "%s"\npath = "tests/released/%s"\n' "$name" "$source" >>frozen/Cargo.toml
+    fi
     names+=("$name")
 done
-cargo build --package frozen
+cargo build --workspace "${names[@]/#/--bin=}"
 for name in "${names[@]}"; do strip -o "programs/$name" "${CARGO_TARGET_DIR:-target}/debug/$name"; done

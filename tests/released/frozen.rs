@@ -1,6 +1,6 @@
 //! Runs the frozen programs, and restores the data that they stored.
 
-use crate::executables::executable_of;
+use crate::executables::{executable_of, project_of};
 use crate::support::{Lab, ProgramOutput, repository};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -12,7 +12,18 @@ pub(crate) const EXECUTABLE: &str = "released_stacki_mesos";
 
 /// Value of each secret that the frozen programs read. The stored data was written with this value.
 const PASSWORD: &str = "$6$test:password";
-const SECRETS: [&str; 4] = ["PASSWORD", "DB_PASSWORD", "DATABASE_PASSWORD", "TLS_KEY"];
+const SECRETS: [&str; 10] = [
+    "PASSWORD",
+    "DB_PASSWORD",
+    "DATABASE_PASSWORD",
+    "TLS_KEY",
+    "ALERT_WEBHOOK",
+    "BACKUP_PASSWORD",
+    "BACKUP_SSH_KEY",
+    "BLOG_PASSWORD",
+    "REDIS_PASSWORD",
+    "SHOP_PASSWORD",
+];
 
 /// A line of `programs.txt`.
 #[derive(Clone, Copy)]
@@ -65,9 +76,14 @@ impl Frozen {
             "program.rs" => EXECUTABLE.into(),
             source => executable_of(source),
         };
+        // An absolute path overrides the directory of the examples.
+        let lab = Lab::new(executable.to_str().unwrap());
+        // A project reads its inventory and variables from the working directory.
+        if let Some(project) = project_of(listed.source) {
+            restore(&repository().join("tests/released").join(project), lab.directory.path());
+        }
         Self {
-            // An absolute path overrides the directory of the examples.
-            lab: Lab::new(executable.to_str().unwrap()),
+            lab,
             program: listed.name,
             variables: listed.variable.into_iter().collect(),
         }
@@ -129,7 +145,7 @@ impl Frozen {
 
 /// Copies a stored directory, and restores the parts that Git does not keep: private modes, empty directories
 /// (`.empty`), links (`NAME.link`) and ignore files (`dot-gitignore`).
-fn restore(from: &Path, to: &Path) {
+pub(crate) fn restore(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     fs::set_permissions(to, fs::Permissions::from_mode(0o700)).unwrap();
     for entry in fs::read_dir(from).unwrap() {

@@ -22,6 +22,8 @@ mod paths;
 mod pins;
 #[path = "1ed8d685/mod.rs"]
 mod release_1ed8d685;
+#[path = "4bb67a21/mod.rs"]
+mod release_4bb67a21;
 mod runs;
 #[expect(dead_code, reason = "shared with the other tests")]
 #[path = "../it/support.rs"]

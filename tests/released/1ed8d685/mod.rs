@@ -1,8 +1,8 @@
 //! Pins of release 0.1.2, the commit 1ed8d685.
 
 mod catalogs;
-mod command_line;
-mod stored_data;
+pub(crate) mod command_line;
+pub(crate) mod stored_data;
 
 #[deny(deprecated, reason = "a warning fails the programs that deny warnings")]
 #[rustfmt::skip]

@@ -9,7 +9,7 @@ use crate::pins;
 use serde_json::{Value, json};
 
 /// No host runs this agent, so a small program saves the time of compressing one.
-pub(super) const PUBLISH: &str = "publish --agent /bin/true --ssh-config none";
+pub(crate) const PUBLISH: &str = "publish --agent /bin/true --ssh-config none";
 
 /// Returns the program with its site and store in the default place.
 pub(super) fn restored_site() -> Frozen {
@@ -29,7 +29,7 @@ fn assert_shows(program: &Frozen, line: &str, stored: &str) {
 
 /// Runs a command, and returns its JSON lines with this event.
 #[track_caller]
-fn events(program: &Frozen, statuses: &[i32], line: &str, event: &str) -> Vec<Value> {
+pub(crate) fn events(program: &Frozen, statuses: &[i32], line: &str, event: &str) -> Vec<Value> {
     let ran = program.run(&format!("{line} --format json").split(' ').collect::<Vec<_>>());
     assert!(statuses.contains(&ran.status), "`{line}`: {ran}");
     let lines = ran

@@ -1,0 +1,2 @@
+level_7: included
+level_8: included

@@ -1,0 +1,2 @@
+level_5: play
+level_6: play

@@ -1,0 +1,1 @@
+nginx_port: 8080

@@ -1,0 +1,4 @@
+//! One module for each role.
+
+pub mod common;
+pub mod nginx;
