@@ -97,32 +97,40 @@ pub(crate) struct Release {
     pub(crate) agent: PathBuf,
 }
 
-/// Builds release 0.1.2 from the history of the repository. Later test runs reuse the build.
+/// Returns release 0.1.2.
 pub(crate) fn first_release_that_pulls() -> &'static Release {
-    const COMMIT: &str = "1ed8d685";
+    static RELEASE: OnceLock<Release> = OnceLock::new();
+    RELEASE.get_or_init(|| build_release("1ed8d685"))
+}
+
+/// Returns release 0.1.3.
+pub(crate) fn first_release_with_stages() -> &'static Release {
+    static RELEASE: OnceLock<Release> = OnceLock::new();
+    RELEASE.get_or_init(|| build_release("4bb67a21"))
+}
+
+/// Builds a release from the history of the repository. Later test runs reuse the build.
+fn build_release(commit: &str) -> Release {
     // The alias `agent` of that release. Cargo would append it to today's alias, because the checkout is in `target`.
     const AGENT_OPTIONS: &str = "--profile=agent --package=mesos-iac --bin=mesos-iac-agent --no-default-features
         --target=x86_64-unknown-linux-gnu
         --config=target.x86_64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crt-static','-Crelocation-model=static']";
-    static RELEASE: OnceLock<Release> = OnceLock::new();
-    RELEASE.get_or_init(|| {
-        let checkout = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(COMMIT);
-        std::fs::create_dir_all(&checkout).unwrap();
-        // The files get the time of the commit, so unpacking them again causes no rebuild.
-        let mut unpack = Command::new("bash");
-        unpack.args(["-o", "pipefail", "-c", r#"git archive "$0" | tar -x -C "$1""#, COMMIT]);
-        let status = unpack.arg(&checkout).current_dir(repository()).status().unwrap();
-        assert!(status.success(), "missing commit {COMMIT}; run `git fetch --unshallow`");
-        let build_there = |command: &mut Command| {
-            build(
-                command
-                    .current_dir(&checkout)
-                    .env("CARGO_TARGET_DIR", checkout.join("target")),
-            )
-        };
-        Release {
-            clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
-            agent: build_there(cargo("build").args(AGENT_OPTIONS.split_whitespace())),
-        }
-    })
+    let checkout = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(commit);
+    std::fs::create_dir_all(&checkout).unwrap();
+    // The files get the time of the commit, so unpacking them again causes no rebuild.
+    let mut unpack = Command::new("bash");
+    unpack.args(["-o", "pipefail", "-c", r#"git archive "$0" | tar -x -C "$1""#, commit]);
+    let status = unpack.arg(&checkout).current_dir(repository()).status().unwrap();
+    assert!(status.success(), "missing commit {commit}; run `git fetch --unshallow`");
+    let build_there = |command: &mut Command| {
+        build(
+            command
+                .current_dir(&checkout)
+                .env("CARGO_TARGET_DIR", checkout.join("target")),
+        )
+    };
+    Release {
+        clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
+        agent: build_there(cargo("build").args(AGENT_OPTIONS.split_whitespace())),
+    }
 }

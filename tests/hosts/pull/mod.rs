@@ -75,6 +75,15 @@ pub(crate) fn groups() -> Vec<Group> {
         guide::group(),
         from_old_release("upgrades_s3", Store::S3),
         from_old_release("upgrades_directory", Store::Directory),
+        group_with(
+            upgrades::use_release_with_stages,
+            "upgrades_staged",
+            Store::Directory,
+            &hosts(2, &[]),
+            upgrades::STAGED_TESTS,
+        )
+        .prepare(|| _ = crate::builds::first_release_with_stages())
+        .timed(),
         group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),
         group("fleet_directory", Store::Directory, &many, fleet::TESTS).timed(),
     ]

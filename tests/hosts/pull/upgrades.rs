@@ -1,10 +1,11 @@
-//! Tests that today's program takes over a store and hosts that release 0.1.2 has set up, and upgrades their agents.
+//! Tests that today's program takes over a store and hosts of release 0.1.2 or 0.1.3, and upgrades their agents.
 
-use super::site::{Definition, POOL, Site};
+use super::site::{Definition, POOL, Site, json_events};
 use super::{Test, tests};
 use crate::builds;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 pub(super) const MEMBERS: [&str; 2] = ["member-1", "member-2"];
@@ -15,8 +16,20 @@ pub(super) const TESTS: &[Test] = tests![
     halted_rollout_of_the_old_release_is_repaired,
 ];
 
+pub(super) const STAGED_TESTS: &[Test] = tests![
+    commands_for_real_hosts_keep_json_fields,
+    staged_release_is_promoted_and_agents_are_upgraded
+];
+
 pub(super) fn use_old_release(definition: &mut Definition) {
-    let release = builds::first_release_that_pulls();
+    use_release(definition, builds::first_release_that_pulls());
+}
+
+pub(super) fn use_release_with_stages(definition: &mut Definition) {
+    use_release(definition, builds::first_release_with_stages());
+}
+
+fn use_release(definition: &mut Definition, release: &builds::Release) {
     definition.program = Some(release.clusters.clone());
     definition.agent = Some(release.agent.clone());
 }
@@ -41,7 +54,12 @@ fn uses(agent: &Path) -> String {
 
 #[track_caller]
 fn assert_agents(site: &Site<'_>, old: &[&str], new: &[&str]) {
-    let (uses_old, uses_new) = (uses(&builds::first_release_that_pulls().agent), uses(builds::agent()));
+    assert_agents_since(builds::first_release_that_pulls(), site, old, new);
+}
+
+#[track_caller]
+fn assert_agents_since(release: &builds::Release, site: &Site<'_>, old: &[&str], new: &[&str]) {
+    let (uses_old, uses_new) = (uses(&release.agent), uses(builds::agent()));
     assert_ne!(uses_old, uses_new, "both releases have the same agent");
     for (hosts, script) in [(old, uses_old), (new, uses_new)] {
         for host in hosts {
@@ -134,5 +152,86 @@ fn halted_rollout_of_the_old_release_is_repaired(site: &mut Site<'_>) {
     site.assert_turns_within(1);
     site.await_state(site.nodes, "current");
     assert_agents(site, &[], site.nodes);
+    site.discard();
+}
+
+#[track_caller]
+fn approve(site: &Site<'_>) {
+    let proposal = json_events(&site.run("approve --format=json", 3), "proposal").remove(0);
+    site.run(&format!("approve {}", proposal["code"].as_str().unwrap()), 0);
+}
+
+#[track_caller]
+fn promote(site: &Site<'_>, status: i32) {
+    site.start_rollout("promote *", "").wait().expect(status);
+}
+
+fn staged_release_is_promoted_and_agents_are_upgraded(site: &mut Site<'_>) {
+    let old = builds::first_release_with_stages();
+    let (staging, production) = site.nodes.split_at(1);
+    let stage = format!("--to={}", staging[0]);
+    site.run(&format!("{} --for={}", site.prepare_approvals(), production[0]), 0);
+    site.raise(site.nodes);
+    site.publish(&stage, 0);
+    approve(site);
+    site.assert_rolled_out(staging);
+
+    // Today's program accepts the stage and the approval of the old release.
+    use_todays_program(site);
+    site.await_state(production, "behind");
+    promote(site, 0);
+    site.assert_rolled_out(site.nodes);
+    assert_agents_since(old, site, site.nodes, &[]);
+
+    // The old agent accepts today's approval of the new agent, and no app restarts.
+    site.clear_events();
+    let before = site.apps(site.nodes);
+    site.publish(&stage, 0);
+    promote(site, 1);
+    site.await_tick(production);
+    assert_agents_since(old, site, production, staging);
+    approve(site);
+    promote(site, 0);
+    assert_agents_since(old, site, &[], site.nodes);
+    assert_eq!((site.apps(site.nodes), site.events()), (before, Vec::new()));
+
+    // The demand for approvals outlasts the upgrade.
+    site.raise(site.nodes);
+    site.publish("", 3);
+    site.await_tick(production);
+    site.assert_rolled_out(staging);
+    approve(site);
+    promote(site, 0);
+    site.assert_rolled_out(site.nodes);
+    site.await_state(site.nodes, "current");
+    site.discard();
+}
+
+fn collect_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
+    for (name, field) in value.as_object().into_iter().flatten() {
+        collect_fields(&format!("{path}.{name}"), field, fields);
+    }
+    for item in value.as_array().into_iter().flatten() {
+        collect_fields(path, item, fields);
+    }
+    fields.insert(path.to_owned());
+}
+
+/// These commands have no sandbox, so `tests/released` cannot pin their output.
+fn commands_for_real_hosts_keep_json_fields(site: &mut Site<'_>) {
+    let list_fields = |site: &Site<'_>| {
+        let mut fields = BTreeSet::new();
+        for command in ["unmanaged --all", "originals", "fetch /etc/passwd --output=copies"] {
+            let ran = site.run(&format!("{command} --limit=node-01 --format=json"), 0);
+            for line in ran.stdout.lines() {
+                collect_fields(command, &line.parse().unwrap(), &mut fields);
+            }
+        }
+        fields
+    };
+
+    let released = list_fields(site);
+    use_todays_program(site);
+    assert_eq!(&released - &list_fields(site), BTreeSet::new());
     site.discard();
 }
