@@ -1,5 +1,5 @@
-//! Opens the state of real hosts that release 0.1.2 has enrolled, with the clock of their last report.
-//! `tests/released/1ed8d685/store.sh` wrote the files.
+//! Opens the state of real hosts that releases 0.1.2 and 0.1.3 have enrolled, with the clock of their last report.
+//! Their `store.sh` in `tests/released` wrote the files.
 
 use super::first_format::assert_keeps_fields;
 use super::fixture::FakeHost;
@@ -12,6 +12,7 @@ use crate::pull::client::state::State;
 use crate::pull::client::tick::Client;
 use crate::pull::format::{ObjectKind, Pause, Progress};
 use crate::pull::store::{Address, Login, Store, connect_host};
+use crate::state::Fallback;
 use crate::state::pushes::PushLog;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,13 +20,17 @@ use std::time::Duration;
 
 const HOSTS: [&str; 4] = ["web-1", "web-2", "web-3", "workers-1"];
 
-fn stored(path: &str) -> PathBuf {
+/// Commit of release 0.1.3. Its fleet is frozen, and `web-2` needs approvals.
+const WITH_STAGES: &str = "4bb67a21";
+
+fn stored(release: &str, path: &str) -> PathBuf {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    repository.join("tests/released/1ed8d685/stored").join(path)
+    repository.join(format!("tests/released/{release}/stored/{path}"))
 }
 
 /// A host that only reads: its bundles are on disk, and no test here saves its state.
 struct StoredHost {
+    release: &'static str,
     name: &'static str,
     directory: PullDirectory,
     machinery: FakeHost,
@@ -33,9 +38,19 @@ struct StoredHost {
 
 impl StoredHost {
     fn new(name: &'static str) -> Self {
+        Self::of("1ed8d685", name)
+    }
+
+    fn all() -> impl Iterator<Item = Self> {
+        let staged = ["web-1", "web-2"].map(|name| Self::of(WITH_STAGES, name));
+        HOSTS.map(Self::new).into_iter().chain(staged)
+    }
+
+    fn of(release: &'static str, name: &'static str) -> Self {
         Self {
+            release,
             name,
-            directory: PullDirectory::of(&stored(&format!("hosts/{name}/var/lib/mesos-iac"))),
+            directory: PullDirectory::of(&stored(release, &format!("hosts/{name}/var/lib/mesos-iac"))),
             machinery: FakeHost::enrolled(),
         }
     }
@@ -71,7 +86,7 @@ impl Host for StoredHost {
     }
 
     fn connect(&self, _: &Address, _: Option<&Login>, limit: Duration) -> Box<dyn Store> {
-        let address = Address::Directory(stored("machines/shop.pull/store"));
+        let address = Address::Directory(stored(self.release, "machines/shop.pull/store"));
         connect_host(&address, None, self.machinery.root.path(), limit)
     }
 
@@ -82,7 +97,7 @@ impl Host for StoredHost {
 
 #[test]
 fn files_of_stored_hosts_open_whole() {
-    for host in HOSTS.map(StoredHost::new) {
+    for host in StoredHost::all() {
         let client = host.client();
         assert_keeps_fields(&client.settings, &host.read(SETTINGS));
         assert_keeps_fields(&client.state, &host.read(STATE));
@@ -98,7 +113,7 @@ fn files_of_stored_hosts_open_whole() {
 
 #[test]
 fn stored_hosts_find_their_rows_again() {
-    for host in HOSTS.map(StoredHost::new) {
+    for host in StoredHost::all() {
         let mut client = host.client();
         let (version, rows) = (client.state.trust.version(), client.state.rows.take().unwrap());
         client.refresh(true).unwrap();
@@ -108,7 +123,7 @@ fn stored_hosts_find_their_rows_again() {
 
 #[test]
 fn stored_bundles_open_whole() {
-    for host in HOSTS.map(StoredHost::new) {
+    for host in StoredHost::all() {
         let client = host.client();
         let digest = client.state.bundles.installed().unwrap().bundle;
         let mut body = client.open_bundle(digest).unwrap().body().unwrap();
@@ -118,10 +133,40 @@ fn stored_bundles_open_whole() {
         assert_keeps_fields(&body, plain.split(|byte| *byte == b'\n').nth(1).unwrap());
 
         let mut texts = std::collections::BTreeMap::new();
-        let encrypted = client.fetch_object(digest, body.texts[0].object, ObjectKind::TEXT);
-        blobs::store_by_digest(body.texts[0].decrypt(&encrypted.unwrap()).unwrap(), &mut texts);
+        for text in &body.texts {
+            let encrypted = client.fetch_object(digest, text.object, ObjectKind::TEXT);
+            blobs::store_by_digest(text.decrypt(&encrypted.unwrap()).unwrap(), &mut texts);
+        }
         blobs::restore_large_texts(&mut body.catalog, &texts).unwrap();
         let catalog: Catalog = serde_json::from_value(body.catalog.clone()).unwrap();
         assert_keeps_fields(&catalog, &serde_json::to_vec(&body.catalog).unwrap());
     }
+}
+
+#[test]
+fn stored_hosts_obey_approvals_freeze_and_windows() {
+    let [exempt, guarded] = ["web-1", "web-2"].map(|name| StoredHost::of(WITH_STAGES, name));
+    assert!(exempt.client().binding_rules().unwrap().is_none());
+
+    let client = guarded.client();
+    let mut attempt = client.state.bundles.installed().unwrap().clone();
+    client.open_approved_bundle(&attempt).unwrap();
+    attempt.replaces_push = Some("unapproved".to_owned());
+    let refusal = client.open_approved_bundle(&attempt).err();
+    assert!(refusal.unwrap().to_string().contains("approvals do not cover"));
+    assert_eq!(client.current_pause().unwrap().reason, "winter sale");
+
+    // Tuesday, 5 January 2027, 09:30 in Berlin.
+    let time_for_reboots = 1_799_137_800;
+    assert_eq!(client.state.open_windows(time_for_reboots), Some((true, true)));
+    assert_eq!(client.state.open_windows(time_for_reboots + 3600), Some((true, false)));
+}
+
+#[test]
+fn stored_fallbacks_open_whole() {
+    let directory = stored(WITH_STAGES, "");
+    let json = fs::read(directory.join("fallbacks-1.json")).unwrap();
+    let fallbacks = Fallback::read_all(&directory);
+    assert!(!fallbacks.is_empty());
+    assert_keeps_fields(&fallbacks, &json);
 }
