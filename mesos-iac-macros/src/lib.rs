@@ -4,6 +4,7 @@
 //! errors. This file only converts between `proc_macro` and `proc_macro2` tokens. The generated code calls public items
 //! of `mesos-iac` by absolute paths. Users can therefore write the same code by hand instead of using a derive.
 
+mod agent_sources;
 mod attributes;
 mod builder;
 mod calling_crate;

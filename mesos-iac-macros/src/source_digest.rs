@@ -1,8 +1,9 @@
-//! Computes a digest of the calling crate's source files.
+//! Computes a digest of the source files that the calling crate contributes to the agent.
 
+use crate::agent_sources::list_agent_sources;
 use proc_macro2::TokenStream;
 use quote::quote;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
 /// The crates `mesos-iac-jinja` and `mesos-iac-macros`, as seen from `mesos-iac-core` in the repository. They shape the
@@ -14,7 +15,7 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     // The controller searches the bytes of an agent executable for this digest. The leading `~` is rare in executables,
     // which makes that search fast.
     let digest = format!("~sources:{}", crate_digest(directory)?);
-    let files = list_files(&directory.join("src"))?;
+    let files = list_agent_sources(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
     // The digest must be recomputed whenever a source file changes, but Cargo ignores the files of modules that `cfg`
     // disables. `include_bytes!` makes Cargo watch every file.
@@ -24,7 +25,7 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     }))
 }
 
-/// Returns a hexadecimal digest of the version, and of all files in the `src` directories of a crate and its helpers.
+/// Returns a hexadecimal digest of the version, and of the agent's sources in a crate and its helpers.
 /// The same files must give the same digest with every Rust release, so this function uses FNV-1a instead of the
 /// standard library's hasher.
 fn crate_digest(directory: &Path) -> io::Result<String> {
@@ -38,7 +39,7 @@ fn crate_digest(directory: &Path) -> io::Result<String> {
     let helpers = HELPER_CRATES.map(|helper| directory.join(helper).join("src"));
     let helpers = helpers.into_iter().filter(|source| source.is_dir());
     for source in [directory.join("src")].into_iter().chain(helpers) {
-        for path in list_files(&source)? {
+        for path in list_agent_sources(&source)? {
             let name = path.strip_prefix(&source).unwrap_or(&path);
             let content = fs::read(&path)?;
             add(format!("{} {}\n", name.display(), content.len()).as_bytes());
@@ -46,24 +47,6 @@ fn crate_digest(directory: &Path) -> io::Result<String> {
         }
     }
     Ok(format!("{digest:016x}"))
-}
-
-/// Returns a sorted list of the files below a directory. Skips temporary editor files.
-fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with(['.', '#']) || name.ends_with('~') {
-            continue;
-        }
-        match entry.file_type()?.is_dir() {
-            true => found.extend(list_files(&entry.path())?),
-            false => found.push(entry.path()),
-        }
-    }
-    found.sort();
-    Ok(found)
 }
 
 #[cfg(test)]
@@ -88,6 +71,33 @@ mod tests {
 
         fs::rename(path("model/host.rs"), path("model/mod.rs")).unwrap();
         assert_ne!(digest(), edited);
+    }
+
+    #[test]
+    fn digest_omits_only_modules_that_no_agent_has() {
+        for (declaration, is_hashed) in [
+            ("#[cfg(feature = \"controller\")]\npub mod part;", false),
+            (
+                "#[cfg(any(test, feature = \"roles\"))]\n#[doc(hidden)]\nmod part;",
+                false,
+            ),
+            ("#[cfg(not(feature = \"controller\"))]\nmod part;", true),
+            ("#[cfg(any(test, unix))]\nmod part;", true),
+            ("#[cfg(feature = \"unknown\")]\nmod part;", true),
+            ("#[cfg(test)]\nuse other;\nmod part;", true),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let source = directory.path().join("src");
+            fs::create_dir_all(source.join("part")).unwrap();
+            fs::write(source.join("lib.rs"), declaration).unwrap();
+
+            for file in ["part.rs", "part/script.sh"] {
+                let before = crate_digest(directory.path()).unwrap();
+                fs::write(source.join(file), "").unwrap();
+                let after = crate_digest(directory.path()).unwrap();
+                assert_eq!(after != before, is_hashed, "{file} after {declaration}");
+            }
+        }
     }
 
     #[test]

@@ -10,13 +10,14 @@ mod lockout;
 mod losses;
 mod mismatches;
 mod plans;
+mod sources;
 mod states;
 mod trust;
 mod uploads;
 
 use crate::bed::Bed;
 use crate::builds;
-use crate::group::{Group, measured_group};
+use crate::group::{Group, measured_group, with_tests};
 use crate::program::Program;
 
 /// Hosts of the definitions that these tests apply. A group creates only those that its tests use.
@@ -115,6 +116,7 @@ pub(crate) fn groups() -> Vec<Group> {
         )
         .timed()
         .quick(),
+        with_tests!(Group::without_hosts("sources"), sources: digest_covers_each_source_of_the_agent).quick(),
     ];
     groups.into_iter().map(Group::needs_agent).collect()
 }
