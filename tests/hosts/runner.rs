@@ -102,7 +102,7 @@ fn prepare(jobs: &[Job]) -> Result<bed::Cleanup> {
     for system in systems {
         testbed.system(system)?;
     }
-    eprintln!("hosts: building the examples, and the programs and tools that the tests need");
+    eprintln!("hosts: building the programs and tools that the tests need");
     crate::support::example_program_path("clusters");
     for step in jobs.iter().flat_map(|job| &job.group.preparations) {
         step();

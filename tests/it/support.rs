@@ -1,9 +1,10 @@
 //! Shared helpers that run example programs in an isolated environment and compare text with snapshots.
 
+use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::OnceLock;
+use std::sync::{Arc, Mutex, Once};
 use tempfile::TempDir;
 
 /// Returns the root directory of the repository.
@@ -11,24 +12,24 @@ pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns the path of an example program. The first call builds all examples, so that no test runs an outdated one.
+/// Returns the path of an example program. The first call for a name builds it, so that no test runs an outdated one.
 pub(crate) fn example_program_path(name: &str) -> PathBuf {
-    static EXAMPLES_DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
-    let directory = EXAMPLES_DIRECTORY.get_or_init(|| {
-        let built = cargo()
-            .args(["build", "--quiet", "--examples"])
-            .current_dir(repository())
-            .status()
-            .expect("cannot run cargo");
-        assert!(built.success(), "the examples do not build");
-        // The test executable is in `target/PROFILE/deps`, and the examples are in `target/PROFILE/examples`.
-        let test = std::env::current_exe().expect("cannot find the test program");
-        test.ancestors()
-            .nth(2)
-            .expect("the test program is not in a target directory")
-            .join("examples")
+    static BUILT: Mutex<BTreeMap<String, Arc<Once>>> = Mutex::new(BTreeMap::new());
+    let once = Arc::clone(BUILT.lock().unwrap().entry(name.to_owned()).or_default());
+    once.call_once(|| {
+        let mut build = cargo();
+        build.args(["build", "--quiet", "--example", name]);
+        let status = build.current_dir(repository()).status().expect("cannot run cargo");
+        assert!(status.success(), "the example {name} does not build");
     });
-    directory.join(name)
+
+    // The test executable is in `target/PROFILE/deps`, and the examples are in `target/PROFILE/examples`.
+    let test = std::env::current_exe().expect("cannot find the test program");
+    let profile = test
+        .ancestors()
+        .nth(2)
+        .expect("the test program is not in a target directory");
+    profile.join("examples").join(name)
 }
 
 /// True if the programs were built with the code for macOS.
@@ -44,10 +45,14 @@ pub(crate) struct Lab {
 }
 
 impl Lab {
-    pub(crate) fn new(program: &str) -> Self {
+    pub(crate) fn new(example: &str) -> Self {
+        Self::of_program(example_program_path(example))
+    }
+
+    pub(crate) fn of_program(program: PathBuf) -> Self {
         Self {
             directory: tempfile::tempdir().expect("cannot create a temporary directory"),
-            program: example_program_path(program),
+            program,
             cluster: None,
         }
     }

@@ -1,7 +1,7 @@
 //! Runs the frozen programs, and restores the data that they stored.
 
 use crate::executables::{executable_of, project_of};
-use crate::support::{Lab, ProgramOutput, repository};
+use crate::support::{Lab, ProgramOutput, example_program_path, repository};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
@@ -73,11 +73,10 @@ impl Frozen {
     pub(crate) fn listed(name: &str) -> Self {
         let listed = Listed::all().find(|listed| listed.name == name).expect(name);
         let executable = match listed.source {
-            "program.rs" => EXECUTABLE.into(),
+            "program.rs" => example_program_path(EXECUTABLE),
             source => executable_of(source),
         };
-        // An absolute path overrides the directory of the examples.
-        let lab = Lab::new(executable.to_str().unwrap());
+        let lab = Lab::of_program(executable);
         // A project reads its inventory and variables from the working directory.
         if let Some(project) = project_of(listed.source) {
             restore(&repository().join("tests/released").join(project), lab.directory.path());

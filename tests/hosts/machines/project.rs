@@ -68,7 +68,7 @@ impl Project {
         let inherited = std::env::var_os("PATH").unwrap();
         let own = [
             self.path("bin"),
-            example_program_path(""),
+            example_program_path("released_stacki_mesos").with_file_name(""),
             installed_tool_path("python/bin"),
             installed_tool_path("opentofu/bin"),
         ];
