@@ -141,19 +141,25 @@ pub(crate) fn write_program(path: &Path, content: &[u8]) {
     );
 }
 
-/// Returns whether a program is in `PATH`. A test skips its check if the result is `false`.
+/// Returns `is_met`. A test skips its check if the result is `false`.
 ///
 /// # Panics
-/// If the program is missing and `CI` is set.
+/// If the prerequisite is missing and `MESOS_IAC_NO_SKIPS` is set.
+#[track_caller]
+pub(crate) fn has_prerequisite(name: &str, is_met: bool) -> bool {
+    assert!(
+        is_met || std::env::var_os("MESOS_IAC_NO_SKIPS").is_none(),
+        "missing {name}: with `MESOS_IAC_NO_SKIPS` set, every test must run"
+    );
+    is_met
+}
+
+/// Like [`has_prerequisite`], for a program in `PATH`.
 #[track_caller]
 pub(crate) fn has_program(name: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let is_found = std::env::split_paths(&path).any(|directory| directory.join(name).is_file());
-    assert!(
-        is_found || std::env::var_os("CI").is_none(),
-        "missing `{name}`: with `CI` set, every test must run"
-    );
-    is_found
+    has_prerequisite(&format!("`{name}`"), is_found)
 }
 
 /// Exit status and output of a program. In the output, `{lab}` replaces the test's directory and `{time}` replaces the

@@ -13,7 +13,7 @@ fn invalid_code_gets_the_expected_messages() {
     let version = String::from_utf8(version.stdout).expect("the version is text");
     if !version.contains(&format!(" {RUSTC_VERSION}.")) {
         assert!(
-            std::env::var_os("CI").is_none(),
+            std::env::var_os("MESOS_IAC_NO_SKIPS").is_none(),
             "expected rustc {RUSTC_VERSION}, found {version}: update `RUSTC_VERSION` and the messages with TRYBUILD=overwrite"
         );
         eprintln!("skipped: expected rustc {RUSTC_VERSION}, found {version}");

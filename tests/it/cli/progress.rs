@@ -1,7 +1,7 @@
 //! Tests the output of runs in which hosts depend on each other. Covers waiting hosts, batches, unfinished work, and
 //! the status lines that are redrawn on a terminal.
 
-use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path, has_program};
 use mesos_iac::state::Hold;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -245,6 +245,9 @@ const STATUS_HEADING: &str = "hosts finished";
 
 #[test]
 fn terminal_shows_status_lines_then_erases_them() {
+    if !has_program("script") {
+        return;
+    }
     let screen = FakeScreen::from_output(&update_on_terminal("xterm", 24, 100), 100);
     let expected = [
         ("app-1", "batch 1: "),
@@ -280,6 +283,9 @@ fn terminal_shows_status_lines_then_erases_them() {
 
 #[test]
 fn status_lines_fit_a_small_terminal() {
+    if !has_program("script") {
+        return;
+    }
     let frames = FakeScreen::from_output(&update_on_terminal("xterm", 8, 40), 40).frames;
     assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
     let shows_last_turn = |frame: &Vec<String>| match &frame[..] {

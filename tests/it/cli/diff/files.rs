@@ -1,6 +1,6 @@
 //! Tests the options that read or replace a saved definition, a plan, or a similar file.
 
-use crate::support::{Lab, ProgramOutput, example_program_path};
+use crate::support::{Lab, ProgramOutput, example_program_path, has_prerequisite};
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::process::Command;
@@ -44,8 +44,8 @@ fn output_replaces_only_an_empty_file_or_its_own_sort() {
 fn replaced_metrics_keep_their_owner_and_group() {
     let lab = Lab::of_cluster("edited");
     fs::write(lab.path("out"), "").unwrap();
-    if let Err(error) = chown(lab.path("out"), Some(1234), Some(2345)) {
-        assert!(std::env::var_os("CI").is_none(), "the test needs root: {error}");
+    let is_given_away = chown(lab.path("out"), Some(1234), Some(2345)).is_ok();
+    if !has_prerequisite("root privileges", is_given_away) {
         return;
     }
     run(&lab, WRITERS[1], "out").expect(0);

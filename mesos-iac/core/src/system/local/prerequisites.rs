@@ -1,4 +1,4 @@
-//! Decides whether a unit test can run on this machine. With the environment variable `CI` set, every test must run.
+//! Decides whether a unit test can run on this machine. With `MESOS_IAC_NO_SKIPS` set, every test must run.
 
 use super::process::SEARCH_PATH;
 use std::env::{split_paths, var_os};
@@ -7,13 +7,13 @@ use std::ffi::OsStr;
 /// Returns `is_met`. A test skips its check if the result is `false`.
 ///
 /// # Panics
-/// If the prerequisite is missing and `CI` is set.
+/// If the prerequisite is missing and `MESOS_IAC_NO_SKIPS` is set.
 #[track_caller]
 pub(crate) fn has_prerequisite(name: &str, is_met: bool) -> bool {
     if !is_met {
         assert!(
-            var_os("CI").is_none(),
-            "missing {name}: with `CI` set, every test must run"
+            var_os("MESOS_IAC_NO_SKIPS").is_none(),
+            "missing {name}: with `MESOS_IAC_NO_SKIPS` set, every test must run"
         );
         eprintln!("skipped: missing {name}");
     }
@@ -23,7 +23,7 @@ pub(crate) fn has_prerequisite(name: &str, is_met: bool) -> bool {
 /// Returns whether both the test and the library find a program. The library ignores `PATH`.
 ///
 /// # Panics
-/// If the program is missing and `CI` is set.
+/// If the program is missing and `MESOS_IAC_NO_SKIPS` is set.
 #[track_caller]
 pub(crate) fn has_program(name: &str) -> bool {
     let is_in = |path: &OsStr| split_paths(path).any(|directory| directory.join(name).is_file());
