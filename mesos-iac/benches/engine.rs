@@ -1,19 +1,22 @@
 //! In-memory benchmark of the engine. It times compiling and linting a large cluster. It also times compiling and
-//! converging large resource graphs.
+//! converging large resource graphs, and the bridge's rendering of many tasks.
 //!
 //! Run it with `cargo bench -p mesos-iac --bench engine`. The last lines of the output contain the results.
 #![expect(clippy::print_stdout, reason = "benchmarks print their results")]
 #![expect(clippy::expect_used, reason = "a benchmark cannot run with an invalid definition")]
 
 use criterion::{BenchmarkId, Criterion, SamplingMode};
+use mesos_iac::bridge::{self, BridgeConfig, HostNames, Routing};
 use mesos_iac::converge::{ConvergeOptions, converge};
 #[cfg(feature = "roles")]
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
+use mesos_iac::words::CommandLine;
 use mesos_iac::{Rerun, ResourceId, Work};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hint::black_box;
 use std::ops::Range;
@@ -51,7 +54,7 @@ fn main() {
         .measurement_time(Duration::from_secs(3))
         .without_plots()
         .configure_from_args();
-    let mut figures = vec![measure_compile(&mut criterion)];
+    let mut figures = vec![measure_compile(&mut criterion), measure_bridge(&mut criterion)];
     #[cfg(feature = "roles")]
     figures.push(measure_lints(&mut criterion));
     for shape in [
@@ -351,4 +354,48 @@ fn measure_graph(criterion: &mut Criterion, shape: GraphShape) -> [Option<String
             "benches: {pass} of a {shape} of {LARGE_GRAPH_SIZE} resources: {large:.3} s (goal: at most {goal} s), {ratio:.2} x that of {HALF_GRAPH_SIZE}"
         ))
     })
+}
+
+/// Compares the time to read and render 10,000 tasks of Marathon with that for 1,000.
+fn measure_bridge(criterion: &mut Criterion) -> Option<String> {
+    let mut config = BridgeConfig {
+        format: bridge::BRIDGE_FORMAT,
+        marathons: Vec::new(),
+        credentials: BTreeMap::new(),
+        routing: Routing::Ports { lowest: 1 },
+        bind: [0, 0, 0, 0].into(),
+        haproxy: "2.6".parse().expect("the version is valid"),
+        reserved_ports: BTreeSet::new(),
+        output: AbsPath::new("/unused.cfg").expect("the path is valid"),
+        validate: CommandLine::new(["true", "{}"]).expect("the command is valid"),
+        reload: CommandLine::new(["true"]).expect("the command is valid"),
+        state: AbsPath::new("/unused").expect("the path is valid"),
+    };
+    let domain = "example.com".to_owned();
+    let routings = [config.routing.clone(), Routing::HostNames { domain, port: 80 }];
+    let describe_app = |app: usize| {
+        let tasks: Vec<_> = (0..10).map(|task| format!("10.0.0.{task}:{}", 31_000 + app)).collect();
+        format!("app{app}\t{}\t{}\n", 10_000 + app, tasks.join("\t"))
+    };
+
+    let [small, large] = [1_000, 10_000].map(|tasks| {
+        let text: String = (0..tasks / 10).map(describe_app).collect();
+        measure_median(criterion, "bridge", BenchmarkId::new("tasks", tasks), || {
+            for routing in &routings {
+                config.routing = routing.clone();
+                let file = bridge::render(
+                    &config,
+                    &bridge::parse_tasks(&text),
+                    &HostNames::new(),
+                    &BTreeSet::new(),
+                );
+                assert_eq!(file.servers, tasks);
+            }
+        })
+    });
+
+    let ratio = large?.div_duration_f64(small?);
+    Some(format!(
+        "benches: bridge with 10000 tasks: {ratio:.1} x the time of 1000"
+    ))
 }

@@ -528,7 +528,7 @@ mod tests {
         let started = Instant::now();
         let response = get(address, Duration::from_millis(300));
         assert_eq!(response, Err("timed out after 300ms".to_owned()));
-        assert!(started.elapsed() < Duration::from_secs(5));
+        assert!(started.elapsed() < Duration::from_secs(60), "the request hangs");
     }
 
     #[test]

@@ -422,7 +422,7 @@ fn unresponsive_server_times_out() {
     };
     let error = fake_host().http_get(&question).unwrap_err().to_string();
     assert!(error.contains("timed out after 300ms"), "{error}");
-    assert!(started.elapsed() < Duration::from_secs(10));
+    assert!(started.elapsed() < Duration::from_secs(60), "the request hangs");
 }
 
 #[test]

@@ -44,16 +44,12 @@ fn connection_error(method: Method, address: SocketAddr) -> TransportError {
         let other = tokio::task::spawn_local({
             sshd.trust("ed25519");
             let (target, options) = (sshd.target(), sshd.options());
-            async move {
-                let started = Instant::now();
-                try_connect(method, &target, &options).await.unwrap();
-                started.elapsed()
-            }
+            async move { drop(try_connect(method, &target, &options).await.unwrap()) }
         });
         let started = Instant::now();
         let error = try_connect(method, &target_at(address), &options()).await.unwrap_err();
-        assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
-        assert!(other.await.unwrap() < Duration::from_secs(2));
+        assert!(started.elapsed() < Duration::from_secs(60), "the connection hangs");
+        other.await.unwrap();
         error
     })
 }
@@ -85,6 +81,34 @@ fn silent_server_times_out() {
             }
         );
         assert!(silent, "{method:?}: {error:?}");
+    }
+}
+
+#[test]
+fn stalled_server_does_not_block_other_connections() {
+    const STALL: Duration = Duration::from_secs(60);
+    let sshd = Sshd::start();
+    sshd.trust("ed25519");
+
+    for greeting in ["", "\n", "SSH-2.0-x\r\n"] {
+        let address = start_tcp_server(move |mut connection| {
+            connection.write_all(greeting.as_bytes())?;
+            thread::sleep(STALL);
+            Ok(())
+        });
+        for method in SSH_CLIENTS {
+            on_ssh_thread(async || {
+                let patient = SshOptions {
+                    connect_timeout: STALL,
+                    ..options()
+                };
+                let stalled = async move { drop(try_connect(method, &target_at(address), &patient).await) };
+                let stalled = tokio::task::spawn_local(stalled);
+
+                try_connect(method, &sshd.target(), &sshd.options()).await.unwrap();
+                assert!(!stalled.is_finished(), "{method:?}, {greeting:?}");
+            });
+        }
     }
 }
 

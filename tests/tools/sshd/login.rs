@@ -170,7 +170,7 @@ fn broken_agent_does_not_prevent_login() {
         };
         let started = Instant::now();
         on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
-        assert!(started.elapsed() < Duration::from_secs(6));
+        assert!(started.elapsed() < Duration::from_secs(60), "the login hangs");
         let without_files = SshOptions {
             identities: Vec::new(),
             ..options

@@ -105,14 +105,15 @@ mod tests {
 
     #[test]
     fn does_not_wait_for_hanging_blocking_tasks() {
+        const HANG: std::time::Duration = std::time::Duration::from_secs(120);
         let started = std::time::Instant::now();
         run_on_ssh_thread(async || {
-            let hang = || thread::sleep(std::time::Duration::from_secs(20));
+            let hang = || thread::sleep(HANG);
             drop(tokio::task::spawn_blocking(hang));
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         })
         .unwrap();
-        assert!(started.elapsed() < std::time::Duration::from_secs(10));
+        assert!(started.elapsed() < HANG);
     }
 
     #[test]

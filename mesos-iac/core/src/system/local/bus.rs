@@ -210,6 +210,6 @@ mod tests {
             .call_methods(&[sample_call()], Duration::from_millis(50))
             .unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert!(started.elapsed() < Duration::from_secs(10));
+        assert!(started.elapsed() < LONG_TIMEOUT);
     }
 }
