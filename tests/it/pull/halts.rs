@@ -152,7 +152,16 @@ fn freeze_hides_no_failure_and_no_old_agent() {
 #[test]
 fn freeze_with_a_length_ends_by_itself() {
     let site = Simulation::published();
-    site.run("freeze --for 1s").expect(0);
+    let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let before = now();
+    site.run("freeze --for 1h").expect(0);
+    let until = site.release()["freeze"]["until"].as_u64().unwrap();
+    assert!((before..=now()).contains(&(until - 3600)), "{until}");
+    site.roll_out("publish --set simulated.release=2").expect(1);
+
+    site.run("freeze --for 1s --reason brief").expect(0);
+    let head = std::fs::read(site.object("head")).unwrap();
+    assert_has(&String::from_utf8_lossy(&head), &[r#""reason":"brief""#]);
     std::thread::sleep(Duration::from_secs(1));
     site.roll_out("publish --set simulated.release=2 --waves 100%")
         .expect(0);
