@@ -3,6 +3,8 @@
 use super::ProjectError;
 use std::path::{Path, PathBuf};
 
+/// Package of this program: `mesos-iac`, or `mesos-iac-new` in its folder `new`.
+const PACKAGE: &str = env!("CARGO_PKG_NAME");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const OPTIONS_HINT: &str = "name the source of mesos-iac with `--git URL`, `--path DIR` or `--registry NAME`";
 
@@ -108,7 +110,13 @@ impl Origin {
 
     fn of_this_program() -> Result<Self, ProjectError> {
         let source = installed_source().unwrap_or_default();
-        let built_in = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let package = env!("CARGO_MANIFEST_DIR");
+        let built_in = Path::new(
+            package
+                .strip_suffix("/new")
+                .filter(|_| PACKAGE != "mesos-iac")
+                .unwrap_or(package),
+        );
         // Cargo marks the copies in its cache, which it may delete at any time.
         let is_cached = built_in
             .ancestors()
@@ -180,7 +188,7 @@ fn installed_source() -> Option<String> {
         .find(|(_, programs)| programs.as_array().is_some_and(is_this_program))?;
     Some(
         package
-            .strip_prefix(&format!("mesos-iac {VERSION} ("))?
+            .strip_prefix(&format!("{PACKAGE} {VERSION} ("))?
             .strip_suffix(')')?
             .to_owned(),
     )

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 const USAGE: u8 = 1;
 const FAILED: u8 = 4;
 const OTHER_COMMANDS: &str = "in a project, `cargo run -- COMMAND` has all commands; to add `import` and `completions` \
-    here, repeat `cargo install` with `--bin mesos-iac` instead of `--no-default-features --features new`";
+    here, run `cargo install --locked --debug --force --git URL mesos-iac --bin mesos-iac`";
 
 pub(crate) struct CommandError {
     code: u8,

@@ -1,14 +1,10 @@
 //! The command `new`, which writes a project from the files in `templates/new`.
 
+use crate::LOCK_FILE;
 use crate::cli::{CommandError, CommandOutput};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use mesos_iac::project::{NewProject, OriginArguments, ProjectError};
 use std::path::PathBuf;
-
-#[cfg(in_repository)]
-const LOCK_FILE: &str = include_str!("../../../../Cargo.lock");
-#[cfg(not(in_repository))]
-const LOCK_FILE: &str = include_str!("../../../Cargo.lock");
 
 /// Create a cluster program or a crate of roles, with tests and a CI workflow
 #[derive(Debug, Parser)]
