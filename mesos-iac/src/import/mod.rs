@@ -1,8 +1,8 @@
 //! Imports cluster definitions from the files of other tools.
 //!
 //! There are two ways to import. To migrate once, generate a Rust program with the command `import`, which calls a
-//! submodule's function `convert`; see `docs/start/import.md`. To keep using the original files, let [`ansible`] or
-//! [`stacki`] read hosts and attributes from them on every run; see `docs/start/inventories.md`.
+//! submodule's function `convert`; see `docs/reference/import.md`. To keep using the original files, let [`ansible`] or
+//! [`stacki`] read hosts and attributes from them on every run; see `docs/reference/inventories.md`.
 
 pub mod ansible;
 mod ansible_project;

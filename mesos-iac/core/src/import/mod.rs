@@ -2,7 +2,7 @@
 //! tables](stacki).
 //!
 //! Each value is first read as it was written, along with its file and line. A [`Mapping`] then converts the values to
-//! the types of their attributes. See `docs/start/inventories.md` for the manual.
+//! the types of their attributes. See `docs/reference/inventories.md` for the manual.
 
 pub mod ansible;
 mod convert;
