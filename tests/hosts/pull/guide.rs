@@ -50,6 +50,13 @@ impl ExampleLab {
         assert_eq!(greetings, expected);
     }
 
+    /// Publishes the last definition of the guide, and asserts that the output contains `text`.
+    #[track_caller]
+    fn assert_publishes(&self, text: &str) {
+        let output = self.shell.run("shop publish --lab --set shop.greeting=Closed", 0);
+        assert!(output.contains(text), "{output}");
+    }
+
     #[track_caller]
     fn await_status(&self, text: &str) {
         poll(text, || {
@@ -80,8 +87,12 @@ fn pull_guide_is_current() {
     page.run(shell, "shop.port=8081", 4);
     lab.assert_greetings(["-", "Hi", "Hi", "Hi"]);
     page.run(shell, "status", 4);
-    for command in ["history", "rollback", "status"] {
+    for command in ["history", "rollback"] {
         page.run(shell, command, 0);
+    }
+    let status = shell.run("shop status --lab --from store", 0);
+    for text in ["release note: back to release 2", "hosts: 4 current"] {
+        assert!(status.contains(text), "{status}");
     }
     lab.assert_greetings(["Hi"; 4]);
 
@@ -94,21 +105,23 @@ fn pull_guide_is_current() {
     lab.await_status("1 pushed");
     page.run(shell, "status", 0);
     lab.assert_greetings(["Closed", "Hello", "Hello", "Hello"]);
-    page.run(shell, "publish", 0);
+    lab.assert_publishes("release 6 is complete; applied on 4 of 4 changed hosts");
     lab.await_status("hosts: 4 current");
     lab.assert_greetings(["Closed"; 4]);
 
-    for command in ["--remove --force", "publish", "enroll", "publish"] {
+    for command in ["--remove --force", "publish", "enroll"] {
         page.run(shell, command, 0);
     }
+    lab.assert_publishes("release 8 is complete; applied on 1 of 1 changed hosts");
 
     shell.run(
         &format!("rm {LABS}/cluster-shop/pull/shop.pull/private/publish-*.key"),
         0,
     );
-    for (command, status) in [("publish", 1), ("store rotate publish", 0), ("publish", 0)] {
+    for (command, status) in [("publish", 1), ("store rotate publish", 0)] {
         page.run(shell, command, status);
     }
+    lab.assert_publishes("release 9 is complete; applied on 4 of 4 changed hosts");
     lab.await_status("hosts: 4 current");
     page.finish();
 }

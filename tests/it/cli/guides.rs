@@ -43,7 +43,6 @@ fn rolling_updates_guide_is_current() {
     let (shell, mut page) = (shell(), Transcript::open("guide/rolling-updates.md", false));
     let changed_hosts = || shell.run("cd hosts && grep -l Hello */etc/nginx/conf.d/* | cut -d/ -f1", 0);
     shell.run("shop apply", 0);
-    page.run(&shell, "plan", 0);
     page.run(&shell, "--pause-after 1", 3);
     assert_eq!(changed_hosts(), "web-1\n");
     shell.run("shop apply", 0);

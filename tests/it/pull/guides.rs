@@ -43,7 +43,7 @@ fn rotation_guide_is_current() {
         "new-h3Tn8wBc5Yd1"
     );
     fleet.follow(|| page.run(&pulling, "publish", 0)).unwrap();
-    page.run(&pulling, "status --from store", 0);
+    assert!(pulling.run("shop status --from store", 0).contains("hosts: 4 current"));
     page.finish();
 }
 
@@ -55,7 +55,11 @@ fn rollouts_guide_is_current() {
     fleet.follow(|| page.run(&shell, "--no-wait", 3)).unwrap();
     fleet.tick().unwrap();
     assert!(page.run(&shell, "status", 0).contains("1 current"));
-    fleet.follow(|| page.run(&shell, "publish", 0)).unwrap();
+    let publish = || shell.run("shop publish --set shop.greeting=Hello", 0);
+    let continued = fleet.follow(publish).unwrap();
+    for text in ["equals the unfinished release 2", "wave 2: web-2", "applied on 4 of 4"] {
+        assert!(continued.contains(text), "{continued}");
+    }
     for (command, status) in [("freeze", 0), ("publish", 1), ("unfreeze", 0)] {
         page.run(&shell, command, status);
     }
