@@ -42,6 +42,27 @@ fn read_prose(name: &str) -> String {
     text.split_once(MARKER).unwrap().0.to_owned()
 }
 
+/// Replaces each table of several methods by a link, if an earlier kind of the page has the same table.
+fn link_repeated_tables(options: &str) -> String {
+    let mut first_kinds = BTreeMap::new();
+    let mut kind = "";
+    let mut paragraphs = Vec::new();
+    for paragraph in options.split("\n\n") {
+        kind = paragraph.strip_prefix("### ").unwrap_or(kind);
+        let text = paragraph.trim_end();
+        let first = *first_kinds.entry(text).or_insert(kind);
+
+        let lists_several_methods = text.starts_with("| method |") && text.lines().count() > 3;
+        if lists_several_methods && first != kind {
+            let link = format!("`{kind}` has the methods of [`{first}`](#{first}).");
+            paragraphs.push(paragraph.replace(text, &link));
+        } else {
+            paragraphs.push(paragraph.to_owned());
+        }
+    }
+    paragraphs.join("\n\n")
+}
+
 #[test]
 fn pages_of_kinds_are_current() {
     let mut index = read_prose("README.md") + MARKER;
@@ -73,6 +94,7 @@ fn pages_of_kinds_are_current() {
             "a kind of {page} has no example"
         );
         assert!(!options.contains("` |  |"), "a method of {page} has no summary");
+        let options = link_repeated_tables(&options);
         assert_page_is_current(
             &format!("kinds/{page}"),
             &format!("{prose}{MARKER}\n## All kinds and options\n\n{options}"),
