@@ -1,5 +1,7 @@
 //! Compiles frozen programs against today's library. Each gets its own executable, with its own `main`, its own name
 //! and only its own roles. As targets of Cargo, they would be linked again for every other test.
+//!
+//! The executables share one dynamic library, which saves a link of 110 MB for each.
 
 use crate::support::{cargo, repository};
 use serde_json::Value;
@@ -16,35 +18,64 @@ static LIBRARIES: LazyLock<Vec<OsString>> = LazyLock::new(|| {
     build.args([
         "build",
         "--quiet",
-        "--examples",
+        "--example",
+        crate::frozen::EXECUTABLE,
         "--message-format=json-render-diagnostics",
     ]);
     let output = build.current_dir(repository()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let mut options = Vec::new();
+    let (mut options, mut library) = (Vec::new(), PathBuf::new());
     for message in serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>() {
         let message = message.unwrap();
         for path in message["linked_paths"].as_array().into_iter().flatten() {
             options.push(format!("-L{}", path.as_str().unwrap()).into());
         }
         if message["reason"] == "compiler-artifact" && message["target"]["name"] == "mesos_iac" {
-            let library = Path::new(message["filenames"][0].as_str().unwrap());
+            library = message["filenames"][0].as_str().unwrap().into();
             options.push(format!("-Ldependency={}", library.parent().unwrap().display()).into());
-            options.push(format!("--extern=mesos_iac={}", library.display()).into());
         }
     }
+
+    // The programs run without environment variables, so they must know the directories of their libraries.
+    let standard = rustc().args(["--print", "target-libdir"]).output().unwrap().stdout;
+    let own = output_path("libraries");
+    for directory in [str::from_utf8(&standard).unwrap().trim(), own.to_str().unwrap()] {
+        options.push(format!("-Clink-arg=-Wl,-rpath,{directory}").into());
+    }
+    options.push("-Cprefer-dynamic".into());
+    options.push(format!("-Ldependency={}", own.display()).into());
+
+    let original = format!("--extern=mesos_iac={}", library.display()).into();
+    options.push(forward("mesos_iac", "dylib", &[&options[..], &[original]].concat()));
     // Cargo builds these crates twice, because the macros use them too. The library re-exports the right builds.
-    for name in ["serde", "serde_json"] {
-        let source = output_path(&format!("{name}.{}.rs", std::process::id()));
-        fs::write(&source, format!("pub use mesos_iac::__private::{name}::*;")).unwrap();
-        let (forwarder, kind) = (format!("forwarded_{name}"), ["--crate-type=lib".into()]);
-        let library = output_path(&format!("lib{forwarder}.rlib"));
-        run_rustc(&source, &forwarder, &library, &[&options, &kind[..]].concat());
-        fs::remove_file(source).unwrap();
-        options.push(format!("--extern={name}={}", library.display()).into());
+    for path in ["mesos_iac::__private::serde", "mesos_iac::__private::serde_json"] {
+        options.push(forward(path, "rlib", &options));
     }
     options
 });
+
+/// Builds a library that re-exports the crate at `path`. Returns the option that puts it in the place of that crate.
+fn forward(path: &str, crate_type: &str, options: &[OsString]) -> OsString {
+    let name = path.rsplit("::").next().unwrap();
+    let source = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&source, format!("pub use {path}::*;")).unwrap();
+
+    let extension = if crate_type == "dylib" { "so" } else { crate_type };
+    let library = output_path(&format!("libraries/libforwarded_{name}.{extension}"));
+    let options = [options, &[format!("--crate-type={crate_type}").into()]].concat();
+    run_rustc(source.path(), &format!("forwarded_{name}"), &library, &options);
+    format!("--extern={name}={}", library.display()).into()
+}
+
+fn rustc() -> Command {
+    let beside_cargo = Path::new(env!("CARGO")).with_file_name("rustc");
+    let default = if beside_cargo.exists() {
+        beside_cargo
+    } else {
+        "rustc".into()
+    };
+    Command::new(std::env::var_os("RUSTC").unwrap_or(default.into()))
+}
 
 fn output_path(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
@@ -58,14 +89,8 @@ fn output_path(name: &str) -> PathBuf {
 fn run_rustc(source: &Path, name: &str, output: &Path, options: &[OsString]) {
     let scratch = tempfile::tempdir_in(output.parent().unwrap()).unwrap();
     let draft = scratch.path().join(output.file_name().unwrap());
-    let beside_cargo = Path::new(env!("CARGO")).with_file_name("rustc");
-    let default = if beside_cargo.exists() {
-        beside_cargo
-    } else {
-        "rustc".into()
-    };
     let project = project_of(source.to_str().unwrap());
-    let compiled = Command::new(std::env::var_os("RUSTC").unwrap_or(default.into()))
+    let compiled = rustc()
         .args([
             "--edition=2024",
             "-Awarnings",
