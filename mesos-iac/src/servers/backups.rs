@@ -70,7 +70,7 @@ pub struct Backups;
 
 /// Endpoint for data that [`Backups`] saves.
 ///
-/// ```standalone_crate
+/// ```
 /// use mesos_iac::prelude::*;
 /// use mesos_iac::servers::Saved;
 ///

@@ -23,7 +23,7 @@
 //! The roles find each other through the endpoints [`Port`], [`Client`], [`Exporter`], [`Saved`], [`Alert`] and
 //! [`Metrics`]. Other roles can expose these endpoints too. Hosts must declare their operating system.
 //!
-//! ```standalone_crate
+//! ```
 //! use mesos_iac::prelude::*;
 //! use mesos_iac::servers::{App, Firewall, Site};
 //!

@@ -2,7 +2,7 @@ use crate::model::{Arch, Cluster, ClusterBuilder, Family, Os, host};
 
 /// Starts a cluster for the test of a role, with one host for each of the families.
 ///
-/// ```standalone_crate
+/// ```
 /// # use mesos_iac::prelude::*;
 /// use mesos_iac::testing::{assert_idempotent, one_host_per_family};
 ///

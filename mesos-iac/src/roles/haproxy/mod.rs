@@ -1,6 +1,6 @@
 //! The role for HAProxy, which acts as the load balancer for Marathon's apps.
 //!
-//! ```standalone_crate
+//! ```
 //! use mesos_iac::prelude::*;
 //! use mesos_iac::roles::haproxy::HaProxy;
 //! use std::time::Duration;

@@ -19,7 +19,7 @@ const SERVICE_USER: &str = "marathon";
 
 /// Role that runs Marathon with high availability. The instances elect a leader and forward requests to that leader.
 ///
-/// ```standalone_crate
+/// ```
 /// use mesos_iac::prelude::*;
 /// use mesos_iac::roles::Version;
 /// use mesos_iac::roles::marathon::{Marathon, MarathonLayout};

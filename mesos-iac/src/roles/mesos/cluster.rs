@@ -10,7 +10,7 @@ use crate::words::Secret;
 /// Settings that all masters and agents of a cluster share: version, layout and ZooKeeper. This type is not a role
 /// itself. Its methods create the master and agent roles, which ensures that all hosts use the same settings.
 ///
-/// ```standalone_crate
+/// ```
 /// use mesos_iac::prelude::*;
 /// use mesos_iac::roles::Version;
 /// use mesos_iac::roles::mesos::{Mesos, MesosLayout};
