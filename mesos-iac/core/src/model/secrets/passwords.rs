@@ -1,19 +1,10 @@
 //! Finds the passwords in a secret that is a URL or a whole configuration file. A tool that reads such a secret may
 //! print a password without the text around it.
 
-/// Endings of the names whose values are passwords.
-const NAME_ENDINGS: [&str; 10] = [
-    "pass",
-    "passphrase",
-    "passwd",
-    "password",
-    "pin",
-    "pw",
-    "pwd",
-    "key",
-    "secret",
-    "token",
-];
+use super::password_clues::is_secret_name;
+
+/// Endings of names that [`is_secret_name`] accepts only after certain words. Inside a secret, they always count.
+const AMBIGUOUS_ENDINGS: [&str; 5] = ["key", "pass", "pin", "pw", "pwd"];
 
 /// Values of options such as `use_token`, which are no passwords.
 const KEYWORDS: [&str; 4] = ["true", "false", "none", "null"];
@@ -26,14 +17,20 @@ pub(super) fn find_passwords(line: &str) -> Vec<&str> {
     while let Some(start) = rest.find(is_in_name) {
         let word = &rest[start..];
         let (name, after) = word.split_at(word.find(|c| !is_in_name(c)).unwrap_or(word.len()));
-        let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '_');
-        let name = name.to_ascii_lowercase();
-        if NAME_ENDINGS.iter().any(|ending| name.ends_with(ending)) {
-            found.extend(values_after_name(after).into_iter().flatten());
+        if let Some(value) = skip_separator(after)
+            && is_password_name(name)
+        {
+            found.extend(read_value(value).into_iter().flatten());
         }
         rest = after;
     }
     found
+}
+
+fn is_password_name(name: &str) -> bool {
+    let stem = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '_');
+    let stem = stem.to_ascii_lowercase();
+    AMBIGUOUS_ENDINGS.iter().any(|ending| stem.ends_with(ending)) || is_secret_name(name)
 }
 
 /// Returns the password in `USER:PASSWORD@HOST`.
@@ -42,14 +39,16 @@ fn password_of_url(rest: &str) -> Option<&str> {
     Some(login.split_once(':')?.1)
 }
 
-/// Returns the value in text such as `=VALUE`, `": "VALUE"`, `', 'VALUE'` or `>VALUE<`. Without quotes, punctuation may
-/// end the value or belong to it, so the result has both readings.
-fn values_after_name(after: &str) -> Option<[&str; 2]> {
+/// Skips to the value in text such as `=VALUE`, `": "VALUE"`, `', 'VALUE'` or `>VALUE<`.
+fn skip_separator(after: &str) -> Option<&str> {
     let after = after.strip_prefix(['"', '\'']).unwrap_or(after);
     let value = after.trim_start_matches([' ', '\t', '=', ':', '>', ',', ']']);
-    if value.len() == after.len() {
-        return None;
-    }
+    (value.len() < after.len()).then_some(value)
+}
+
+/// Returns the value at the start of a text. Without quotes, punctuation may end the value or belong to it, so the
+/// result has both readings.
+fn read_value(value: &str) -> Option<[&str; 2]> {
     let readings = if let Some(quote) = value.chars().next().filter(|c| ['"', '\''].contains(c)) {
         let quoted = &value[1..];
         let mut ends = quoted.match_indices(quote).map(|(end, _)| &quoted[..end]);

@@ -569,4 +569,34 @@ GdWa8KnRpQAx3J7HXB6mAAAACWFubmFAY29ycAECAwQ=
             assert_redacted(&[("KEY", key)], &format!("§{key}§"), "§«env:KEY»§");
         }
     }
+
+    #[test]
+    fn short_value_of_any_secret_name_is_redacted() {
+        let redact = |name: &str| {
+            let secret = format!("port = 6379\n{name} = Xk3vq8T\n");
+            index_secrets(&[("A", &secret)]).replace_secrets("rejected:Xk3vq8T.")
+        };
+
+        for name in [
+            "masterauth",
+            "psk",
+            "credential",
+            "wpa_psk2",
+            "rocommunity",
+            "Kennwort",
+            "AUTH_SALT",
+            "smtpAuth",
+            "password_old",
+            "passphrase",
+            "CLIENTSECRET",
+            "token",
+            "key",
+            "pin",
+        ] {
+            assert_eq!(redact(name).as_deref(), Some("rejected:«env:A»."), "{name}");
+        }
+        for name in ["user", "password_file", "credential_type"] {
+            assert_eq!(redact(name), None, "{name}");
+        }
+    }
 }
