@@ -3,6 +3,7 @@
 use crate::lint::{Level, Lint};
 use crate::lint_rule;
 use crate::prelude::*;
+use mesos_iac_core::internal::shell_quote;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -74,7 +75,7 @@ pub(super) fn is_duration(text: &str) -> bool {
 
 /// Quotes words for a shell script.
 pub(super) fn shell_words<W: AsRef<str>>(words: impl IntoIterator<Item = W>) -> String {
-    let quote = |word: W| format!("'{}'", word.as_ref().replace('\'', r"'\''"));
+    let quote = |word: W| shell_quote(word.as_ref());
     words.into_iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 

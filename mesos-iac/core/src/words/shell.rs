@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 
 /// Quotes `text` so that a POSIX shell reads it as one literal word.
-pub(crate) fn quote(text: &str) -> String {
+#[doc(hidden)]
+#[must_use]
+pub fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
