@@ -1,5 +1,7 @@
 //! Parses the times and periods of ISO 8601 that Chronos reads and writes.
 
+use mesos_iac_core::internal::days_since_1970;
+
 pub(super) const SECONDS_PER_HOUR: i64 = 3600;
 pub(super) const SECONDS_PER_DAY: i64 = 24 * SECONDS_PER_HOUR;
 
@@ -47,17 +49,7 @@ impl Time {
 fn parse_date(text: &str) -> Option<i64> {
     let numbers: Vec<i64> = text.split('-').map(parse_digits).collect::<Option<_>>()?;
     let [year, month, day] = numbers[..] else { return None };
-    let last_day = match month {
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    // The formula starts each year in March, so that the leap day is the last day of the year.
-    let year = if month <= 2 { year - 1 } else { year };
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    (text.len() == 10 && (1..=12).contains(&month) && (1..=last_day).contains(&day))
-        .then_some(year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - 719_468)
+    days_since_1970(year, month, day).filter(|_| text.len() == 10)
 }
 
 /// Returns the seconds since midnight of `hh:mm` or `hh:mm:ss`, which has `length` bytes.

@@ -4,6 +4,7 @@ use super::database::{Database, Origin, Package, Window};
 use super::disk::{Disk, MD5_LENGTH, SECOND, Time};
 use super::known::{is_in_work_place, is_skipped};
 use super::names::{file_name, is_listed, parent};
+use crate::words::date::days_since_1970;
 use crate::words::glob::matches_glob;
 use std::collections::{HashMap, HashSet};
 
@@ -240,13 +241,7 @@ pub(super) fn parse_time(text: &str) -> Option<Time> {
         .split(['-', ' ', 'T', ':'])
         .map(|part| part.parse::<u16>().ok().map(Time::from));
     let [year, month, day, hour, minute, second] = numbers.collect::<Option<Vec<_>>>()?.try_into().ok()?;
-    // The year starts in March, so that the leap day is its last day.
-    let (year, month) = if month < 3 {
-        (year - 1, month + 9)
-    } else {
-        (year, month - 3)
-    };
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 719_469;
+    let days = days_since_1970(year, month, day)?;
     Some((((days * 24 + hour) * 60 + minute) * 60 + second) * SECOND)
 }
 

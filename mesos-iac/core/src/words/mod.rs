@@ -5,6 +5,7 @@
 mod abs_path;
 mod arguments;
 mod command_line;
+pub(crate) mod date;
 mod duration;
 pub(crate) mod escape;
 pub(crate) mod file_format;

@@ -2,6 +2,7 @@
 
 use super::Credentials;
 use crate::pull::format::{DAY, Digest};
+use crate::words::date::date_after;
 use crate::words::url::Url;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use md5::{Digest as _, Md5};
@@ -49,18 +50,8 @@ pub(super) fn checksum(mut body: impl std::io::Read) -> std::io::Result<String> 
     Ok(BASE64.encode(hash.finalize()))
 }
 
-/// Returns `YYYYMMDD`. The agent has no calendar library.
+/// Returns `YYYYMMDD`.
 pub(super) fn format_date(time: u64) -> String {
-    let (mut year, mut month, mut day) = (1970, 1, time / DAY);
-    loop {
-        let length = match month {
-            2 => 28 + u64::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
-            4 | 6 | 9 | 11 => 30,
-            _ => 31,
-        };
-        if day < length {
-            return format!("{year}{month:02}{:02}", day + 1);
-        }
-        (year, month, day) = (year + month / 12, month % 12 + 1, day - length);
-    }
+    let (year, month, day) = date_after((time / DAY).cast_signed());
+    format!("{year}{month:02}{day:02}")
 }
