@@ -1,7 +1,6 @@
 use super::curl::without_login;
 use crate::kinds::UnverifiedDownloadBuilder;
 use crate::kinds::files::existing_entry::{path_conflict, require_lasting_target};
-use crate::kinds::files::file::resolve_location;
 use crate::kinds::prelude::*;
 use crate::model::Fetch;
 use crate::words::url::Url;
@@ -144,15 +143,74 @@ impl Download {
     }
 }
 
+/// Defines the methods of `Converge` that depend only on the fields `path`, `url` and `attributes` of a download.
+macro_rules! download_methods {
+    () => {
+        fn validate(&self) -> Result<()> {
+            validate_download_url(&self.url)?;
+            validate_ownership(&self.attributes)
+        }
+
+        fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+            let digest = system.digest(&self.path)?.map(|digest| digest.to_string());
+            Ok(Some(digest.unwrap_or_else(|| "absent".to_owned())))
+        }
+
+        fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+            $crate::kinds::files::file::resolve_location(system, &self.path, true)
+        }
+
+        fn lasts(&self) -> bool {
+            true
+        }
+
+        fn inverse(&self) -> Option<Box<dyn Resource>> {
+            Some(Box::new($crate::kinds::File::absent_at(self.path.clone())))
+        }
+
+        fn effects(&self) -> Effects {
+            Effects::none()
+                .write(Effect::Path(self.path.clone()))
+                .read(Effect::Package("curl".to_owned()))
+                .read_if(self.attributes.owner.clone().map(Effect::User))
+                .read_if(self.attributes.group.clone().map(Effect::Group))
+        }
+
+        fn simulation(&self) -> Option<&dyn Simulation> {
+            Some(self)
+        }
+
+        fn compilation(&self) -> Option<&dyn Compilation> {
+            Some(self)
+        }
+    };
+}
+
+/// Implements the hooks that `download_methods!` returns.
+macro_rules! download_hooks {
+    ($kind:ty) => {
+        impl Compilation for $kind {
+            fn mode(&self) -> Option<Mode> {
+                self.attributes.mode
+            }
+        }
+
+        impl Simulation for $kind {
+            fn downloads(&self) -> bool {
+                true
+            }
+        }
+    };
+}
+
+pub(super) use {download_hooks, download_methods};
+
 impl Converge for Download {
     merge_method!({
         path: equal, url: equal, sha256: equal, attributes: attributes,
     });
 
-    fn validate(&self) -> Result<()> {
-        validate_download_url(&self.url)?;
-        validate_ownership(&self.attributes)
-    }
+    download_methods!();
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         check_file(&self.path, &self.attributes, system, |_| {
@@ -181,47 +239,9 @@ impl Converge for Download {
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
         diff.has("sha256").then_some(&self.path)
     }
-
-    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        digest_or_absent(&self.path, system)
-    }
-
-    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        resolve_location(system, &self.path, true)
-    }
-
-    fn lasts(&self) -> bool {
-        true
-    }
-
-    fn inverse(&self) -> Option<Box<dyn Resource>> {
-        Some(Box::new(crate::kinds::File::absent_at(self.path.clone())))
-    }
-
-    fn effects(&self) -> Effects {
-        download_effects(&self.path, &self.attributes)
-    }
-
-    fn simulation(&self) -> Option<&dyn Simulation> {
-        Some(self)
-    }
-
-    fn compilation(&self) -> Option<&dyn Compilation> {
-        Some(self)
-    }
 }
 
-impl Compilation for Download {
-    fn mode(&self) -> Option<Mode> {
-        self.attributes.mode
-    }
-}
-
-impl Simulation for Download {
-    fn downloads(&self) -> bool {
-        true
-    }
-}
+download_hooks!(Download);
 
 /// Compares a downloaded file with its desired state. Calls `compare_content` to compare the content, and passes `true`
 /// if the file exists.
@@ -249,19 +269,6 @@ pub(super) fn check_file(
         system.require_changeable(&target, change)?;
     }
     Ok(diff.into())
-}
-
-pub(super) fn digest_or_absent(path: &AbsPath, system: &dyn ReadSystem) -> Result<Option<String>> {
-    let digest = system.digest(path)?.map(|digest| digest.to_string());
-    Ok(Some(digest.unwrap_or_else(|| "absent".to_owned())))
-}
-
-pub(super) fn download_effects(path: &AbsPath, attributes: &PathAttributes) -> Effects {
-    Effects::none()
-        .write(Effect::Path(path.clone()))
-        .read(Effect::Package("curl".to_owned()))
-        .read_if(attributes.owner.clone().map(Effect::User))
-        .read_if(attributes.group.clone().map(Effect::Group))
 }
 
 #[cfg(test)]

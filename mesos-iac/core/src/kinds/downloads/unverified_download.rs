@@ -1,6 +1,5 @@
 use super::curl::{build_curl_command, curl_failure_reason};
-use super::download::{DownloadBuilder, check_file, digest_or_absent, download_effects, validate_download_url};
-use crate::kinds::files::file::resolve_location;
+use super::download::{DownloadBuilder, check_file, download_hooks, download_methods, validate_download_url};
 use crate::kinds::prelude::*;
 use std::time::Duration;
 
@@ -134,10 +133,7 @@ impl Converge for UnverifiedDownload {
         path: equal, url: equal, follows_server: equal, attributes: attributes,
     });
 
-    fn validate(&self) -> Result<()> {
-        validate_download_url(&self.url)?;
-        validate_ownership(&self.attributes)
-    }
+    download_methods!();
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         check_file(&self.path, &self.attributes, system, |exists| {
@@ -165,47 +161,9 @@ impl Converge for UnverifiedDownload {
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
         diff.has("source").then_some(&self.path)
     }
-
-    fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        digest_or_absent(&self.path, system)
-    }
-
-    fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        resolve_location(system, &self.path, true)
-    }
-
-    fn lasts(&self) -> bool {
-        true
-    }
-
-    fn inverse(&self) -> Option<Box<dyn Resource>> {
-        Some(Box::new(crate::kinds::File::absent_at(self.path.clone())))
-    }
-
-    fn effects(&self) -> Effects {
-        download_effects(&self.path, &self.attributes)
-    }
-
-    fn simulation(&self) -> Option<&dyn Simulation> {
-        Some(self)
-    }
-
-    fn compilation(&self) -> Option<&dyn Compilation> {
-        Some(self)
-    }
 }
 
-impl Compilation for UnverifiedDownload {
-    fn mode(&self) -> Option<Mode> {
-        self.attributes.mode
-    }
-}
-
-impl Simulation for UnverifiedDownload {
-    fn downloads(&self) -> bool {
-        true
-    }
-}
+download_hooks!(UnverifiedDownload);
 
 #[cfg(test)]
 mod tests {
