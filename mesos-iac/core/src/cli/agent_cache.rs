@@ -2,6 +2,7 @@
 //! connects.
 
 use crate::agent_main::source_digests;
+use crate::atomic_file::{self, ORDINARY};
 use crate::fleet::{AgentProgram, ProgramError};
 use crate::model::Sha256Digest;
 use serde::{Deserialize, Serialize};
@@ -135,10 +136,8 @@ fn read_record(path: &Path, key: &str) -> Option<CacheRecord> {
 }
 
 fn write_record(path: &Path, record: &CacheRecord) -> Option<()> {
-    let temporary = path.with_extension(std::process::id().to_string());
     fs::create_dir_all(path.parent()?).ok()?;
-    fs::write(&temporary, serde_json::to_vec(record).ok()?).ok()?;
-    fs::rename(&temporary, path).ok()
+    atomic_file::replace(path, ORDINARY, &serde_json::to_vec(record).ok()?).ok()
 }
 
 #[cfg(test)]

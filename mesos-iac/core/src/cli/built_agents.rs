@@ -2,6 +2,7 @@
 
 use super::environment::Environment;
 use crate::agent_main::source_digests;
+use crate::atomic_file::{self, ORDINARY, PRIVATE};
 use crate::model::{Sha256Digest, registry};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,11 +92,14 @@ impl BuiltAgents {
     /// Copies an executable to the directory, and returns the path of the copy.
     pub(super) fn store(&self, architecture: &str, executable: &Path, contents: &Contents) -> io::Result<PathBuf> {
         let agent = self.0.join(architecture);
-        let temporary = agent.with_extension(std::process::id().to_string());
         fs::create_dir_all(&self.0)?;
-        fs::copy(executable, &temporary)?;
-        fs::rename(temporary, &agent)?;
-        fs::write(agent.with_extension("json"), serde_json::to_vec(contents)?)?;
+
+        atomic_file::replace_with(&agent, PRIVATE, &|copy| {
+            let mut original = fs::File::open(executable)?;
+            io::copy(&mut original, copy)?;
+            copy.set_permissions(original.metadata()?.permissions())
+        })?;
+        atomic_file::replace(&agent.with_extension("json"), ORDINARY, &serde_json::to_vec(contents)?)?;
         Ok(agent)
     }
 }

@@ -1,5 +1,6 @@
 //! Keeps compressed agents on the controller, so that each agent is compressed only once.
 
+use crate::atomic_file::{self, ORDINARY};
 use crate::model::Sha256Digest;
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -24,12 +25,9 @@ pub(super) fn load(directory: &Path, name: &str) -> Option<Arc<[u8]>> {
 pub(super) fn store(directory: &Path, name: &str, compressed: &[u8]) -> io::Result<()> {
     // A cluster program that serves as the agent contains its definition.
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let temporary = directory.join(format!("{name}.{}", std::process::id()));
-    fs::write(
-        &temporary,
-        [Sha256Digest::of(compressed).to_string().as_bytes(), compressed].concat(),
-    )?;
-    fs::rename(temporary, directory.join(name))?;
+    let content = [Sha256Digest::of(compressed).to_string().as_bytes(), compressed].concat();
+    atomic_file::replace(&directory.join(name), ORDINARY, &content)?;
+
     let mut files: Vec<_> = fs::read_dir(directory)?.flatten().collect();
     files.sort_by_cached_key(|file| file.metadata().and_then(|metadata| metadata.modified()).ok());
     files

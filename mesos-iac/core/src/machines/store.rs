@@ -5,6 +5,7 @@ use super::error::{MachineError, Result, file_error};
 use super::spec::provider_name;
 use super::tool::Tool;
 use super::{Addresses, MachineSpec, Provider, Seed};
+use crate::atomic_file::{self, PRIVATE};
 use crate::collect::CollectTree as _;
 use crate::file_lock::FileLock;
 use crate::model::{Cluster, Fingerprint, HostView, check_address, hex};
@@ -345,11 +346,6 @@ pub(super) fn create_private_file(path: &Path) -> Result<File> {
 pub(super) fn write_private_file(path: &Path, content: &str) -> Result<()> {
     let directory = path.parent().unwrap_or(path);
     create_private_directory(directory)?;
-    let temporary = directory.join(".new");
-    let mut file = create_private_file(&temporary)?;
-    file.write_all(content.as_bytes())
-        .and_then(|()| os::sync_all(&file))
-        .and_then(|()| fs::rename(&temporary, path))
-        .and_then(|()| os::sync_all(&File::open(directory)?))
+    atomic_file::replace_through(&directory.join(".new"), path, PRIVATE, content.as_bytes())
         .map_err(file_error("write", path))
 }

@@ -4,12 +4,11 @@ use super::ansible_vault::{self, Identity, VaultPasswords};
 use super::input::{check_size, read_whole_file};
 use super::sops::Format;
 use super::{Address, Result, Scratch, Store, Variables, age, as_operand, file_error, random_name, sops};
-use crate::file_access::keep_readers;
+use crate::atomic_file;
 use crate::file_lock::FileLock;
 use crate::import::ansible::document::Document;
-use crate::os;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs::File;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 enum Encryption {
@@ -197,19 +196,8 @@ impl<'f> EncryptedFile<'f> {
     }
 
     fn write(&self, path: &Path, stored: &[u8]) -> Result<()> {
-        let temporary = self.directory().join(format!(".new-{}", random_name()?));
-        let write = || -> io::Result<()> {
-            let mut file = File::create_new(&temporary)?;
-            keep_readers(&self.real_path, &file)?;
-            file.write_all(stored)?;
-            os::sync_all(&file)?;
-            fs::rename(&temporary, path)?;
-            os::sync_all(&File::open(self.directory())?)
-        };
-        write().map_err(|error| {
-            fs::remove_file(&temporary).ok();
-            file_error("write", path, &error)
-        })
+        atomic_file::replace_like(path, &self.real_path, &|file| file.write_all(stored))
+            .map_err(|error| file_error("write", path, &error))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Crash-safe operations on the files in the state directory.
 
 use super::error::StateError;
+use crate::atomic_file::{self, PRIVATE};
 use crate::os;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -12,25 +13,9 @@ const TEMP_EXTENSION: &str = "new";
 
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
 pub(crate) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), StateError> {
-    let temp_path = path.with_extension(TEMP_EXTENSION);
-    // An interrupted run may have left the temporary file behind, so remove it. No other run can be writing that file:
-    // callers either hold the host's lock or pass a unique `path`.
-    std::fs::remove_file(&temp_path).ok();
-    let write = || -> io::Result<()> {
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&temp_path)?;
-        file.write_all(content)?;
-        os::sync_all(&file)?;
-        std::fs::rename(&temp_path, path)?;
-        sync_parent_directory(path)
-    };
-    write().map_err(|error| {
-        std::fs::remove_file(&temp_path).ok();
-        io_error("write", path, &error)
-    })
+    // No other run can be writing the draft: callers either hold the host's lock or pass a unique `path`.
+    let draft = path.with_extension(TEMP_EXTENSION);
+    atomic_file::replace_through(&draft, path, PRIVATE, content).map_err(|error| io_error("write", path, &error))
 }
 
 /// Appends lines to an existing file and flushes them.

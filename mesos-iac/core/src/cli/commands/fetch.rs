@@ -1,3 +1,4 @@
+use crate::atomic_file::{self, PRIVATE};
 use crate::cli::args::{ConnectionArguments, Format, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::error::CliError;
@@ -7,16 +8,15 @@ use crate::cli::session::Session;
 use crate::code::make_unique_name;
 use crate::file_lock::FileLock;
 use crate::fleet::{CommandResult, run_command_with_output_limit};
-use crate::os;
 use crate::state::STATE_DIRECTORY;
 use crate::state::originals::ORIGINALS_DIRECTORY;
 use crate::words::{AbsPath, CommandLine, visible};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -241,29 +241,10 @@ fn save_copy(directory: &Path, source: &str, content: &[u8]) -> io::Result<PathB
         )?;
     }
     sources.insert(name, source.to_owned());
-    save_private_file(directory, &file, content)?;
-    save_private_file(
-        directory,
-        &directory.join(SOURCES_FILE),
-        &serde_json::to_vec_pretty(&Record { format: 1, sources })?,
-    )?;
-    Ok(file)
-}
 
-/// Replaces a file atomically. The new file is readable only by its owner, because the content may include secrets.
-fn save_private_file(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
-    let draft = directory.join(format!(".mesos-iac-fetch-{}", std::process::id()));
-    let mut opened = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&draft)?;
-    let saved = opened
-        .write_all(content)
-        .and_then(|()| os::sync_all(&opened))
-        .and_then(|()| fs::rename(&draft, file));
-    if saved.is_err() {
-        drop(fs::remove_file(&draft));
-    }
-    saved
+    // The content may include secrets.
+    atomic_file::replace(&file, PRIVATE, content)?;
+    let record = serde_json::to_vec_pretty(&Record { format: 1, sources })?;
+    atomic_file::replace(&directory.join(SOURCES_FILE), PRIVATE, &record)?;
+    Ok(file)
 }

@@ -1,3 +1,4 @@
+use crate::atomic_file::{self, ORDINARY};
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
 use crate::cli::own_files;
@@ -182,13 +183,9 @@ fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Resu
     // Write the lock file only if it changed. The program may embed the file, and a new modification time would then
     // make Cargo rebuild the program.
     if old.as_ref() != Some(&new) {
-        let draft = file.with_extension(format!("{}.tmp", std::process::id()));
-        let written =
-            fs::write(&draft, serde_json::to_string_pretty(&new)? + "\n").and_then(|()| fs::rename(&draft, file));
-        if let Err(error) = written {
-            fs::remove_file(draft).ok();
-            return Err(DirectoryError::Write(file.into(), error).into());
-        }
+        let text = serde_json::to_string_pretty(&new)? + "\n";
+        atomic_file::replace(file, ORDINARY, text.as_bytes())
+            .map_err(|error| DirectoryError::Write(file.into(), error))?;
     }
     Ok((new, changes))
 }

@@ -75,7 +75,7 @@ impl FactsFile {
     /// Replaces the file atomically.
     #[cfg(feature = "controller")]
     pub(crate) fn write(&self, cluster: &str, hosts: &Hosts) -> std::io::Result<()> {
-        use std::io::Write as _;
+        use crate::atomic_file::{self, ORDINARY};
         let text = serde_json::to_string_pretty(&Stored {
             format: FORMAT,
             cluster: cluster.to_owned(),
@@ -83,12 +83,7 @@ impl FactsFile {
         })?;
         let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
         path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-        let draft = path.with_extension(format!("{}.new", std::process::id()));
-        let mut file = std::fs::File::create(&draft)?;
-        let written = writeln!(file, "{text}")
-            .and_then(|()| crate::os::sync_all(&file))
-            .and_then(|()| std::fs::rename(&draft, path));
-        written.inspect_err(|_| drop(std::fs::remove_file(&draft)))
+        atomic_file::replace(&path, ORDINARY, (text + "\n").as_bytes())
     }
 }
 

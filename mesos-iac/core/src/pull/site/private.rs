@@ -1,13 +1,12 @@
 //! The files of a site that stay on one machine: private keys, the lock, and the newest version of the head.
 
 use super::{DEFAULT_STORE, KeyChain, Site, SiteError, file_error, invalid_file, read_text};
+use crate::atomic_file::{self, ORDINARY};
 use crate::file_lock::FileLock;
-use crate::os;
 use crate::pull::format::{PrivateKey, PublicKey, Version};
-use crate::pull::store::temporary_name;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,7 +87,7 @@ impl Site {
     /// Replaces a file of the site atomically, and flushes it.
     pub(super) fn write(&self, path: &Path, text: &str, mode: u32) -> Result<(), SiteError> {
         self.prepare()
-            .and_then(|()| self.replace(path, text, mode))
+            .and_then(|()| atomic_file::replace(path, mode, text.as_bytes()))
             .map_err(|error| file_error("write", path, &error))
     }
 
@@ -104,25 +103,9 @@ impl Site {
         ] {
             let path = directory.join(".gitignore");
             if !path.exists() {
-                self.replace(&path, text, 0o666)?;
+                atomic_file::replace(&path, ORDINARY, text.as_bytes())?;
             }
         }
         Ok(())
-    }
-
-    fn replace(&self, path: &Path, text: &str, mode: u32) -> io::Result<()> {
-        let directory = path.parent().unwrap_or(&self.directory);
-        let temporary = directory.join(temporary_name()?);
-        let mut file = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(mode)
-            .open(&temporary)?;
-        let written = file
-            .write_all(text.as_bytes())
-            .and_then(|()| os::sync_all(&file))
-            .and_then(|()| fs::rename(&temporary, path));
-        written.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-        os::sync_all(&File::open(directory)?)
     }
 }

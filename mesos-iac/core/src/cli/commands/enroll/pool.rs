@@ -2,20 +2,18 @@
 
 use super::join_script::{self, JoinAgent};
 use super::{EnrollCx, progress};
+use crate::atomic_file::{self, PRIVATE};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::in_lab::{is_in_lab, join_script_in_lab};
 use crate::compile::ChunkCompiler;
 use crate::model::{Cluster, Host};
-use crate::os;
-use crate::pull::format::Bytes;
 use crate::pull::publisher::store_agent;
 use crate::pull::site::KeyRole;
 use crate::words::{HostName, fold_names, shell::quote_if_needed, visible};
 use serde_json::json;
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -59,7 +57,8 @@ pub(super) fn enroll_pool(cx: &EnrollCx<'_>, name: &HostName) -> Result<ExitCode
     })?;
     let script = join_script::render(&header, &enrollment, &agents)?;
     for path in files {
-        write_privately(path, &script).map_err(|error| {
+        // The secrets must never have the mode of an old file.
+        atomic_file::replace(path, PRIVATE, script.as_bytes()).map_err(|error| {
             CliError::failed(format!("cannot write {}: {error}", path.display()))
                 .with_hint("check the permissions and the free space, and repeat the command")
         })?;
@@ -124,21 +123,6 @@ fn check_replaceable(path: &Path, header: &str) -> Result<(), CliError> {
     };
     Err(CliError::usage(format!("cannot write {}: {reason}", path.display()))
         .with_hint("give `-o` a new file in an existing directory"))
-}
-
-/// Replaces a file atomically, so that the secrets never have the mode of the old file.
-fn write_privately(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_file_name(format!(".join-{}", Bytes::<8>(crate::random::bytes()?)));
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&temporary)?;
-    let written = file
-        .write_all(text.as_bytes())
-        .and_then(|()| os::sync_all(&file))
-        .and_then(|()| fs::rename(&temporary, path));
-    written.inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 
 pub(in crate::cli) fn find_pool<'c>(cluster: &'c Cluster, name: &HostName) -> Result<&'c Host, CliError> {
