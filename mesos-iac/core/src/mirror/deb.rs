@@ -145,3 +145,52 @@ fn parse_fields(control: &str) -> BTreeMap<String, String> {
         })
         .collect_tree()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::damaged_input::check_bytes;
+    use std::io::Write as _;
+
+    fn read(package: &[u8]) -> Result<Metadata> {
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(package).unwrap();
+        read_metadata(&file, package.len() as u64)
+    }
+
+    fn pack_tar(control: &[u8]) -> Vec<u8> {
+        let header = |name: &str, length: usize| format!("{name:\0<124}{length:\0<388o}").into_bytes();
+        [header("./", 0), header("./control", control.len()), control.to_vec()].concat()
+    }
+
+    fn pack_deb(suffix: &str, control: &[u8]) -> Vec<u8> {
+        let mut package = b"!<arch>\n".to_vec();
+        for (name, content) in [("control.tar", control), ("data.tar", &[])] {
+            writeln!(package, "{:48}{:<10}`", name.to_owned() + suffix, content.len()).unwrap();
+            package.extend(content);
+            package.resize(package.len().next_multiple_of(2), b'\n');
+        }
+        package
+    }
+
+    fn compress(plain: &[u8]) -> [(&'static str, Vec<u8>); 4] {
+        let (mut gzip, mut xz) = (Vec::new(), Vec::new());
+        flate2::read::GzEncoder::new(plain, flate2::Compression::fast())
+            .read_to_end(&mut gzip)
+            .unwrap();
+        lzma_rs::xz_compress(&mut io::Cursor::new(plain), &mut xz).unwrap();
+        let zstd = ruzstd::encoding::compress_to_vec(plain, ruzstd::encoding::CompressionLevel::Fastest);
+
+        [("", plain.to_vec()), (".gz", gzip), (".zst", zstd), (".xz", xz)]
+    }
+
+    #[test]
+    fn damaged_package_causes_no_panic() {
+        let control = "Package: shop\nVersion: 0:1.0\nArchitecture: all\nDepends: a (>= 1),\n b\nSection: größe\n";
+        let archive = pack_tar(control.as_bytes());
+        let packages = compress(&archive).map(|(suffix, bytes)| pack_deb(suffix, &bytes));
+
+        check_bytes(&packages, read);
+        check_bytes(&[control], |control| read(&pack_deb("", &pack_tar(control))));
+    }
+}

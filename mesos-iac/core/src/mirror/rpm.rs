@@ -200,3 +200,61 @@ impl Header {
 fn parse_big_endian(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::damaged_input::check_bytes;
+    use std::io::Write as _;
+
+    const INT32: u64 = 4;
+    const INT64: u64 = 5;
+    const TEXT: u64 = 6;
+
+    fn read(package: &[u8]) -> Result<Metadata> {
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(package).unwrap();
+        read_metadata(&file, package.len() as u64)
+    }
+
+    /// Returns a header from tags, each with its type and one value.
+    fn pack_header(fields: &[(u64, u64, &[u8])]) -> Vec<u8> {
+        let pack = |numbers: [u64; 4]| {
+            numbers
+                .map(|number| u32::try_from(number).unwrap().to_be_bytes())
+                .concat()
+        };
+        let (mut entries, mut data) = (Vec::new(), Vec::new());
+        for (tag, value_type, value) in fields {
+            entries.extend(pack([*tag, *value_type, data.len() as u64, 1]));
+            data.extend_from_slice(value);
+        }
+
+        let intro = pack([0x8ead_e801, 0, fields.len() as u64, data.len() as u64]);
+        [intro, entries, data].concat()
+    }
+
+    #[test]
+    fn damaged_package_causes_no_panic() {
+        let (_, names, flags, versions) = RELATION_TAGS[1];
+        let header = pack_header(&[
+            (NAME_TAG, TEXT, b"shop\0"),
+            (VERSION_TAG, TEXT, b"1.0\0"),
+            (RELEASE_TAG, TEXT, b"1\0"),
+            (ARCHITECTURE_TAG, TEXT, b"noarch\0"),
+            (EPOCH_TAG, INT32, &[0, 0, 0, 1]),
+            (LONG_SIZE_TAG, INT64, &[1; 8]),
+            (DIRECTORIES_TAG, TEXT, b"/etc/\0"),
+            (DIRECTORY_INDEXES_TAG, INT32, &[0; 4]),
+            (BASE_NAMES_TAG, TEXT, "größe\0".as_bytes()),
+            (names, TEXT, b"libshop\0"),
+            (flags, INT32, &[0, 0, 2, 12]),
+            (versions, TEXT, b"2.0\0"),
+        ]);
+        let signature = pack_header(&[(LONG_SIGNED_SIZE_TAG, INT64, &(header.len() as u64).to_be_bytes())]);
+        let mut lead = b"\xed\xab\xee\xdb".to_vec();
+        lead.resize(96, 0);
+
+        check_bytes(&[[lead, signature, header].concat()], read);
+    }
+}

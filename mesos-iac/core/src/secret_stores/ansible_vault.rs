@@ -242,3 +242,37 @@ fn decode_hex(digits: &[u8]) -> Result<Vec<u8>> {
 fn damage_error() -> String {
     "damaged data of Ansible Vault; check for a merge conflict, or restore the file".into()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::damaged_input::check_bytes;
+
+    #[test]
+    fn damaged_envelope_causes_no_panic() {
+        let wrap = |body: &[u8]| format!("$ANSIBLE_VAULT;1.2;AES256;prod\n{}\n", hex(body));
+        let body = b"00ff\n1a2b\n3c4d5e";
+
+        check_bytes(&[wrap(body)], Envelope::parse);
+        check_bytes(&[body], |body| Envelope::parse(wrap(body).as_bytes()));
+    }
+
+    /// Covers the step after parsing. The derivation of keys is too slow for generated input.
+    #[test]
+    fn authentic_data_with_invalid_padding_is_rejected() {
+        let password = SecretText::new(b"password".to_vec());
+        for mut data in [vec![], vec![BLOCK_SIZE]] {
+            let (mut cipher, mac) = derive_keys(&password, &[]).unwrap();
+            cipher.apply_keystream(&mut data);
+            let tag = mac.chain_update(&data).finalize().into_bytes().to_vec();
+
+            let envelope = Envelope {
+                header: String::new(),
+                salt: Vec::new(),
+                tag,
+                data,
+            };
+            assert_eq!(envelope.decrypt(&password), Err(damage_error()));
+        }
+    }
+}

@@ -356,7 +356,9 @@ fn add_logs(database: &mut Database, disk: &Disk) {
 
 #[cfg(test)]
 mod tests {
+    use super::super::disk::Progress;
     use super::*;
+    use crate::damaged_input::check_text;
 
     #[test]
     fn times_of_the_log_match_those_of_date() {
@@ -378,5 +380,36 @@ mod tests {
         );
         assert_eq!(find_offset(real + 300 * SECOND, real, SECOND), None);
         assert_eq!(find_offset(real + 86_400 * SECOND, real, SECOND), None);
+    }
+
+    fn disk_without_packages() -> Disk {
+        Disk {
+            foreign: ["/etc", "/var"].map(|path| (path.to_owned(), "nfs".to_owned())).into(),
+            progress: Progress::new(),
+            deadline: std::time::Instant::now(),
+        }
+    }
+
+    #[test]
+    fn damaged_status_causes_no_panic() {
+        let stanza = "Package: shop\nStatus: hold ok installed\nArchitecture: all\nSource: größe (1.0)\n\
+            Depends: a:any (>= 1) | b, c\nConffiles:\n /etc/shop/é 0123456789abcdef0123456789abcdef obsolete\n";
+        let disk = disk_without_packages();
+
+        check_text(&[stanza], |stanza| {
+            let mut database = Database::new("dpkg");
+            add_package(&mut database, &disk, stanza);
+            database.paths.into_keys().next().ok_or("missing conffile")
+        });
+    }
+
+    #[test]
+    fn damaged_log_causes_no_panic() {
+        let log = "2024-02-29 23:59:59 startup archives unpack\n2024-03-01 00:00:00 install shop:all <none> 1.0\n";
+        check_text(&[log], |log| {
+            let mut runs = Vec::new();
+            parse_log(log, &mut runs);
+            runs.pop().and_then(|mut run| run.actions.pop()).ok_or("missing action")
+        });
     }
 }

@@ -379,6 +379,7 @@ mod tests {
     use super::super::host_key::tests::key;
     use super::super::target::tests::target;
     use super::*;
+    use crate::damaged_input::check_bytes;
 
     impl KnownHosts {
         /// Creates a `KnownHosts` from the text of a single file.
@@ -629,5 +630,21 @@ mod tests {
         assert!(matches!(directory, Err(KnownHostsError::Unreadable { .. })));
         let below_a_file = KnownHosts::read(&[PathBuf::from("/dev/null/known_hosts")]);
         assert!(matches!(below_a_file, Err(KnownHostsError::Unreadable { .. })));
+    }
+
+    #[test]
+    fn damaged_file_causes_no_panic() {
+        let samples = [
+            "# größe\n[zk?.*]:2222,!zk2 K1 comment\r\n@revoked * K2\n",
+            "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA= K1\n@cert-authority *.org R1\n* 1024 35 1477",
+        ];
+        let target = target("zk1.example.org", "192.0.2.1", 2222);
+
+        check_bytes(&samples.map(expand_key_placeholders), |text| {
+            match verify_test_key(text, &target) {
+                "ok" => Ok(()),
+                refusal => Err(refusal),
+            }
+        });
     }
 }

@@ -363,6 +363,7 @@ fn is_in_range(range: &NumberRange, digits: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::damaged_input::check_text;
 
     fn expand(pattern: &str) -> Vec<String> {
         let names = HostPattern::new(pattern).unwrap().expand().unwrap();
@@ -477,5 +478,18 @@ mod tests {
             assert!(HostPattern::new(pattern).unwrap().expand().is_err(), "{pattern}");
         }
         assert!(HostPattern::new("-[1-2]").unwrap().expand().is_err());
+    }
+
+    #[test]
+    fn damaged_pattern_causes_no_panic() {
+        let host = HostName::new("web08.a-1").unwrap();
+        check_text(&["web[08-11].a-[1,3-5]", "zk[9-10]"], |text| {
+            HostPattern::new(text)?.expand()
+        });
+        for parse in [HostPattern::new, HostPattern::fnmatch] {
+            check_text(&["web[08-11].?-[1,3-5]", "W*[0-9]*"], |text| {
+                parse(text).map(|pattern| (pattern.matches(&host), pattern.meant_as_classes([&host])))
+            });
+        }
     }
 }

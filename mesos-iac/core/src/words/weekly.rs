@@ -75,3 +75,17 @@ fn parse_minute(text: &str) -> Option<u64> {
     let total = number(hour)? * 60 + number(minute).filter(|minute| *minute < 60)?;
     (total <= MINUTES_IN_DAY).then_some(total)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::damaged_input::check_text;
+
+    #[test]
+    fn damaged_window_causes_no_panic() {
+        check_text(&["Fri-Mon,wednesday 22:00-02:00", "00:00-24:00"], |text| {
+            let (days, times) = text.split_once(' ').unzip();
+            WeeklyTimes::parse(days, times.unwrap_or(text)).map(|window| window.contains(0, 60))
+        });
+    }
+}

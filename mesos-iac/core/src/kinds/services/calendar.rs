@@ -159,6 +159,7 @@ fn parse_integer_part(text: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::damaged_input::check_text;
 
     /// Checks that the example schedules from `systemd.time(7)` are accepted.
     #[test]
@@ -227,5 +228,16 @@ mod tests {
         ] {
             assert!(check_expression(times).is_err(), "{times}");
         }
+    }
+
+    #[test]
+    fn damaged_schedule_causes_no_panic() {
+        let samples = [
+            "Mon..Wed,Fri 2012-*-1,5 11:0/5:1.5..3.5",
+            "*-05~07/1",
+            "daily UTC",
+            "@1395716396",
+        ];
+        check_text(&samples, validate_schedule);
     }
 }

@@ -155,6 +155,7 @@ pub(super) fn normalize_schedule(text: &str) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::damaged_input::check_text;
 
     #[test]
     fn accepts_valid_schedules() {
@@ -198,5 +199,11 @@ mod tests {
             let error = normalize_schedule(text).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
         }
+    }
+
+    #[test]
+    fn damaged_schedule_causes_no_panic() {
+        let samples = ["*/5 0-6/2 1,15 jan-MAR mon-7", "0 4 29 2 *", "@daily"];
+        check_text(&samples, normalize_schedule);
     }
 }

@@ -243,3 +243,23 @@ fn render_with_lookups(
         rendered => Ok(rendered?),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::damaged_input::check_text;
+
+    #[test]
+    fn damaged_template_causes_no_panic() {
+        let samples = [
+            r"größe {{ a.b[1:-1] | default('é\x41\u00e9\101\n') ~ 1.5e-3 if c is not none else {'k': (1,)} }}",
+            "{% for k, (a, b) in x.items() if k not in y -%}\n{{ loop.index ** 2 }}{% else %}€{%+ endfor %}",
+            "{% if a is divisibleby 3 %}{# é -#}{% elif not b or c %}{% raw %}{{ é{% endraw %}{% endif %}",
+            "{% macro m(a, b=1) %}{{ caller() }}{% endmacro %}{% call m(*c, b=2) %}é{% endcall %}",
+            "{% set a | trim %}é{% endset %}{% filter upper %}{% with b = 1, c = 2 %}{% endwith %}{% endfilter %}",
+            "{% include ['a', 'b'] ignore missing %}{% from 'c' import d as e with context %}{{ q('file', 'f') }}",
+            "#jinja2: variable_start_string: '«', variable_end_string: '»', lstrip_blocks: True\r\n «- a -» {# b #}",
+        ];
+        check_text(&samples, |text| Program::new(&[("main", text)]));
+    }
+}

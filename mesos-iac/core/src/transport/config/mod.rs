@@ -332,3 +332,41 @@ fn validate_word(line: &Line, word: &str, forbidden: &[char]) -> Result<String, 
     check_ssh_parameter(word, forbidden).map_err(|reason| line.invalid_error(format!("{word:?}: {reason}")))?;
     Ok(word.to_owned())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::target::tests::target;
+    use super::*;
+    use crate::damaged_input::check_bytes;
+
+    #[test]
+    fn damaged_configuration_causes_no_panic() {
+        let samples = [
+            "Host web* !web2\n HostName %h.example.org\n Port=2222\n ProxyJump ssh://anna@[2001:db8::1]:22,gate\n",
+            "Match final host=web?,db !user anna\n IdentityFile \"~/größe %r/${KEY}\" # key\n IdentitiesOnly yes\n",
+            "IgnoreUnknown Use*\nUseX 1\nUserKnownHostsFile %d/a\\ b '%k'\nIdentityAgent $SOCKET\nHostKeyAlias w\n",
+            "Include ~/missing-directory-of-settings/[a-z]*.conf\nCanonicalizeHostname yes\nUser anna\n",
+        ];
+        let home = tempfile::tempdir().unwrap();
+        let file = tempfile::NamedTempFile::new_in(&home).unwrap();
+        let user = LocalUser::new("anna", Some(home.path().to_owned()), |_| Some("value".to_owned()));
+        let target = Target {
+            port: None,
+            ..target("web1", "web1", 22)
+        };
+        let options = SshOptions {
+            known_hosts: Vec::new(),
+            identities: Vec::new(),
+            agent_socket: None,
+            connect_timeout: std::time::Duration::ZERO,
+            openssh_program: PathBuf::new(),
+            openssh_config: None,
+            fresh_connection: false,
+        };
+
+        check_bytes(&samples, |text| {
+            std::fs::write(&file, text).unwrap();
+            SshConfig::read(Some(file.path()), user.clone())?.route(&target, &options)
+        });
+    }
+}
