@@ -8,6 +8,9 @@ use std::io::{self, Read as _};
 
 type Result<T> = std::result::Result<T, PackageError>;
 
+/// Maximum size of a decompressed `control.tar`, enough for the digests of a million files.
+const MAX_CONTROL_BYTES: u64 = 256 << 20;
+
 /// Single-value control fields that affect how apt treats a package.
 const PROPERTY_FIELDS: [&str; 7] = [
     "Essential",
@@ -88,7 +91,8 @@ fn read_control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
             });
         }
         if let Some(suffix) = name.strip_prefix("control.tar") {
-            control = Some(decompress(suffix, &read_at(file, position, length)?).map_err(PackageError::Control)?);
+            let compressed = read_at(file, position, length)?;
+            control = Some(decompress(suffix, &compressed, MAX_CONTROL_BYTES).map_err(PackageError::Control)?);
         } else if name.starts_with("data.tar") {
             return control.ok_or(PackageError::Missing("control file"));
         }
@@ -96,20 +100,27 @@ fn read_control_archive(file: &File, size: u64) -> Result<Vec<u8>> {
     }
 }
 
-fn decompress(suffix: &str, mut bytes: &[u8]) -> io::Result<Vec<u8>> {
+fn decompress(suffix: &str, mut bytes: &[u8], limit: u64) -> io::Result<Vec<u8>> {
     let mut plain = Vec::new();
     match suffix {
         "" => plain.extend(bytes),
         ".xz" => lzma_rs::xz_decompress(&mut bytes, &mut plain).map_err(io::Error::other)?,
         ".gz" => {
-            flate2::read::GzDecoder::new(bytes).read_to_end(&mut plain)?;
+            flate2::read::GzDecoder::new(bytes)
+                .take(limit + 1)
+                .read_to_end(&mut plain)?;
         }
         ".zst" => {
             ruzstd::decoding::StreamingDecoder::new(bytes)
                 .map_err(io::Error::other)?
+                .take(limit + 1)
                 .read_to_end(&mut plain)?;
         }
         _ => return Err(io::Error::other(format!("unknown compression {suffix:?}"))),
+    }
+
+    if plain.len() as u64 > limit {
+        return Err(io::Error::other(format!("too large: expected at most {limit} bytes")));
     }
     Ok(plain)
 }
@@ -192,5 +203,13 @@ mod tests {
 
         check_bytes(&packages, read);
         check_bytes(&[control], |control| read(&pack_deb("", &pack_tar(control))));
+    }
+
+    #[test]
+    fn oversized_control_archive_is_rejected() {
+        for (suffix, bytes) in compress(&[0; 1000]) {
+            assert_eq!(decompress(suffix, &bytes, 1000).unwrap().len(), 1000);
+            assert!(decompress(suffix, &bytes, 999).is_err(), "{suffix}");
+        }
     }
 }
