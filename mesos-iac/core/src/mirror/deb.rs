@@ -104,6 +104,10 @@ fn decompress(suffix: &str, mut bytes: &[u8], limit: u64) -> io::Result<Vec<u8>>
     let mut plain = Vec::new();
     match suffix {
         "" => plain.extend(bytes),
+        // With overflow checks, `lzma_rs` panics if the footer gives the largest size for the index.
+        ".xz" if matches!(bytes, [.., 0xff, 0xff, 0xff, 0xff, _, _, _, _]) => {
+            return Err(io::Error::other("invalid xz footer"));
+        }
         ".xz" => lzma_rs::xz_decompress(&mut bytes, &mut plain).map_err(io::Error::other)?,
         ".gz" => {
             flate2::read::GzDecoder::new(bytes)
@@ -211,5 +215,12 @@ mod tests {
             assert_eq!(decompress(suffix, &bytes, 1000).unwrap().len(), 1000);
             assert!(decompress(suffix, &bytes, 999).is_err(), "{suffix}");
         }
+    }
+
+    #[test]
+    fn largest_index_size_of_xz_is_rejected() {
+        let [.., (suffix, mut bytes)] = compress(b"control");
+        bytes.last_chunk_mut::<8>().unwrap()[..4].fill(0xff);
+        assert!(decompress(suffix, &bytes, 1000).is_err());
     }
 }
