@@ -1,3 +1,4 @@
+use super::name::MAX_HOST_NAME_BYTES;
 use super::{HostName, fold_names};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -132,6 +133,12 @@ impl HostPattern {
                     ));
                 }
             };
+            // The first name is already invalid, and thousands of long names could fill the memory.
+            if names[0].len() + choices[0].len() > MAX_HOST_NAME_BYTES {
+                names[0] += &choices[0];
+                names.truncate(1);
+                continue;
+            }
             names = names
                 .iter()
                 .flat_map(|name| choices.iter().map(move |choice| format!("{name}{choice}")))
@@ -491,5 +498,11 @@ mod tests {
                 parse(text).map(|pattern| (pattern.matches(&host), pattern.meant_as_classes([&host])))
             });
         }
+    }
+
+    #[test]
+    fn overlong_names_are_rejected_before_they_multiply() {
+        let pattern = HostPattern::new(&format!("a[1-300]{}[1-300]", "a".repeat(300))).unwrap();
+        assert!(pattern.expand().unwrap_err().reason.contains("longer than 253 bytes"));
     }
 }

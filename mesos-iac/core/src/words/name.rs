@@ -4,6 +4,8 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::str::FromStr;
 
+pub(super) const MAX_HOST_NAME_BYTES: usize = 253;
+
 /// An invalid name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameError {
@@ -97,7 +99,7 @@ impl HostName {
         if name.is_empty() {
             return refuse("it is empty");
         }
-        if name.len() > 253 {
+        if name.len() > MAX_HOST_NAME_BYTES {
             return refuse("it is longer than 253 bytes");
         }
         if name.starts_with(['-', '.']) {
