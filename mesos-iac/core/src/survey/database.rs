@@ -3,6 +3,7 @@
 use super::disk::{Disk, Time};
 use super::item::Permissions;
 use super::names::ancestors;
+use crate::words::LONGEST_PATH;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 #[derive(Debug, Default)]
@@ -97,6 +98,11 @@ impl Database {
 
     /// Resolves the links above a path. A package may list `/bin/ls` for `/usr/bin/ls`.
     pub(super) fn real_path(&mut self, disk: &Disk, path: &str) -> String {
+        // Only a damaged database has such a path, and each of its directories would take a level of recursion.
+        if path.len() > LONGEST_PATH {
+            return path.to_owned();
+        }
+
         let Some((directory, name)) = path.rsplit_once('/').filter(|(directory, _)| !directory.is_empty()) else {
             return path.to_owned();
         };

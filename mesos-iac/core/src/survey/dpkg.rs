@@ -412,4 +412,10 @@ mod tests {
             runs.pop().and_then(|mut run| run.actions.pop()).ok_or("missing action")
         });
     }
+
+    #[test]
+    fn overlong_path_does_not_overflow_the_stack() {
+        let path = "/etc".repeat(100_000);
+        assert_eq!(Database::new("dpkg").real_path(&disk_without_packages(), &path), path);
+    }
 }
