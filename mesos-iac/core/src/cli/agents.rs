@@ -163,11 +163,11 @@ fn explain_own_upload(size: usize) {
     let reason = match find_installed_agents().first() {
         _ if has_custom_agent_code() => "it has custom kinds or agent commands".to_owned(),
         Some(agent) => format!("{} does not match it", agent.display()),
-        None => format!("no optimized {AGENT_FILE_NAME} is installed"),
+        None => format!("no optimized {AGENT_FILE_NAME} is built or installed"),
     };
     let remedy = match has_custom_agent_code() {
         true => "put them in a library, and run `cargo run -- build-agent`",
-        false => "run `cargo run -- build-agent`, or install this version of mesos-iac with `cargo install`",
+        false => "run `cargo run -- build-agent` in the project",
     };
     let tenths = size.div_ceil(100_000);
     Environment::print_to_stderr(&format!(

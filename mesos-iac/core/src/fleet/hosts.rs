@@ -682,7 +682,8 @@ pub(super) fn start_failure_hint(output: &str, code: Option<u32>, program: &Agen
         let path = program.path().display();
         Some(format!(
             "run this program with `build-agent` to build a static mesos-iac agent: {path} needs a newer C library \
-             than the host has"
+             than the host has; without a project, run `cargo install --locked --git URL mesos-iac \
+             --bin mesos-iac-agent --no-default-features --features new`"
         ))
     } else {
         None
