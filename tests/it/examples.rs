@@ -1,7 +1,7 @@
-//! Tests all examples. Checks their catalogs, generated files, idempotence and lint findings, and applies them in a
-//! sandbox.
+//! Tests all examples. Checks their catalogs, generated files, idempotence and lint findings. `cli::first_run` applies
+//! them in a sandbox.
 
-use crate::support::{Lab, repository, snapshot_settings};
+use crate::support::{repository, snapshot_settings};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::Init;
@@ -121,21 +121,6 @@ fn examples_have_only_expected_findings() {
         let mut found: Vec<&str> = findings.found.iter().map(|finding| finding.lint.name).collect();
         found.dedup();
         assert_eq!(found, expected, "{name}: {:#?}", findings.found);
-    }
-}
-
-#[test]
-fn second_apply_of_examples_changes_nothing() {
-    for (name, ..) in EXAMPLES {
-        let lab = Lab::new(name);
-        let run = |arguments: &[&str]| {
-            lab.run_with(arguments, |command| {
-                command.envs(SECRETS.map(|name| (name, "test password")));
-            })
-        };
-        run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
-        let again = run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
-        assert!(again.stdout.contains(" 0 changed"), "{name}: {}", again.stdout);
     }
 }
 

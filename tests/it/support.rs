@@ -1,10 +1,10 @@
 //! Shared helpers that run example programs in an isolated environment and compare text with snapshots.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::{Arc, Mutex, Once};
+use std::sync::Mutex;
 use tempfile::TempDir;
 
 /// Returns the root directory of the repository.
@@ -12,16 +12,25 @@ pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// Builds those example programs that this process has not built yet. One call of Cargo serves all of them.
+pub(crate) fn build_examples(names: &[&str]) {
+    static BUILT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut missing = names.to_vec();
+    missing.retain(|name| !BUILT.lock().unwrap().contains(*name));
+    if missing.is_empty() {
+        return;
+    }
+
+    let mut build = cargo();
+    build.args(["build", "--quiet"]).current_dir(repository());
+    build.args(missing.iter().flat_map(|name| ["--example", name]));
+    assert!(build.status().expect("cannot run cargo").success(), "{build:?} failed");
+    BUILT.lock().unwrap().extend(missing.into_iter().map(str::to_owned));
+}
+
 /// Returns the path of an example program. The first call for a name builds it, so that no test runs an outdated one.
 pub(crate) fn example_program_path(name: &str) -> PathBuf {
-    static BUILT: Mutex<BTreeMap<String, Arc<Once>>> = Mutex::new(BTreeMap::new());
-    let once = Arc::clone(BUILT.lock().unwrap().entry(name.to_owned()).or_default());
-    once.call_once(|| {
-        let mut build = cargo();
-        build.args(["build", "--quiet", "--example", name]);
-        let status = build.current_dir(repository()).status().expect("cannot run cargo");
-        assert!(status.success(), "the example {name} does not build");
-    });
+    build_examples(&[name]);
 
     // The test executable is in `target/PROFILE/deps`, and the examples are in `target/PROFILE/examples`.
     let test = std::env::current_exe().expect("cannot find the test program");
@@ -160,6 +169,11 @@ pub(crate) fn has_program(name: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let is_found = std::env::split_paths(&path).any(|directory| directory.join(name).is_file());
     has_prerequisite(&format!("`{name}`"), is_found)
+}
+
+/// Returns the size of a test: `long` if `MESOS_IAC_LONG_TESTS` is set, as in `.ci/run full`, and otherwise `short`.
+pub(crate) fn short_or_long<T>(short: T, long: T) -> T {
+    std::env::var_os("MESOS_IAC_LONG_TESTS").map_or(short, |_| long)
 }
 
 /// Exit status and output of a program. In the output, `{lab}` replaces the test's directory and `{time}` replaces the

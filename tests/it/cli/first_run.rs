@@ -1,7 +1,7 @@
 //! Tests the short report of a sandbox: its length, its suggestions, and the lines that it must never omit.
 
 use crate::examples::{EXAMPLES, SECRETS};
-use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path, repository};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, build_examples, example_program_path, repository};
 use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -80,7 +80,8 @@ fn assert_no_scripts(ran: &ProgramOutput) {
 }
 
 #[test]
-fn runs_of_all_examples_fit_on_a_screen() {
+fn all_examples_converge_and_fit_on_a_screen() {
+    build_examples(&EXAMPLES.map(|(name, ..)| name));
     for (name, ..) in EXAMPLES {
         let example = Example::new(name);
         let [first, second, plan] = ["apply", "apply", "plan"].map(|command| example.run(command).expect(0));
@@ -91,6 +92,7 @@ fn runs_of_all_examples_fit_on_a_screen() {
             first.stdout.contains("runs no programs") && !first.stdout.contains(PASSWORD),
             "{first}"
         );
+        assert!(second.stdout.contains(" 0 changed"), "{name}: {second}");
         assert!(!second.stdout.contains("try next:"), "{second}");
         example.paste_suggestions(&first);
     }

@@ -2,6 +2,7 @@
 //! failure. Every refresh that a change triggers, such as a restart, must still happen. `tests/tools/kills` checks the same
 //! after killing a run.
 
+use crate::support::short_or_long;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
@@ -11,8 +12,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-/// Number of servers that the test role declares on its host. Each server has ten resources.
-const SERVER_COUNT: usize = 6;
+/// Returns the number of servers that the test role declares on its host. Each server has ten resources.
+fn count_servers() -> usize {
+    short_or_long(2, 6)
+}
 
 /// Resource that simulates a running daemon. On each start, it copies the content of its files to `/run/NAME`, so that
 /// the test can see which version of the files the daemon has read.
@@ -76,7 +79,7 @@ struct ServersRole {
 
 impl Declares for ServersRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for server in 0..SERVER_COUNT {
+        for server in 0..count_servers() {
             let name = format!("server-{server}");
             let directory = format!("/etc/{name}");
             let installed = cx.add(package(&*name));
@@ -103,7 +106,7 @@ impl Declares for ServersRole {
 fn catalog(edition: usize) -> Catalog {
     let cluster = Cluster::new("failures").hosts(host("one").role(ServersRole { edition }));
     let catalog = cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog;
-    assert_eq!(catalog.entries.len(), 10 * SERVER_COUNT);
+    assert_eq!(catalog.entries.len(), 10 * count_servers());
     catalog
 }
 
@@ -121,7 +124,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
 /// Creates a fake host and its state store. If `start` contains a catalog, applies that catalog to the host. Injects no
 /// failure.
 fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
-    let system = (0..SERVER_COUNT).fold(FakeSystem::new(), |system, server| {
+    let system = (0..count_servers()).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)
     });
     let mut store = Store::in_memory();
@@ -143,7 +146,7 @@ fn comparable_host_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap
         groups: BTreeMap::new(),
         ..found
     };
-    let files = (0..SERVER_COUNT).flat_map(|server| {
+    let files = (0..count_servers()).flat_map(|server| {
         let within = (0..3).map(move |number| format!("/etc/server-{server}/{number}"));
         within.chain([format!("/run/server-{server}")])
     });
@@ -253,7 +256,7 @@ fn repeated_run_recovers_from_any_failed_step() {
     ] {
         let (changes, pending) = fail_at_each_step(StepKind::Change, start, wanted);
         let (reads, more) = fail_at_each_step(StepKind::Read, start, wanted);
-        assert!(changes >= 4 * SERVER_COUNT && reads > changes && pending + more > 0);
+        assert!(changes >= 4 * count_servers() && reads > changes && pending + more > 0);
         results.push(format!(
             "{run} failed at each of {changes} changes and {reads} reads, with {} refreshes left for the next run",
             pending + more

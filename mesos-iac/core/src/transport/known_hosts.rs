@@ -380,6 +380,7 @@ mod tests {
     use super::super::target::tests::target;
     use super::*;
     use crate::damaged_input::check_bytes;
+    use crate::system::local::prerequisites::short_or_long;
 
     impl KnownHosts {
         /// Creates a `KnownHosts` from the text of a single file.
@@ -598,7 +599,7 @@ mod tests {
     fn finds_the_key_after_many_lines() {
         let target = target("zk1", "192.0.2.1", 2222);
         let mut text = String::new();
-        for number in 0..50_000 {
+        for number in 0..short_or_long(5_000, 50_000) {
             text += &expand_key_placeholders(&format!("host{number}.example.org K2\n"));
             text += "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA= ssh-ed25519 AAAA\n";
         }

@@ -3,7 +3,7 @@
 mod files;
 mod revisions;
 
-use crate::support::{Lab, ProgramOutput, assert_snapshot};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, short_or_long};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::strategy::ValueTree as _;
@@ -453,12 +453,13 @@ impl ConvergedExample {
 }
 
 #[test]
-fn diff_equals_plan_for_fifty_random_edits() {
+fn diff_equals_plan_for_random_edits() {
     let names =
         "web_shop rolling_apps rolling_zookeeper stacki_mesos stacki_appliances ansible_mesos docker_engine secrets";
     let examples: Vec<_> = names.split(' ').map(ConvergedExample::new).collect();
     let mut runner = TestRunner::deterministic();
     let edits = (0..500).map(|_| any::<(Index, Index, u8)>().new_tree(&mut runner).unwrap().current());
     let effective = edits.filter(|(example, attribute, number)| example.get(&examples).compare(*attribute, *number));
-    assert_eq!(effective.take(50).count(), 50);
+    let count = short_or_long(8, 50);
+    assert_eq!(effective.take(count).count(), count);
 }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::cli::progress::{installed_lab, parse_json_lines, run};
 use crate::support::assert_snapshot;
+use crate::support::short_or_long;
 use mesos_iac::converge::RevertedTurn;
 
 const APPLY_BROKEN: &str = "apply --revert-failed --set release=broken";
@@ -155,7 +156,7 @@ fn after_turn_follows_the_revert() {
 #[test]
 fn revert_survives_an_interruption_at_any_event() {
     let events = FakeSite::new(2, ONE_AT_A_TIME).apply_broken().events().len();
-    for count in 0..events {
+    for count in (0..events).step_by(short_or_long(5, 1)) {
         let mut site = FakeSite::new(2, ONE_AT_A_TIME);
         site.fake.interrupt_after(count);
         site.apply_broken();

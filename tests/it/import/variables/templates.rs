@@ -1,6 +1,7 @@
 //! Templates with `..`, with values, and with lookups.
 
 use super::{Project, assert_contains};
+use crate::support::short_or_long;
 use mesos_iac::prelude::*;
 
 #[derive(Attributes)]
@@ -94,10 +95,11 @@ fn lookups_read_the_files_of_a_role() {
 fn lookups_share_their_limits() {
     let again = "{{ lookup('template', 't.j2', template_vars={'d': d + 1}) }}";
     let slow = "{% for _ in range(1000) %}{% for _ in range(1000) %}{% endfor %}{% endfor %}";
-    for (template, limit) in [
+    let cases = [
         (format!("{{% if d < 30 %}}{again}{again}{{% endif %}}"), "20000 lookups"),
         (slow.to_owned(), "50 million steps together"),
-    ] {
+    ];
+    for (template, limit) in cases.into_iter().take(short_or_long(1, 2)) {
         let project = Project::new(&[("r/templates/t.j2", &template), ("r/defaults/main.yml", "d: 0")]);
         let cluster = project.cluster(
             |host| {

@@ -3,6 +3,7 @@
 use super::{Part, cluster, part};
 use crate::repository::rules::rust_files;
 use crate::support::repository;
+use crate::support::short_or_long;
 use mesos_iac::Compiled;
 use mesos_iac::prelude::*;
 use mesos_iac::testing::FakeHost;
@@ -151,7 +152,7 @@ fn options() -> impl Strategy<Value = u32> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: short_or_long(150, 1500), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn merged_resource_satisfies_both_in_any_order(

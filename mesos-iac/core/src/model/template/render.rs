@@ -232,6 +232,7 @@ fn json_to_template_value(json: &serde_json::Value, guard: &Arc<RenderGuard>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::local::prerequisites::short_or_long;
     use crate::words::Secret;
 
     fn render_with_context(text: &'static str, context: serde_json::Value) -> Result<Content, TemplateError> {
@@ -516,10 +517,10 @@ mod tests {
 
     #[test]
     fn stops_endless_templates() {
-        let error = render_with_context(
-            "{% for a in range(99999) %}{% for b in range(99999) %}{% for c in range(9999) %}{% endfor %}{% endfor %}{% endfor %}",
-            serde_json::json!({}),
-        );
+        let loops = "{% for a in range(99999) %}{% for b in range(99999) %}{% for c in range(9999) %}{% endfor %}{% endfor %}{% endfor %}";
+        // A long static text lowers the limit from 50 million steps to one million.
+        let text = loops.to_owned() + &"x".repeat(short_or_long(2000, 0));
+        let error = render_with_context(text.leak(), serde_json::json!({}));
         let error = error.unwrap_err();
         assert!(matches!(error, TemplateError::TooLarge { .. }), "{error}");
         assert!(

@@ -1,4 +1,4 @@
-//! Decides whether a unit test can run on this machine. With `MESOS_IAC_NO_SKIPS` set, every test must run.
+//! Decides whether a unit test runs, and at which size. With `MESOS_IAC_NO_SKIPS` set, every test must run.
 
 use super::process::SEARCH_PATH;
 use std::env::{split_paths, var_os};
@@ -29,4 +29,9 @@ pub(crate) fn has_program(name: &str) -> bool {
     let is_in = |path: &OsStr| split_paths(path).any(|directory| directory.join(name).is_file());
     let is_found = is_in(SEARCH_PATH.as_ref()) && var_os("PATH").is_some_and(|path| is_in(&path));
     has_prerequisite(&format!("`{name}`"), is_found)
+}
+
+/// Returns the size of a test: `long` if `MESOS_IAC_LONG_TESTS` is set, as in `.ci/run full`, and otherwise `short`.
+pub(crate) fn short_or_long<T>(short: T, long: T) -> T {
+    var_os("MESOS_IAC_LONG_TESTS").map_or(short, |_| long)
 }

@@ -8,6 +8,7 @@ use crate::model::run::turns::{Health, RoleStatus};
 use crate::model::run::updates::{RoleUpdate, UpdateSettings};
 use crate::model::{Catalog, DeclaredFacts, Provenance};
 use crate::pull::publisher::groups::GroupCollector;
+use crate::system::local::prerequisites::short_or_long;
 use crate::words::{HostName, HumanDuration};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -246,7 +247,7 @@ impl FakeFleet {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(1000) })]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(short_or_long(150, 1000)) })]
 
     #[test]
     fn both_schedulers_keep_limits_order_and_repairs(fleet in fleets()) {
