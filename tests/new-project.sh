@@ -76,6 +76,7 @@ source.test.directory = "$registry"
 [profile.dev]
 debug = false
 debug-assertions = true
+strip = true
 
 $(sed -n '/^\[profile.dev.package/,$p' source/mesos-iac/templates/new/profile.toml)
 EOF
@@ -137,9 +138,15 @@ imported_ansible_project() {
 
 from_git() {
     git -C source branch team/stable
-    install_program --git "file://$place/source" --branch team/stable mesos-iac --no-default-features --features new
-    [[ $(mesos-iac import 2>&1 || echo "status $?") == *'repeat `cargo install`'*'status 1' ]]
-    mesos-iac new json --format json | grep -q '"Cargo.toml"'
+    local source=(--git "file://$place/source" --branch team/stable) arguments
+    # The second command, that of Getting started, replaces `mesos-iac` and keeps the agent.
+    for arguments in 'mesos-iac --no-default-features --features new' 'mesos-iac-new --example mesos-iac'; do
+        # shellcheck disable=SC2086
+        install_program "${source[@]}" $arguments
+        [[ $(mesos-iac import 2>&1 || echo "status $?") == *'run `cargo install'*'status 1' ]]
+        mesos-iac new "json/${arguments%% *}" --name lab --format json | grep -q '"Cargo.toml"'
+    done
+    diff -r json/mesos-iac json/mesos-iac-new
     # The projects must use the commit of the program, although the branch has moved on.
     installed=$(git -C source rev-parse HEAD)
     git -C source switch --quiet team/stable

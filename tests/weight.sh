@@ -1,6 +1,7 @@
 #!/bin/bash
-# Watches the size of the agents, which each host receives after each upgrade. Builds the one that Getting started
-# installs, and the static one. Raise a limit only if a feature is worth its bytes, and then update the figures in
+# Watches the size of the agents, which each host receives after each upgrade. Builds the one of `cargo install`,
+# and the static one, whose profile and flags are those of `build-agent`.
+# Raise a limit only if a feature is worth its bytes, and then update the figures in
 # docs/reference/measurements.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
