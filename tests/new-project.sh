@@ -177,6 +177,19 @@ own_commands() {
     for name in "${names[@]}"; do [ "$(cargo run --quiet -- "$name")" = own ]; done
 }
 
+definition_of_the_readme() {
+    mesos-iac new readme
+    cd readme
+    rm -r src/snapshots
+    block 'use mesos_iac::prelude::*;' ../README >src/main.rs
+    without_warnings cargo run --quiet -- check --deny-warnings
+    INSTA_UPDATE=always without_warnings cargo test --quiet
+    without_warnings cargo test --quiet
+
+    sed -i 's/HAS_CACHE, true/HAS_CACHE, false/' src/main.rs
+    [[ $(cargo test --quiet 2>&1 || true) == *'-package[memcached]'*'1 failed'* ]]
+}
+
 snapshots_and_agents() {
     mesos-iac new lab
     cd lab
@@ -226,7 +239,8 @@ newest_dependencies() {
     without_warnings cargo check --quiet
 }
 
-for step in publish from_packages imported_ansible_project own_commands composed_roles from_git snapshots_and_agents newest_dependencies review_step; do
+for step in publish from_packages imported_ansible_project own_commands definition_of_the_readme composed_roles \
+    from_git snapshots_and_agents newest_dependencies review_step; do
     echo "== $step (after $SECONDS s)"
     cd "$place"
     "$step"

@@ -99,7 +99,18 @@ fn all_examples_converge_and_fit_on_a_screen() {
 }
 
 #[test]
-fn command_of_the_readme_matches_snapshot() {
+fn first_command_of_the_readme_needs_no_variable() {
+    let readme = fs::read_to_string(repository().join("README.md")).unwrap();
+    let command = readme.lines().find(|line| line.contains("cargo run")).unwrap();
+    let arguments = command.strip_prefix("cargo run --example stacki_mesos -- ").unwrap();
+
+    let ran = Lab::new("stacki_mesos").run(&arguments.split(' ').collect::<Vec<_>>());
+    assert!(!ran.to_string().contains("unknown"), "{ran}");
+    assert_snapshot("first_run__stacki_mesos", ran.expect(0));
+}
+
+#[test]
+fn second_command_of_the_readme_matches_snapshot() {
     let shop = Example::new("web_shop");
     let [first, second] = ["apply", "apply"].map(|command| shop.run(command).expect(0));
     assert_snapshot("first_run__web_shop", format!("{first}{second}"));
