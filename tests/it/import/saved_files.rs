@@ -1,6 +1,6 @@
 //! Files as people save them: other encodings, cells of spreadsheets, letter case, and values that look like passwords.
 
-use crate::support::{Lab, ProgramOutput, short_or_long};
+use crate::support::{Lab, ProgramOutput};
 use mesos_iac::import::{ansible, stacki};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
@@ -206,9 +206,9 @@ fn similar_variables_get_different_attributes() {
 }
 
 #[test]
-fn aliases_with_very_many_values_are_left_over() {
+fn aliases_with_a_million_values_are_left_over() {
     let level = |n: usize| format!("    l{n}: &l{n} [{}]\n", vec![format!("*l{}", n - 1); 10].join(", "));
-    let levels: String = (1..short_or_long(5, 6)).map(level).collect();
+    let levels: String = (1..6).map(level).collect();
     let text = format!("all:\n  hosts:\n    a:\n  vars:\n    l0: &l0 [x, x, x, x, x, x, x, x, x, x]\n{levels}");
     let ran = import("ansible", &[("hosts.yml", text.as_bytes())]).expect(3);
     assert!(ran.stdout.contains("(a large value)"), "{ran}");
