@@ -12,8 +12,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
+/// The program that tests enroll as its own agent, so it must contain the library.
+const SELF_CONTAINED: &str = "1ed8d685/programs/shop.rs";
+
 /// Options with which `rustc` finds the library and the other crates that frozen programs import.
-static LIBRARIES: LazyLock<Vec<OsString>> = LazyLock::new(|| {
+struct Libraries {
+    contained: Vec<OsString>,
+    shared: Vec<OsString>,
+}
+
+static LIBRARIES: LazyLock<Libraries> = LazyLock::new(|| {
     let mut build = cargo();
     build.args([
         "build",
@@ -36,6 +44,13 @@ static LIBRARIES: LazyLock<Vec<OsString>> = LazyLock::new(|| {
         }
     }
 
+    // Cargo builds these crates twice, because the macros use them too. The library re-exports the right builds.
+    let original = [OsString::from(format!("--extern=mesos_iac={}", library.display()))];
+    for path in ["mesos_iac::__private::serde", "mesos_iac::__private::serde_json"] {
+        options.push(forward(path, "rlib", &[&options[..], &original].concat()));
+    }
+    let contained = [&options[..], &original].concat();
+
     // The programs run without environment variables, so they must know the directories of their libraries.
     let standard = rustc().args(["--print", "target-libdir"]).output().unwrap().stdout;
     let own = output_path("libraries");
@@ -43,15 +58,12 @@ static LIBRARIES: LazyLock<Vec<OsString>> = LazyLock::new(|| {
         options.push(format!("-Clink-arg=-Wl,-rpath,{directory}").into());
     }
     options.push("-Cprefer-dynamic".into());
-    options.push(format!("-Ldependency={}", own.display()).into());
+    options.push(forward("mesos_iac", "dylib", &[&options[..], &original].concat()));
 
-    let original = format!("--extern=mesos_iac={}", library.display()).into();
-    options.push(forward("mesos_iac", "dylib", &[&options[..], &[original]].concat()));
-    // Cargo builds these crates twice, because the macros use them too. The library re-exports the right builds.
-    for path in ["mesos_iac::__private::serde", "mesos_iac::__private::serde_json"] {
-        options.push(forward(path, "rlib", &options));
+    Libraries {
+        contained,
+        shared: options,
     }
-    options
 });
 
 /// Builds a library that re-exports the crate at `path`. Returns the option that puts it in the place of that crate.
@@ -127,7 +139,11 @@ pub(crate) fn executable_of(source: &str) -> PathBuf {
     let compile = || {
         let stem = project_of(source).unwrap_or(source.trim_end_matches("/main.rs").trim_end_matches(".rs"));
         let (name, executable) = (stem.rsplit('/').next().unwrap(), output_path(stem));
-        run_rustc(&Path::new("tests/released").join(source), name, &executable, &LIBRARIES);
+        let options = match source {
+            SELF_CONTAINED => &LIBRARIES.contained,
+            _ => &LIBRARIES.shared,
+        };
+        run_rustc(&Path::new("tests/released").join(source), name, &executable, options);
         executable
     };
     cell.get_or_init(compile).clone()
@@ -147,7 +163,7 @@ pub(crate) fn compile_tests(source: &str) -> PathBuf {
         project.rsplit('/').next().unwrap(),
         output_path(&format!("{project}-tests")),
     );
-    let options = [&LIBRARIES[..], &["--test".into()]].concat();
+    let options = [&LIBRARIES.shared[..], &["--test".into()]].concat();
     run_rustc(&Path::new("tests/released").join(source), name, &executable, &options);
     executable
 }
