@@ -126,6 +126,7 @@ fn build_release(commit: &str) -> Release {
         build(
             command
                 .current_dir(&checkout)
+                .env("CARGO_INCREMENTAL", "0")
                 .env("CARGO_TARGET_DIR", checkout.join("target")),
         )
     };

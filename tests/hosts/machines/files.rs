@@ -67,6 +67,7 @@ pub(super) fn heat_accepts_examples_and_rejects_wrong_fields() {
     let examples: Vec<String> = names
         .filter_map(|name| name.strip_suffix(".rs").map(ToOwned::to_owned))
         .collect();
+    crate::support::build_examples(&examples.iter().map(String::as_str).collect::<Vec<_>>());
     for name in &examples {
         project
             .sh(&format!("{name} launch --write-only --machines examples/{name}"))

@@ -63,6 +63,7 @@ pub(super) fn terraform_launches_and_terminates_five_hosts() {
 /// Starts from scratch, as a new user would: the lab builds its own image, and the hosts download packages through the
 /// lab's proxy.
 pub(super) fn directory_example_converges_in_a_new_lab() {
+    crate::support::build_examples(&["directory_service"]);
     let LabProject { project, .. } = &mut LabProject::new("node");
     project.network.clear();
     project.sh("directory_service lab up").expect(0);
