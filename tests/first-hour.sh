@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Arguments: NAME EARLIER_SECONDS COMMAND. The first call sets the reference.
+# Arguments: NAME EARLIER_SECONDS COMMAND [BUILD_DIRECTORY]. The first call sets the reference.
 measure() {
     local TIMEFORMAT='%0R %0U %0S' elapsed user system seconds
     echo "== $1: $3"
@@ -15,7 +15,7 @@ measure() {
     seconds=$(($2 + user + system))
     reference=${reference-$seconds}
     awk -v name="$1" "BEGIN { printf \"%-36s %7d %9d %6.2f %5.1f\n\", name, $elapsed, $seconds, $seconds / $reference,
-        $(du -sB1 target | cut -f 1) / 1e9 }" | tee -a ~/results
+        $(du -sB1 "${4-target}" | cut -f 1) / 1e9 }" | tee -a ~/results
 }
 
 # shellcheck disable=SC2016
@@ -27,12 +27,13 @@ run_as_user() {
     # The tests reuse that build, so its time counts for them too.
     measure "the README's tests, with all builds" "$reference" \
         "CI=true $(sed -n 's/^\*\*Test\*\* with `\([^`]*\)`.*/\1/p' README.md)"
+    bash -c "$(grep 'cargo run --example web_shop' README.md)"
 
     local install
     install=$(sed -n '/^cargo install/ s|--git URL mesos-iac-new|--path mesos-iac/new|p' docs/start/getting-started.md)
-    measure 'Getting started, up to its test' 0 "CARGO_TARGET_DIR=/tmp/install $install
+    measure 'Getting started, up to its test' 0 "CARGO_TARGET_DIR=~/installation $install
         cd; mesos-iac new lab; cd lab
-        cargo run -- check; cargo run -- apply --sandbox target/sandbox; cargo test"
+        cargo run -- check; cargo run -- apply --sandbox target/sandbox; cargo test" ~/lab/target
 
     local one_test='cargo test --test it first_command_of_the_readme | grep "1 passed"'
     local file=mesos-iac/core/src/report/merge_lines.rs
@@ -60,9 +61,11 @@ run_in_container() {
     printf 'source.crates-io.replace-with = "local"\nsource.local.directory = "crates"\n' >"$root$home/.cargo/config.toml"
     chroot "$root" chown -R newcomer: $home
 
+    # The minimal profile of rustup has neither rustfmt nor clippy.
+    ln -s /opt/rust/bin/{cargo,rustc,rustdoc} "$root/usr/local/bin"
     systemd-nspawn --quiet --register=no --keep-unit --console=pipe --as-pid2 --private-network --machine=first-hour \
         --directory="$root" --bind-ro="$(rustc --print sysroot):/opt/rust" --user=newcomer \
-        --setenv="PATH=$home/.cargo/bin:/opt/rust/bin:/usr/bin:/bin" $home/source/tests/first-hour.sh --as-user </dev/null
+        --setenv="PATH=$home/.cargo/bin:/usr/local/bin:/usr/bin:/bin" $home/source/tests/first-hour.sh --as-user </dev/null
 }
 
 case ${1-} in

@@ -80,7 +80,8 @@ pub fn template(input: TokenStream) -> TokenStream {
     quote!({ #errors #tokens }).into()
 }
 
-/// Expands to a digest of the calling crate's source files, as a `&'static str`. This macro is internal to mesos-iac.
+/// Expands to a digest of the agent's source files in the calling crate, as a `&'static str`.
+/// This macro is internal to mesos-iac.
 #[doc(hidden)]
 #[proc_macro]
 pub fn source_digest(_input: TokenStream) -> TokenStream {

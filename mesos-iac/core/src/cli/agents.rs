@@ -167,7 +167,9 @@ fn explain_own_upload(size: usize) {
     };
     let remedy = match has_custom_agent_code() {
         true => "put them in a library, and run `cargo run -- build-agent`",
-        false => "run `cargo run -- build-agent` in the project",
+        false => {
+            "run `cargo run -- build-agent` in a project, or install `mesos-iac-agent` as the manual's page on agents shows"
+        }
     };
     let tenths = size.div_ceil(100_000);
     Environment::print_to_stderr(&format!(
