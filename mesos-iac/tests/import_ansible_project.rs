@@ -44,7 +44,10 @@ impl Place {
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{text}");
         assert!(!text.contains("error of `check`"), "{text}");
-        text
+        text.replace(
+            "warning: cannot format the code; install rustfmt, and run `cargo fmt`\n",
+            "",
+        )
     }
 
     #[track_caller]
@@ -53,10 +56,16 @@ impl Place {
     }
 }
 
-/// Asserts that the text has the parts in this order. Ignores white space, which rustfmt chooses.
+/// Asserts that the text has the parts in this order. Ignores white space and the braces of closures, which rustfmt
+/// chooses.
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {
-    let squeeze = |text: &str| text.split_whitespace().collect::<String>();
+    let squeeze = |text: &str| {
+        text.split_whitespace()
+            .collect::<String>()
+            .replace("|{", "|")
+            .replace(")})", "))")
+    };
     let mut rest = &*squeeze(text);
     for part in parts {
         let found = rest.split_once(&squeeze(part));
@@ -69,10 +78,7 @@ fn manual_quotes_the_real_output() {
     let place = Place::new(&[]);
     let output = place.run(3, &[FIXTURE, "--into", "shop", "--registry", "own"]);
     let page = include_str!("../../docs/start/ansible-projects.md");
-    assert!(
-        page.contains(output.split("warning: cannot format").next().unwrap()),
-        "{output}"
-    );
+    assert!(page.contains(&output), "{output}");
     for (file, start) in [
         ("src/main.rs", "// site.yml"),
         ("src/roles/nginx.rs", "// roles/nginx/tasks"),
@@ -216,10 +222,11 @@ fn names_and_texts_never_become_code() {
     let place = Place::new(&files);
     place.import(0, &[]);
     let modules = place.read("src/roles/mod.rs");
-    let modules = modules
+    let mut modules = modules
         .lines()
         .filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'))
         .collect::<Vec<_>>();
+    modules.sort_unstable();
     assert_eq!(
         modules.join(" "),
         "a_b a_b2 a_b3 imported imported_3proxy mod_role result self_role type_role x_evil"
