@@ -80,8 +80,7 @@ mod tests {
     #[test]
     fn changes_agree_with_chmod() {
         let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("file");
-        std::fs::write(&file, "").unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
         for text in [
             "go-w",
             "u=rwX,go=rX",
@@ -92,7 +91,7 @@ mod tests {
             "a=r",
             "u=,g=o",
         ] {
-            for (path, is_directory) in [(file.as_path(), false), (directory.path(), true)] {
+            for (path, is_directory) in [(file.path(), false), (directory.path(), true)] {
                 for bits in [0o644, 0o700, 0o2777] {
                     std::fs::set_permissions(path, std::fs::Permissions::from_mode(bits)).unwrap();
                     assert!(
