@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 measure() {
     local TIMEFORMAT='%0R %0U %0S' elapsed user system seconds
     echo "== $1: $3"
-    { time bash -eo pipefail -c "$3" 2>&1; } 2>~/time
+    { time bash -eo pipefail -c "$3" 2>&1; } 2>~/time || failed+=("$1")
     read -r elapsed user system <~/time
 
     seconds=$(($2 + user + system))
@@ -22,11 +22,12 @@ measure() {
 run_as_user() {
     printf '%-36s %7s %9s %6s %5s\n' step seconds processor ratio GB >~/results
     trap 'cat ~/results' EXIT
+    local failed=()
 
     measure "the README's first command" 0 "$(grep -m 1 'cargo run' README.md)"
     # The tests reuse that build, so its time counts for them too.
     measure "the README's tests, with all builds" "$reference" \
-        "CI=true $(sed -n 's/^\*\*Test\*\* with `\([^`]*\)`.*/\1/p' README.md)"
+        "CI=true $(sed -n 's/^\*\*Test\*\* with `\([^`]*\)`.*/\1/p' README.md) --no-fail-fast"
     bash -c "$(grep 'cargo run --example web_shop' README.md)"
 
     local install
@@ -40,6 +41,11 @@ run_as_user() {
     sed -i 's/started.elapsed() >= MAX_DELAY/started.elapsed() > MAX_DELAY/' $file
     grep -q '> MAX_DELAY' $file
     measure 'an edit in `report`, and one test' 0 "$one_test"
+
+    if ((${#failed[@]} > 0)); then
+        printf 'FAILED: %s\n' "${failed[@]}" >>~/results
+        exit 1
+    fi
 }
 
 # shellcheck disable=SC2016
@@ -53,6 +59,8 @@ run_in_container() {
     chmod 755 "$root"
     mmdebstrap --quiet --variant=minbase --include="$packages" bookworm "$root" ${mirror:+"$mirror"} </dev/null
 
+    # Debian's installer writes this file, not a package.
+    echo '127.0.0.1 localhost first-hour' >"$root/etc/hosts"
     chroot "$root" useradd --create-home newcomer
     local home=/home/newcomer
     mkdir "$root$home"/{.cargo,source}
