@@ -44,7 +44,7 @@ fn connection_error(method: Method, address: SocketAddr) -> TransportError {
         let other = tokio::task::spawn_local({
             sshd.trust("ed25519");
             let (target, options) = (sshd.target(), sshd.options());
-            async move { drop(try_connect(method, &target, &options).await.unwrap()) }
+            async move { try_connect(method, &target, &options).await.unwrap() }
         });
         let started = Instant::now();
         let error = try_connect(method, &target_at(address), &options()).await.unwrap_err();
