@@ -16,7 +16,7 @@ pub static DECIMAL_MODE: Lint = Lint {
     name: "decimal-mode",
     level: Level::Warning,
     summary: "a mode was probably written without `0o`",
-    page: include_str!("../../lint/pages/decimal-mode.md"),
+    page: include_str!("pages/decimal-mode.md"),
 };
 
 /// Lint for a `cron_job` or `timer` that does not run as declared.
@@ -28,7 +28,7 @@ pub static JOB_MISREAD: Lint = Lint {
     name: "job-misread",
     level: Level::Warning,
     summary: "cron or systemd changes or ignores a part of a `cron_job` or `timer`",
-    page: include_str!("../../lint/pages/job-misread.md"),
+    page: include_str!("pages/job-misread.md"),
 };
 
 /// Lint for a command of a `sudo_rule` that sudo reads as a pattern.
@@ -40,7 +40,7 @@ pub static SUDO_PATTERN: Lint = Lint {
     name: "sudo-pattern",
     level: Level::Warning,
     summary: "sudo reads a command of a `sudo_rule` as a pattern",
-    page: include_str!("../../lint/pages/sudo-pattern.md"),
+    page: include_str!("pages/sudo-pattern.md"),
 };
 
 /// Lint for an amendment that misses a host on which its resource has another version number.
@@ -52,7 +52,7 @@ pub static AMENDMENT_MISSES_HOST: Lint = Lint {
     name: "amendment-misses-host",
     level: Level::Warning,
     summary: "an amendment misses a host, on which its resource has another number in its name",
-    page: include_str!("../../lint/pages/amendment-misses-host.md"),
+    page: include_str!("pages/amendment-misses-host.md"),
 };
 
 thread_local! {
