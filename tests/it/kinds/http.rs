@@ -1,6 +1,7 @@
 //! Tests of HTTP requests, downloads and assertions. Requests use this machine's `curl` and a local server.
 
 use crate::kinds::steps::cluster;
+use crate::support::has_program;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -129,6 +130,9 @@ fn invalid_declarations_are_rejected() {
 
 #[test]
 fn request_sends_secrets_unaltered() {
+    if !has_program("curl") {
+        return;
+    }
     let (url, requests) = serve(&[(404, ""), (201, ""), (200, "")]);
     let change = guarded_put_request(&url)
         .header("X-Token", token())
@@ -163,6 +167,9 @@ fn secret_with_a_line_break_is_rejected() {
 
 #[test]
 fn error_hides_the_encoded_login() {
+    if !has_program("curl") {
+        return;
+    }
     let (url, _requests) = serve(&[(401, "rejected Basic dTpodW50ZXI=")]);
     let lines = apply(
         &catalog_with(http_request(url).basic_auth("u", token())),
@@ -187,6 +194,9 @@ fn apply_and_prune(catalogs: [Catalog; 2], system: &dyn System) {
 
 #[test]
 fn prune_deletes_only_objects_that_a_run_created() {
+    if !has_program("curl") {
+        return;
+    }
     for (first, is_deleted) in [((404, ""), true), ((200, "old"), false)] {
         // Pruning checks all removals before it makes the first.
         let (url, requests) = serve(&[
@@ -219,6 +229,9 @@ fn prune_keeps_path_owned_by_another_kind() {
 
 #[test]
 fn plan_sends_only_the_guard_request() {
+    if !has_program("curl") {
+        return;
+    }
     let (url, requests) = serve(&[(404, ""), (200, "")]);
     let plan = plan(
         &catalog_with(guarded_put_request(&url)),
@@ -231,6 +244,9 @@ fn plan_sends_only_the_guard_request() {
 
 #[test]
 fn failed_or_unconfirmed_change_is_an_error() {
+    if !has_program("curl") {
+        return;
+    }
     for (responses, text) in [
         (&[(503, "busy")][..], "got status 503: busy"),
         (&[(404, ""), (400, "bad")], "got status 400: bad"),
@@ -247,6 +263,9 @@ fn failed_or_unconfirmed_change_is_an_error() {
 
 #[test]
 fn until_option_polls_for_the_expected_response() {
+    if !has_program("curl") {
+        return;
+    }
     let limit = Duration::from_secs(30);
     let large = format!("UP{}", " ".repeat(100_000));
     let (url, _requests) = serve(&[(503, "UP"), (200, "DOWN"), (200, &large)]);
@@ -268,6 +287,9 @@ fn until_option_polls_for_the_expected_response() {
 
 #[test]
 fn built_in_client_and_curl_give_equal_results() {
+    if !has_program("curl") {
+        return;
+    }
     for (response, result) in [
         ((200, "UP"), "NoChange"),
         ((200, "DOWN"), "got status 200 without the text"),
@@ -287,6 +309,9 @@ fn built_in_client_and_curl_give_equal_results() {
 
 #[test]
 fn request_is_rerun_after_its_trigger_changes() {
+    if !has_program("curl") {
+        return;
+    }
     let (url, requests) = serve(&[(200, "")]);
     let catalog = catalog(move |cx| {
         let changed = cx.add(command(["true"]).on_every_apply());
