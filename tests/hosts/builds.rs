@@ -115,6 +115,13 @@ fn build_release(commit: &str) -> Release {
     const AGENT_OPTIONS: &str = "--profile=agent --package=mesos-iac --bin=mesos-iac-agent --no-default-features
         --target=x86_64-unknown-linux-gnu
         --config=target.x86_64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crt-static','-Crelocation-model=static']";
+    // Optimizing the whole agent takes longer than it saves in these few tests.
+    const QUICK_BUILD: &str = "--config=profile.agent.opt-level=0 --config=profile.agent.lto='off'
+        --config=profile.agent.codegen-units=16 --config=profile.agent.package.sha2.opt-level='s'
+        --config=profile.agent.package.curve25519-dalek.opt-level='s'
+        --config=profile.agent.package.miniz_oxide.opt-level='s'";
+
+    let agent_options = AGENT_OPTIONS.split_whitespace().chain(QUICK_BUILD.split_whitespace());
     let checkout = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(commit);
     std::fs::create_dir_all(&checkout).unwrap();
     // The files get the time of the commit, so unpacking them again causes no rebuild.
@@ -132,6 +139,6 @@ fn build_release(commit: &str) -> Release {
     };
     Release {
         clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
-        agent: build_there(cargo("build").args(AGENT_OPTIONS.split_whitespace())),
+        agent: build_there(cargo("build").args(agent_options)),
     }
 }
