@@ -1,10 +1,11 @@
 //! Surveys, imports and rebuilds hosts with planted changes.
 
 use super::planting::{ANSIBLE, FIRST, Planting, RPM, SECOND};
-use super::project::Project;
+use super::project::{Project, command_program};
 use super::survey::{assert_items, survey};
 use crate::host::{Host, Test};
 use crate::program::Program;
+use crate::support::repository;
 use crate::testbed::Testbed;
 
 pub(super) const GROUPS: &[(&str, &[&str], &[Test])] = &[
@@ -33,6 +34,14 @@ pub(super) const GROUPS: &[(&str, &[&str], &[Test])] = &[
         &[(
             "file_from_before_its_package_is_found",
             file_from_before_its_package_is_found,
+        )],
+    ),
+    (
+        "command",
+        &["old:old12"],
+        &[(
+            "command_imports_without_another_agent",
+            command_imports_without_another_agent,
         )],
     ),
     (
@@ -178,6 +187,20 @@ fn file_from_before_its_package_is_found(host: &Host<'_>) {
         printf '#!/bin/sh\\nsleep 2; chmod 644 /etc/shop.conf\\n' >DEBIAN/postinst; chmod 755 DEBIAN/postinst
         echo /etc/shop.conf >DEBIAN/conffiles; dpkg-deb -b . ../p.deb; sleep 2; dpkg -i --force-confold ../p.deb 2>&1");
     assert_items(&program(host), &["package:shop", "path:/etc/shop.conf"]);
+}
+
+fn command_imports_without_another_agent(host: &Host<'_>) {
+    host.sh("sleep 2; echo 'workers 7' >/etc/shop.conf");
+    // In the build directory, the command would find the static agent.
+    let installed = host.bed.path("mesos-iac");
+    std::fs::copy(command_program(), &installed).unwrap();
+
+    let (address, library) = (host.bed.address(host.name), repository().to_str().unwrap());
+    Program::new(host.bed, &installed).run(&["import", "hosts", address, "--into", "shop", "--path", library], 0);
+
+    let mut search = std::process::Command::new("grep");
+    search.args(["-rq", "workers 7"]).arg(host.bed.path("shop"));
+    assert!(search.status().unwrap().success(), "the project lacks the file");
 }
 
 fn odd_pasts_are_rebuilt_or_left_over(host: &Host<'_>) {

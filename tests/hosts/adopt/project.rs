@@ -10,6 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 const SECRET_TOOLS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/secret-tools");
 
@@ -63,12 +64,18 @@ fn build(project: &Path) -> PathBuf {
     builds::build(&mut command)
 }
 
+/// Returns the unoptimized command `mesos-iac`.
+pub(super) fn command_program() -> &'static Path {
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    PROGRAM.get_or_init(|| builds::build(builds::cargo("build").args(["--bin", "mesos-iac"])))
+}
+
 /// Installs `age`, and builds a new project, so that later ones compile only their own code.
 pub(super) fn prepare() {
     let script = repository().join("tests/tools/secrets/tools.sh");
     assert!(Command::new(script).arg(SECRET_TOOLS).status().unwrap().success());
     let place = tempfile::tempdir().unwrap();
-    let mut new = Command::new(builds::build(builds::cargo("build").args(["--bin", "mesos-iac"])));
+    let mut new = Command::new(command_program());
     new.args(["new", "first", "--path"])
         .arg(repository())
         .current_dir(&place);
