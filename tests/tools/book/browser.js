@@ -91,6 +91,8 @@ async function checkPhone() {
     assert.equal(overflow, 0, `${name} scrolls sideways`);
   }
   await save('phone');
+
+  await open('reference/rolling-updates');
   await page.locator('main table').first().evaluate(table => table.scrollIntoView());
   await save('phone-table');
 }
