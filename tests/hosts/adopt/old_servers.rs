@@ -112,7 +112,7 @@ pub(super) const ANSIBLE_TESTS: &[Test] = &[("host_of_ansible_is_imported", |hos
         bed.private_key_path(),
     ]);
     ansible.arg(format!("--inventory={},", bed.address(host.name)));
-    ansible.arg(crate::support::repository().join("tests/hosts/adopt/planted/ansible.yml"));
+    ansible.arg(repository().join("tests/hosts/adopt/planted/ansible.yml"));
     // The test hosts have no driver of PostgreSQL, which only databases would need.
     ansible.arg("--extra-vars=postgresql_python_library=python3");
     let output = ansible
