@@ -85,7 +85,7 @@ async function checkPages() {
 
 async function checkPhone() {
   await page.setViewportSize({ width: 375, height: 740 });
-  for (const name of ['index', 'kinds/files', 'reference/troubleshooting', 'guide/rolling-updates']) {
+  for (const name of ['index', 'kinds/files', 'reference/troubleshooting', 'reference/rolling-updates', 'guide/rolling-updates']) {
     await open(name);
     const overflow = await page.$eval('#mdbook-content', content => content.scrollWidth - content.clientWidth);
     assert.equal(overflow, 0, `${name} scrolls sideways`);
