@@ -15,6 +15,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+const MAX_WRITE_ATTEMPTS: usize = 10;
+
 pub(super) struct Directory(pub(super) PathBuf);
 
 impl Store for Directory {
@@ -31,11 +33,18 @@ impl Store for Directory {
         read().map_err(|error| self.error("read", name, &error))?
     }
 
-    fn put(&self, name: &str, mut content: &[u8]) -> Result<(), StoreError> {
+    fn put(&self, name: &str, content: &[u8]) -> Result<(), StoreError> {
         check_name(name)?;
-        let written = self
-            .open_parent(name, true)
-            .and_then(|(parent, last)| replace(&parent, last, &mut content, true));
+        let write = || {
+            let (parent, last) = self.open_parent(name, true)?;
+            replace(&parent, last, &mut &*content, true)
+        };
+        // Without `RENAME_NOREPLACE`, as on NFS, another writer can replace a new directory while it is empty.
+        let is_replaced = |result: &io::Result<()>| result.as_ref().is_err_and(|it| it.kind() == ErrorKind::NotFound);
+        let mut attempts = std::iter::repeat_with(write).take(MAX_WRITE_ATTEMPTS);
+        let written = attempts
+            .find(|result| !is_replaced(result))
+            .unwrap_or_else(|| Err(ErrorKind::NotFound.into()));
         written.map_err(|error| self.error("write", name, &error))
     }
 }
