@@ -52,6 +52,15 @@ pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
 /// Runs a command-line program without a cluster definition. The program offers only the commands registered with
 /// [`program_command!`](crate::program_command).
 pub fn main_without_cluster() -> ExitCode {
+    // `import hosts` uploads this program if it finds no other agent. A registered command keeps its name.
+    let first = Environment::arguments().into_iter().nth(1).unwrap_or_default();
+    let registered = || registered::add_commands(clap::Command::new("mesos-iac"));
+    if registered().is_ok_and(|program| program.find_subcommand(first).is_none())
+        && let Some(status) = crate::agent_main::run_as_agent()
+    {
+        return status;
+    }
+
     let program = GlobalArguments::augment_args(clap::Command::new("mesos-iac"))
         .about("Run commands that need no cluster definition")
         .version(env!("CARGO_PKG_VERSION"))
