@@ -2,10 +2,12 @@ use crate::derive_input::{KeyValueParser, attributes_named, create_ident_at, doc
 use crate::errors::Errors;
 use crate::template::{BUILT_INS, is_reserved};
 use proc_macro2::{Span, TokenStream};
-use quote::{format_ident, quote, quote_spanned};
-use std::collections::BTreeMap;
+use quote::{ToTokens as _, format_ident, quote, quote_spanned};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use syn::ext::IdentExt as _;
+use syn::parse::{Parse, ParseStream};
+use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprArray, ExprLit, Field, Ident, Lit, LitStr, Type};
 
@@ -22,13 +24,29 @@ struct AttributeSpec<'a> {
     /// Name of the generated `Key` constant, such as `ZOOKEEPER_IP`.
     key: Ident,
     default: Option<DefaultValue>,
+    /// Default as the documentation shows it.
+    shown_default: String,
     is_shared: bool,
+    former: Vec<FormerName>,
+    deprecation: Option<&'a Attribute>,
+}
+
+/// A name in `was = …`.
+struct FormerName {
+    /// Name of the attribute, with its prefix.
+    name: LitStr,
+    /// Name of the field. `None` if the struct still has such a field.
+    field: Option<Ident>,
 }
 
 impl AttributeSpec<'_> {
     /// Returns whether the attribute is an `Option` without a default. Its key has the default `None`.
     fn is_optional(&self) -> bool {
         self.default.is_none() && is_option(self.ty)
+    }
+
+    fn former_fields(&self) -> impl Iterator<Item = &Ident> {
+        self.former.iter().filter_map(|former| former.field.as_ref())
     }
 
     /// Generates the key for templates and the registry, which distinguish an unset attribute from `None`. `owner` is
@@ -84,11 +102,17 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
         }
         return (generate_stub(&input), errors);
     };
-    let specs: Vec<AttributeSpec<'_>> = fields
+    let mut specs: Vec<AttributeSpec<'_>> = fields
         .iter()
         .filter_map(|field| parse_field(field, prefix.as_ref(), &mut errors))
         .collect();
     reject_duplicates(&specs, &mut errors);
+    let mut taken: BTreeSet<String> = specs.iter().map(|spec| spec.key.to_string()).collect();
+    for former in specs.iter_mut().flat_map(|spec| &mut spec.former) {
+        former
+            .field
+            .take_if(|field| !taken.insert(field.unraw().to_string().to_uppercase()));
+    }
     if is_generic {
         return (generate_stub(&input), errors);
     }
@@ -98,7 +122,12 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     } else {
         generate_stub(&input)
     };
-    (quote!(#keys #rest), errors)
+    // A crate may forbid this lint, so allow it only where needed.
+    let allow = specs
+        .iter()
+        .any(|spec| spec.deprecation.is_some())
+        .then(|| quote!(#[allow(deprecated)]));
+    (quote!(#allow #keys #allow #rest), errors)
 }
 
 fn parse_prefix(input: &DeriveInput, errors: &mut Errors) -> Option<LitStr> {
@@ -139,14 +168,15 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
     let ident = field.ident.as_ref()?;
     let mut explicit_name: Option<LitStr> = None;
     let (mut default, mut computed): (Option<Expr>, Option<Expr>) = (None, None);
-    let mut is_shared = false;
-    let mut keys = KeyValueParser::new("attr", &["default", "default_with", "name", "shared"]);
+    let (mut is_shared, mut former) = (false, Vec::new());
+    let mut keys = KeyValueParser::new("attr", &["default", "default_with", "name", "shared", "was"]);
     for attribute in attributes_named(&field.attrs, "attr") {
         keys.parse(attribute, errors, |key, value| {
             match key {
                 "default" => default = Some(value.parse()?),
                 "default_with" => computed = Some(value.parse()?),
                 "shared" => is_shared = value.parse::<syn::LitBool>()?.value,
+                "was" => former = parse_names(value)?,
                 _ => explicit_name = Some(value.parse()?),
             }
             Ok(())
@@ -184,12 +214,78 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
         field: name,
         name: LitStr::new(&full_name, explicit_name.map_or(ident.span(), |name| name.span())),
         key: Ident::new(&key.to_string(), ident.span()),
+        shown_default: match (&default, &computed) {
+            (Some(default), _) => format_as_code(default),
+            (None, Some(_)) => "computed for each host".to_owned(),
+            (None, None) if is_option(&field.ty) => "`None`".to_owned(),
+            (None, None) => "none, so a definition must set it".to_owned(),
+        },
         default: match computed {
             Some(function) => Some(DefaultValue::Computed(quote!(#function))),
             None => default.and_then(|expr| parse_default(&field.ty, &expr, errors)),
         },
         is_shared,
+        former: former
+            .iter()
+            .map(|name| parse_former_name(name, prefix))
+            .filter(|former| check_name(Some(former.name.clone()), "name", errors).is_some())
+            .collect(),
+        deprecation: attributes_named(&field.attrs, "deprecated").next(),
     })
+}
+
+/// Parses `"a"` or `["a", "b"]`.
+fn parse_names(input: ParseStream<'_>) -> syn::Result<Vec<LitStr>> {
+    if !input.peek(syn::token::Bracket) {
+        return Ok(vec![input.parse()?]);
+    }
+
+    let list;
+    syn::bracketed!(list in input);
+    Ok(list
+        .parse_terminated(<LitStr as Parse>::parse, syn::Token![,])?
+        .into_iter()
+        .collect())
+}
+
+/// Completes a former name. A name with a dot has its own prefix, and one that starts with a dot had none.
+fn parse_former_name(literal: &LitStr, prefix: Option<&LitStr>) -> FormerName {
+    let text = literal.value();
+    let name = match prefix.filter(|_| !text.contains('.')) {
+        Some(prefix) => format!("{}.{text}", prefix.value()),
+        None => text.trim_start_matches('.').to_owned(),
+    };
+
+    let field = name.rsplit('.').next().unwrap_or_default().replace('-', "_");
+    let is_free = !BUILT_INS.contains(&field.as_str()) && !is_reserved(&field);
+    let ident = syn::parse_str(&field).or_else(|_| syn::parse_str(&format!("r#{field}")));
+    FormerName {
+        name: LitStr::new(&name, literal.span()),
+        field: ident.ok().filter(|_| is_free),
+    }
+}
+
+/// Formats an expression as inline code of Markdown.
+fn format_as_code(expr: &Expr) -> String {
+    let code = quote!(#expr).to_string().replace('\n', " ");
+    let code = match code.contains('"') {
+        true => code,
+        false => code.replace(" :: ", "::").replace("- ", "-").replace("! [", "!["),
+    };
+
+    let fence = "`".repeat(code.matches('`').count() + 1);
+    format!("{fence}{code}{fence}")
+}
+
+/// Returns the note in `#[deprecated = "…"]` or `#[deprecated(note = "…")]`.
+fn deprecation_note(attribute: &Attribute) -> TokenStream {
+    if let syn::Meta::NameValue(pair) = &attribute.meta {
+        return pair.value.to_token_stream();
+    }
+
+    let pairs = attribute.parse_args_with(Punctuated::<syn::MetaNameValue, syn::Token![,]>::parse_terminated);
+    let note = pairs.into_iter().flatten().find(|pair| pair.path.is_ident("note"));
+    note.map_or_else(|| quote!(""), |pair| pair.value.to_token_stream())
 }
 
 fn reject_duplicates(specs: &[AttributeSpec<'_>], errors: &mut Errors) {
@@ -204,14 +300,17 @@ fn reject_duplicates(specs: &[AttributeSpec<'_>], errors: &mut Errors) {
                 ),
             );
         }
-        if let Some(first) = names.insert(spec.name.value(), spec.ident) {
-            errors.add(
-                &spec.name,
-                format!(
+        for name in [&spec.name]
+            .into_iter()
+            .chain(spec.former.iter().map(|former| &former.name))
+        {
+            if let Some(first) = names.insert(name.value(), spec.ident) {
+                let message = format!(
                     "duplicate attribute name `{}`: already used by the field `{first}`",
-                    spec.name.value()
-                ),
-            );
+                    name.value()
+                );
+                errors.add(name, message);
+            }
         }
     }
 }
@@ -342,12 +441,10 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             docs,
             name,
             key,
+            deprecation,
             ..
         } = spec;
-        let fallback = docs.is_empty().then(|| {
-            let doc = format!(" Attribute `{}`.", name.value());
-            quote!(#[doc = #doc])
-        });
+        let facts = format!(" Name for `--set`: `{}`. Default: {}.", name.value(), spec.shown_default);
         // Create the `||` with `quote!`, so that clippy treats the closures below as macro-generated code. If the `||`
         // had the span of the user's expression, clippy would report `default = Vec::new()` as a redundant closure.
         let bars = quote!(||);
@@ -363,14 +460,27 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
         let alias = (key != *ident).then(|| {
             quote! {
                 #[doc(hidden)]
+                #deprecation
                 #vis const #ident: ::mesos_iac::Key<#ty> = Self::#key;
             }
         });
+        let former = spec.former_fields().map(|field| {
+            let former_key = format_ident!("{}", field.unraw().to_string().to_uppercase());
+            let (doc, note) = (format!(" Former name of [`Self::{key}`]."), format!("renamed to `{key}`"));
+            let alias_note = format!("renamed to `{ident}`");
+            let alias = (former_key != *field).then(|| {
+                quote!(#[doc(hidden)] #[deprecated = #alias_note] #vis const #field: ::mesos_iac::Key<#ty> = Self::#key;)
+            });
+            quote!(#[doc = #doc] #[deprecated = #note] #vis const #former_key: ::mesos_iac::Key<#ty> = Self::#key; #alias)
+        });
         quote! {
             #(#docs)*
-            #fallback
+            #[doc = ""]
+            #[doc = #facts]
+            #deprecation
             #vis const #key: ::mesos_iac::Key<#ty> = ::mesos_iac::Key::new(#name) #default;
             #alias
+            #(#former)*
         }
     });
     quote! {
@@ -384,7 +494,11 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
 
 fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStream {
     let ident = &input.ident;
-    let fields: Vec<&String> = specs.iter().map(|spec| &spec.field).collect();
+    let former = specs
+        .iter()
+        .flat_map(AttributeSpec::former_fields)
+        .map(|field| field.unraw().to_string());
+    let fields = specs.iter().map(|spec| spec.field.clone()).chain(former);
     let idents: Vec<&Ident> = specs.iter().map(|spec| spec.ident).collect();
     let reads = specs.iter().map(|spec| {
         let AttributeSpec { ident, key, ty, .. } = spec;
@@ -398,7 +512,14 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
         let (host, this) = (create_ident_at("host", ty.span()), create_ident_at("Self", ty.span()));
         let key = spec.declared_key(&this);
         let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #key));
-        quote!(#field => #value,)
+        let former = spec.former_fields().map(|field| field.unraw().to_string());
+        quote! {
+            #field => #value,
+            #(#former => {
+                ::mesos_iac::__private::warn_about_former_field(field, #field);
+                #value
+            })*
+        }
     });
     let helper_trait = generate_helper_trait();
     let unknown_field = format!("unknown field `{{}}` of `{ident}`");
@@ -444,7 +565,8 @@ fn generate_helper_trait() -> TokenStream {
         #[diagnostic::on_unimplemented(
             message = "`{Self}` is not an attribute type",
             label = "not an attribute type",
-            note = "for a custom type, derive Debug, Clone, PartialEq, Serialize and Deserialize, and add `impl AttributeValue for {Self} {{}}`"
+            note = "use `AbsPath` for a path, `mesos_iac::HumanDuration` for a time, `f64` for a fraction, `Vec` for a set, and `BTreeMap<String, _>` for a map",
+            note = "for a type of your own crate, derive Debug, Clone, PartialEq, Serialize and Deserialize, and add an empty `impl AttributeValue`"
         )]
         #[allow(dead_code)]
         trait __Attribute: ::core::marker::Sized {
@@ -485,6 +607,9 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
     let computed = matches!(spec.default, Some(DefaultValue::Computed(_)))
         .then(|| quote_spanned!(ty.span()=> .computed(|host| ::mesos_iac::__private::Computation::of::<#checked_type>(#ident::#key, host))));
     let shared = spec.is_shared.then(|| quote!(.shared()));
+    let former = spec.former.iter().map(|former| &former.name);
+    let former = (!spec.former.is_empty()).then(|| quote!(.formerly(&[#(#former),*])));
+    let note = spec.deprecation.map(deprecation_note).into_iter();
     let check = matches!(spec.default, Some(DefaultValue::Fallible(_)))
         .then(|| quote!(.checked(|| #ident::#key.default_error())));
     quote! {
@@ -495,7 +620,7 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
                 #default,
                 ::core::module_path!(),
                 #location,
-            ) #check #computed #shared
+            ) #check #computed #shared #former #(.deprecated(#note))*
         }
     }
 }

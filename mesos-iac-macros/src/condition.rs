@@ -9,7 +9,7 @@ use syn::{
     BinOp, Block, Expr, ExprBinary, ExprBlock, ExprLit, ExprParen, ExprPath, ExprUnary, Ident, Lit, Stmt, Type, UnOp,
 };
 
-const UNSUPPORTED_CONDITION_MESSAGE: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
+const UNSUPPORTED_CONDITION_MESSAGE: &str = "unsupported condition: expected fields of the attribute struct or of `self` with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
 /// Generates a helper trait that converts a `bool` attribute to a condition, as in `when = is_master`. If the attribute
@@ -59,6 +59,7 @@ impl ConditionConverter<'_> {
                 let inner = self.convert_expr(expr);
                 quote_spanned!(not.span=> ::core::ops::Not::not(#inner))
             }
+            _ if starts_with_self(expr) => generate_conversion(&quote!(#expr)),
             Expr::Binary(binary) => self.convert_binary(binary),
             Expr::Path(path) => match field_name(path) {
                 Some(field) => {
@@ -74,7 +75,7 @@ impl ConditionConverter<'_> {
             }) if attrs.is_empty() => {
                 let inner = single_expression(block);
                 let condition = inner.map_or_else(|| quote!(#block), |expr| quote!(#expr));
-                quote_spanned!(condition.span()=> ::core::convert::Into::<::mesos_iac::Condition>::into(#condition))
+                generate_conversion(&condition)
             }
             _ => self.reject_expr(expr),
         }
@@ -136,6 +137,29 @@ impl ConditionConverter<'_> {
         self.errors.add(expr, message);
         generate_stub()
     }
+}
+
+/// Returns whether an expression is a field or a method call of the role, or a comparison with one on its left.
+fn starts_with_self(expr: &Expr) -> bool {
+    match expr {
+        Expr::Path(path) => path.path.is_ident("self"),
+        Expr::Field(field) => starts_with_self(&field.base),
+        Expr::MethodCall(call) => starts_with_self(&call.receiver),
+        // Rust evaluates such a pair, so that `self.a.is_some() && self.a.unwrap() > 1` stops after its left side.
+        Expr::Binary(binary) if matches!(binary.op, BinOp::And(_) | BinOp::Or(_)) => {
+            starts_with_self(&binary.left) && starts_with_self(&binary.right)
+        }
+        Expr::Binary(binary) => starts_with_self(&binary.left),
+        Expr::Unary(unary) => starts_with_self(&unary.expr),
+        Expr::Index(index) => starts_with_self(&index.expr),
+        _ => false,
+    }
+}
+
+/// Converts Rust code that returns a `bool`, a `Key<bool>` or a `Condition`.
+fn generate_conversion(code: &TokenStream) -> TokenStream {
+    let condition = quote_spanned!(code.span()=> ::core::convert::Into::<::mesos_iac::Condition>::into(#code));
+    quote!(#condition.written_as(::core::stringify!(#code)))
 }
 
 /// Generates placeholder tokens for an invalid condition. The placeholder is never compiled, because the macro emits an

@@ -35,7 +35,7 @@ pub fn derive_attributes(input: TokenStream) -> TokenStream {
 }
 
 #[doc = include_str!("../docs/role.md")]
-#[proc_macro_derive(Role, attributes(role, resource, include, expose, after))]
+#[proc_macro_derive(Role, attributes(role, resource, include, defaults, expose, after))]
 pub fn derive_role(input: TokenStream) -> TokenStream {
     join_tokens_and_errors(role::derive(input.into(), &CallingCrate::from_env()))
 }

@@ -102,12 +102,7 @@ fn manual_quotes_the_real_output() {
     assert_eq!(place.read("playbook_vars/site-6.yml"), "nginx_port: 8080\n");
     assert_has(
         &place.read("src/snapshots/shop__tests__production.snap"),
-        &[
-            "cluster shop-production",
-            "role common",
-            "== web-[1-2] ==",
-            "role nginx",
-        ],
+        &["cluster shop-production", "role common", "role nginx  on web-[1-2]"],
     );
 }
 

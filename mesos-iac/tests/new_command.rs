@@ -136,7 +136,7 @@ fn snapshot_has_the_names_of_the_project() {
     root.run(0, "new my-lab; new mail_roles --role");
     let cluster = root.read("my-lab/src/snapshots/my_lab__tests__cluster.snap");
     assert!(cluster.contains("\ncluster my-lab\n") && root.path("my-lab/templates/site.conf.j2").exists());
-    let role = root.read("mail_roles/src/snapshots/mail_roles__tests__cluster.snap");
+    let role = root.read("mail_roles/src/snapshots/mail_roles__tests__server.snap");
     assert!(role.contains("role mail-roles\n\nfile[/etc/mail_roles.conf]"), "{role}");
 }
 

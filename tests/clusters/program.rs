@@ -28,6 +28,8 @@ mod os;
 mod php;
 mod plans;
 mod pulling;
+mod reuse;
+mod role_test;
 mod secret_stores;
 mod server_roles;
 mod servers;
@@ -88,6 +90,7 @@ fn selected_cluster() -> Result<Cluster> {
         "unplaceable" => unplaceable::cluster(),
         "variables" => variables::cluster(),
         "verdicts" => verdicts::cluster(),
+        "reuse" => reuse::cluster(),
         "yum" => yum::cluster(),
         "zookeeper" => zookeeper::cluster(),
         name => Err(Error::message(format!(
@@ -99,6 +102,10 @@ fn selected_cluster() -> Result<Cluster> {
 fn main() -> ExitCode {
     match &std::env::args().collect::<Vec<_>>()[..] {
         [_, command, path, directories @ ..] if command == "dump-inventory" => inventories::dump(path, directories),
+        [_, command] if command == "test-role" => {
+            role_test::run();
+            ExitCode::SUCCESS
+        }
         _ => mesos_iac::main(selected_cluster),
     }
 }

@@ -9,6 +9,7 @@
 
 mod driver;
 mod sandboxes;
+mod snapshots;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
 mod support;

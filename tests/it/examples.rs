@@ -6,7 +6,7 @@ use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::Init;
 use mesos_iac::system::FakeSystem;
-use mesos_iac::testing::{assert_cluster_snapshot, assert_idempotent, render_every_template};
+use mesos_iac::testing::{assert_grouped_snapshot, assert_idempotent, render_every_template};
 
 macro_rules! examples {
     ($($name:ident $path:literal),+ $(,)?) => { $(
@@ -84,10 +84,7 @@ pub(crate) const SECRETS: [&str; 7] = [
 #[test]
 fn examples_match_snapshots() {
     for (name, cluster, _) in EXAMPLES {
-        snapshot_settings().bind(|| match name {
-            "php_company" | "web_shop" => mesos_iac::assert_grouped_snapshot!(name, cluster()),
-            _ => assert_cluster_snapshot!(name, cluster()),
-        });
+        snapshot_settings().bind(|| assert_grouped_snapshot!(name, cluster()));
     }
 }
 
@@ -122,23 +119,6 @@ fn examples_have_only_expected_findings() {
         found.dedup();
         assert_eq!(found, expected, "{name}: {:#?}", findings.found);
     }
-}
-
-/// Renders the apps and jobs of the examples as `deploy` would send them, and compares the result with a snapshot.
-#[test]
-fn workloads_of_examples_match_snapshot() {
-    let mut shown = String::new();
-    for (name, cluster, _) in EXAMPLES {
-        for deployment in cluster().unwrap().compile().unwrap().deployments {
-            for workload in deployment.workloads {
-                let json = serde_json::to_string_pretty(&workload.json).unwrap();
-                let head = format!("== {name}: {} {}", deployment.scheduler, workload.name);
-                shown = format!("{shown}{head}\n{json}\n");
-            }
-        }
-    }
-    assert!(shown.contains("/www") && shown.contains("\"hostPort\": 80"), "{shown}");
-    crate::support::assert_snapshot("examples__workloads", shown);
 }
 
 #[test]

@@ -270,6 +270,11 @@ pub(crate) fn snapshot_settings() -> insta::Settings {
     settings
 }
 
+/// Runs the test of a role, which must have no warnings. Its snapshot is in `snapshots`.
+pub(crate) fn run_role_test(test: mesos_iac::testing::RoleTest<'_>) -> mesos_iac::testing::TestedHosts {
+    snapshot_settings().bind(|| test.deny_warnings().run())
+}
+
 /// Returns Cargo without the variables of the running test. `ring` watches them, so Cargo would rebuild the library.
 pub(crate) fn cargo() -> Command {
     let mut command = Command::new(env!("CARGO"));

@@ -61,6 +61,7 @@ fn compare_with_release(program: &Frozen) -> Result<Vec<String>, String> {
         );
         return Ok(Vec::new());
     }
+    assert!(!check.stdout.contains("[unread-attribute]"), "{name}: {check}");
     if check.status != 0 {
         return Err(format!("`check` rejects {name}:\n{check}"));
     }

@@ -19,3 +19,4 @@ mod stores;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
 mod support;
+mod units;

@@ -147,15 +147,9 @@ impl Builder<'_> {
 
     fn generate(&self) -> TokenStream {
         let (name, visibility) = (self.name(), &self.input.vis);
-        let owner = if self.args.is_standalone {
-            quote!(self)
-        } else {
-            quote!(self.resource)
-        };
-        let setters = self
-            .params
-            .iter()
-            .filter_map(|param| setter::generate(param, &owner, visibility));
+        let setters = self.params.iter().enumerate().filter_map(|(position, param)| {
+            setter::generate(param, (!self.args.is_standalone).then_some(position), visibility)
+        });
         let (setters, methods): (Vec<TokenStream>, Vec<Method>) = setters.unzip();
         let doc = doc_text(&self.input.attrs);
         let reference = register(&name, Some((self.function, &doc)), &methods);
@@ -204,7 +198,15 @@ impl Builder<'_> {
         } else {
             let fields = self.args.fields.iter().map(|field| &field.ident);
             let names = self.is_named_on().then(|| quote!(names: ::mesos_iac::by_family(),));
-            quote!(#name { resource: #ident { #(#values)* }, deferred_error, key_error, #names #(#fields: #default),* })
+            let options = self.params.iter().map(|param| match param.role {
+                Role::Argument | Role::Computed(_) => String::new(),
+                Role::Setter | Role::Each | Role::Skipped => param.name.to_string(),
+            });
+            quote! {
+                let resource = #ident { #(#values)* };
+                let initial_options = ::mesos_iac::__private::InitialOptions::new(&resource, &[#(#options),*]);
+                #name { resource, initial_options, deferred_error, key_error, #names #(#fields: #default),* }
+            }
         };
         quote! {
             #(#docs)*
@@ -262,6 +264,7 @@ impl Builder<'_> {
             #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
             #vis struct #name {
                 resource: #ident,
+                initial_options: ::mesos_iac::__private::InitialOptions<#ident>,
                 deferred_error: ::mesos_iac::DeferredError,
                 key_error: ::mesos_iac::DeferredError,
                 #names
@@ -272,6 +275,10 @@ impl Builder<'_> {
             impl ::mesos_iac::Declare for #name {
                 type Out = #ident;
                 ::mesos_iac::amendable!();
+
+                fn initial_options(&self) -> ::core::option::Option<&::mesos_iac::__private::InitialOptions<#ident>> {
+                    ::core::option::Option::Some(&self.initial_options)
+                }
 
                 fn identity(&self) -> #result<::mesos_iac::ResourceId> {
                     ::core::clone::Clone::clone(&self.key_error).check()?;

@@ -109,12 +109,17 @@ impl Input {
     }
 }
 
-/// Returns the setter of a field and its entry in the reference. `owner` is the expression that has the field.
-pub(super) fn generate(param: &Param<'_>, owner: &TokenStream, vis: &Visibility) -> Option<(TokenStream, Method)> {
+/// Returns the setter of a field and its entry in the reference. `position` is that of the field in the resource, or
+/// `None` for a standalone builder.
+pub(super) fn generate(param: &Param<'_>, position: Option<usize>, vis: &Visibility) -> Option<(TokenStream, Method)> {
     if param.is_named_on {
         return Some(generate_named_on(vis));
     }
     let (name, method, shape) = (param.name, &param.method, Shape::of(&param.field.ty));
+    let (owner, touch) = match position {
+        None => (quote!(self), quote!()),
+        Some(position) => (quote!(self.resource), quote!(self.initial_options.touch(#position);)),
+    };
     let fixed = |value| Input {
         value,
         ..Input::default()
@@ -154,6 +159,7 @@ pub(super) fn generate(param: &Param<'_>, owner: &TokenStream, vis: &Visibility)
     let setter = quote! {
         #(#docs)*
         #vis #constness fn #method #generics(mut self, #(#names: #types),*) -> Self {
+            #touch
             #body
             self
         }

@@ -127,7 +127,7 @@ impl NewProject {
             true => vec![
                 ProjectFile::text("src/lib.rs", self.fill(template!("role.rs"))),
                 ProjectFile::text("templates/config.j2", template!("config.j2")),
-                self.snapshot_file("src/lib.rs", "cluster", &self.fill(template!("role.snapshot"))),
+                self.snapshot_file("src/lib.rs", "server", &self.fill(template!("role.snapshot"))),
             ],
             false => vec![
                 ProjectFile::text("src/main.rs", self.fill(template!("cluster.rs"))),

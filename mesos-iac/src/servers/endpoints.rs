@@ -240,19 +240,14 @@ pub(super) fn socket_address<'w>(cx: &Cx<'w>, host: &HostView<'w>, port: u16) ->
 /// The clients that the current host can see.
 pub(super) struct Clients<'c, 'w> {
     cx: &'c Cx<'w>,
-    others: Vec<(HostView<'w>, Client)>,
     /// The services that the roles of users offer.
     overridden: OnceCell<BTreeSet<Arc<str>>>,
 }
 
 impl<'c, 'w> Clients<'c, 'w> {
-    /// Collects the clients on all other hosts.
     pub(super) fn of(cx: &'c Cx<'w>) -> Self {
-        let mut others = cx.endpoints::<Client>();
-        others.retain(|(host, _)| *host != cx.host());
         Self {
             cx,
-            others,
             overridden: OnceCell::new(),
         }
     }
@@ -265,16 +260,18 @@ impl<'c, 'w> Clients<'c, 'w> {
                 .map(|port| port.service)
                 .collect()
         };
-        client.service == port.service
-            && (client.is_built_in == port.is_built_in
-                || port.is_built_in && !self.overridden.get_or_init(collect).contains(&port.service))
+        client.is_built_in == port.is_built_in
+            || port.is_built_in && !self.overridden.get_or_init(collect).contains(&port.service)
     }
 
     /// Returns the addresses of the clients of a port, sorted.
     pub(super) fn addresses(&self, port: &Port) -> Result<BTreeSet<IpAddr>> {
         let service = port.service();
-        let clients = self.others.iter().filter(|(_, client)| self.is_client(client, port));
-        let parse = |(host, _): &(HostView<'_>, Client)| {
+        let all = self.cx.endpoints_with_key(service, |client: &Client| &client.service);
+        let clients = all
+            .iter()
+            .filter(|(host, client)| *host != self.cx.host() && self.is_client(client, port));
+        let parse = |(host, _): &(HostView<'_>, &Client)| {
             let address = host.addr()?;
             address.parse().map_err(|_| {
                 Error::message(format!(

@@ -32,15 +32,13 @@ fn main() -> ExitCode {
 
 #[cfg(test)]
 mod tests {
-    use super::cluster;
-    use mesos_iac::testing::FakeHost;
+    use super::*;
+    use mesos_iac::testing::test_hosts;
 
     #[test]
     fn web_2_listens_on_port_80() {
-        let compiled = cluster().unwrap().compile().unwrap();
-        let host = FakeHost::converged(compiled.host("web-2").unwrap());
-        let site = host.system().text("/etc/nginx/conf.d/site.conf").unwrap();
-        assert_eq!(site, "server { listen 80; }\n");
+        let site = file("/etc/nginx/conf.d/site.conf").content("server { listen 80; }\n");
+        test_hosts(cluster()).host("web-2").assert(site);
     }
 
     /// After an intended change, run `INSTA_UPDATE=always cargo test`, and review `src/snapshots`.

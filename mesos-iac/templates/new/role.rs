@@ -22,30 +22,18 @@ pub struct Server;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mesos_iac::testing::{FakeHost, one_host_per_family};
-
-    fn cluster() -> Result<Cluster> {
-        one_host_per_family([Family::Debian, Family::RedHat])
-            .role(Server)
-            .set(Settings::GREETING, "welcome")
-            .build()
-    }
-
-    #[test]
-    fn file_has_the_greeting_of_the_cluster() {
-        let compiled = cluster().unwrap().compile().unwrap();
-        let host = FakeHost::converged(compiled.host("debian").unwrap());
-        assert_eq!(host.system().text(CONFIG).unwrap(), "greeting = welcome\n");
-    }
 
     /// After an intended change, run `INSTA_UPDATE=always cargo test`, and review `src/snapshots`.
+    /// As root, `MESOS_IAC_TEST_LAB='debian-*' cargo test` also runs the cases on lab hosts.
     #[test]
-    fn hosts_match_the_snapshot() {
-        mesos_iac::assert_grouped_snapshot!("cluster", cluster());
-    }
+    fn server() {
+        let test = mesos_iac::test_role!(Server)
+            .on([Os::debian("12"), Os::rocky("9")])
+            .case("welcome", |host| host.set(Settings::GREETING, "welcome"))
+            .deny_warnings()
+            .run();
 
-    #[test]
-    fn second_run_changes_nothing() {
-        mesos_iac::assert_idempotent!(cluster());
+        let host = test.host("debian-12-welcome");
+        host.assert(file(CONFIG).content("greeting = welcome\n"));
     }
 }

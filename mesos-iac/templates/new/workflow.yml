@@ -26,4 +26,4 @@ jobs:
             target
           key: cargo-${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
       - run: cargo fmt --check
-      - run: cargo test
+      - run: cargo test --workspace

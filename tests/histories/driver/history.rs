@@ -1,6 +1,6 @@
 //! Histories, and their random generation.
 
-use super::definition::{Class, Item, Quality, Refresh, Update, VALUES};
+use super::definition::{Class, Definition, Item, Quality, Refresh, Update, VALUES};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,24 @@ pub(crate) enum Step {
     Apply(String),
     KilledApply,
     Publish,
+}
+
+impl Step {
+    /// Changes a definition, if the step is an edit.
+    pub(crate) fn edit(&self, definition: &mut Definition) {
+        let items = &mut definition.items;
+        match self {
+            Self::Put(item) => match items.iter_mut().find(|old| old.id == item.id) {
+                Some(old) => old.clone_from(item),
+                None => items.push(item.clone()),
+            },
+            Self::Remove(id) => items.retain(|item| item.id != *id),
+            Self::MoveFirst(id) => items.sort_by_key(|item| item.id != *id),
+            Self::Release(quality) => definition.release = *quality,
+            Self::Settings(quality) => definition.settings = *quality,
+            _ => {}
+        }
+    }
 }
 
 const READING_COMMANDS: [&str; 10] = [

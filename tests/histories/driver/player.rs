@@ -93,14 +93,9 @@ impl Player<'_> {
         let (target, host) = (self.project.target, HOSTS[0]);
         self.is_disturbed |= matches!(step, Step::Rotate(_) | Step::Drift(_) | Step::StoreData | Step::StopApp);
         match step {
-            Step::Put(item) => self.edit(|it| match it.items.iter_mut().find(|old| old.id == item.id) {
-                Some(old) => old.clone_from(item),
-                None => it.items.push(item.clone()),
-            }),
-            Step::Remove(id) => self.edit(|it| it.items.retain(|item| item.id != *id)),
-            Step::MoveFirst(id) => self.edit(|it| it.items.sort_by_key(|item| item.id != *id)),
-            Step::Release(quality) => self.edit(|it| it.release = *quality),
-            Step::Settings(quality) => self.edit(|it| it.settings = *quality),
+            Step::Put(_) | Step::Remove(_) | Step::MoveFirst(_) | Step::Release(_) | Step::Settings(_) => {
+                self.edit(|it| step.edit(it));
+            }
             Step::Rotate(slot) => self.project.rotations[usize::from(*slot)] += 1,
             Step::Drift(slot) => drop(target.sh(host, &format!("printf '\\n# by hand\\n' >>srv/slot{slot}/app.conf"))),
             Step::StoreData => {

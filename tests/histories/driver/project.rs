@@ -21,10 +21,10 @@ pub(crate) struct Project<'t> {
     pub(super) rotations: [u8; 2],
 }
 
-pub(super) struct Output {
+pub(crate) struct Output {
     /// The exit code, or `None` after a kill.
-    pub(super) status: Option<i32>,
-    pub(super) stdout: String,
+    pub(crate) status: Option<i32>,
+    pub(crate) stdout: String,
     pub(super) stderr: String,
 }
 
@@ -56,7 +56,7 @@ impl<'t> Project<'t> {
         }
     }
 
-    pub(super) fn define(&self, definition: &Definition) {
+    pub(crate) fn define(&self, definition: &Definition) {
         fs::write(
             self.directory.join(DEFINITION_FILE),
             serde_json::to_vec(definition).unwrap(),
@@ -74,7 +74,7 @@ impl<'t> Project<'t> {
         }
     }
 
-    pub(super) fn run(&self, line: &str) -> Output {
+    pub(crate) fn run(&self, line: &str) -> Output {
         let words: Vec<_> = line.split_whitespace().collect();
         let connects = !matches!(words[0], "diff" | "store") && !words.contains(&"--from=store");
         let mut command = self.target.command(&self.program, &words, connects);

@@ -6,6 +6,7 @@ mod command;
 mod fixtures;
 mod hosts;
 mod manual;
+mod role_test;
 mod testbed_command;
 
 use crate::group::{Group, with_tests};
@@ -52,6 +53,7 @@ pub(crate) fn groups() -> Vec<Group> {
         ),
         with_tests!(Group::new("arm64", &["login"]), on arm64: agent_applies_a_definition_under_qemu)
             .prepare(arm64::build_agent),
+        with_tests!(Group::without_hosts("role_test"), role_test: cases_run_on_lab_hosts),
         with_tests!(Group::without_hosts("manual"), manual: commands_name_existing_tests).quick(),
     ]
 }

@@ -138,7 +138,8 @@ fn contradicting_memberships_fail() {
         cx.add(anna().groups(["ops"]));
         cx.add(group_member("ops", "anna").absent());
     });
-    let host = FakeHost::converged(&compiled.hosts[0]);
+    let mut host = FakeHost::new(&compiled.hosts[0]);
+    host.converge(&compiled.hosts[0]);
     assert!(format!("{:?}", host.events()).contains("conflicting groups of user anna"));
 }
 

@@ -36,6 +36,33 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster().set(CONTACT, "{{ $labels.site_owner }} {{.Name}}"),
         },
         Case {
+            lint: &lint::UNREAD_ATTRIBUTE,
+            bad: || cluster().set(SshSettings::PORTS, [22]),
+            good: || cluster().role(SshHardening).set(SshSettings::PORTS, [22]),
+        },
+        Case {
+            lint: &lint::DEPRECATED_ATTRIBUTE,
+            bad: || cluster().set(Key::<u8>::new("reuse.threads"), 1),
+            good: cluster,
+        },
+        Case {
+            lint: &lint::UNIT_SETTING_IGNORED,
+            bad: || super::cluster_with_files([("/etc/systemd/system/a.service", "[Unit]\nUser=app\n")]),
+            good: || super::cluster_with_files([("/etc/systemd/system/a.service", "[Service]\nUser=app\n")]),
+        },
+        Case {
+            lint: &lint::MISSING_DIRECTORY,
+            bad: || super::cluster_with_files([("/var/run/app/a", "")]),
+            good: || {
+                super::cluster_with_files([
+                    ("/var/run/a", ""),
+                    ("/var/lock/a", ""),
+                    ("/run/lock/a", ""),
+                    ("/sbin/a", ""),
+                ])
+            },
+        },
+        Case {
             lint: &servers::UNKNOWN_SERVICE,
             bad: || cluster().role(CacheAndClient("cahce")),
             good: || cluster().role(CacheAndClient("cache")),

@@ -5,6 +5,7 @@ pub(crate) mod composition;
 mod custom_kinds;
 mod definition;
 mod endpoints;
+pub(crate) mod reuse;
 mod selection;
 mod templates;
 mod values;

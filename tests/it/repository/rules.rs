@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 36] = [
+const LAYERS: [(&str, u8); 38] = [
+    ("workers", 0),
     ("words", 0),
     ("atomic_file", 0),
     ("collect", 0),
@@ -28,6 +29,7 @@ const LAYERS: [(&str, u8); 36] = [
     ("secret_stores", 20),
     ("lint", 20),
     ("plan", 20),
+    ("describe", 21),
     ("system", 30),
     ("state", 30),
     ("transport", 30),

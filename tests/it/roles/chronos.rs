@@ -1,5 +1,5 @@
 use super::compile_errors;
-use crate::support::assert_snapshot;
+use crate::support::snapshot_settings;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::chronos::{Chronos, ChronosLayout};
@@ -7,7 +7,6 @@ use mesos_iac::roles::flags::chronos;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout, Tls};
 use mesos_iac::testing::FakeHost;
-use std::fmt::Write as _;
 
 const CHRONOS_VERSION: Version = Version::new(3, 0, 2);
 
@@ -28,62 +27,36 @@ fn single_host_cluster(role: impl Role) -> Cluster {
         .unwrap()
 }
 
-/// Returns the path, mode and content of each file on the cluster's first host, as one string.
 fn render_files(cluster: &Cluster) -> String {
-    let compiled = cluster.compile().expect("the cluster compiles");
-    let mut files: Vec<_> = compiled.hosts[0].catalog.all::<File>().collect();
-    files.sort_by_key(|(path, _)| *path);
-    let mut output = String::new();
-    for (path, file) in files {
-        let mode = file
-            .attributes()
-            .mode
-            .map(|mode| format!(" {mode}"))
-            .unwrap_or_default();
-        writeln!(output, "== {path}{mode}\n{}", file.text().unwrap_or_default()).unwrap();
-    }
-    output
+    mesos_iac::testing::snapshot_text(&cluster.compile().unwrap().hosts[0])
 }
 
 /// In the snapshot, the ZooKeeper address must appear in two forms. Chronos gets the list of servers without the
 /// password. The Mesos library within Chronos gets the complete URL.
 #[test]
-fn chronos_is_configured_in_each_layout() {
+fn role_chronos() {
     let secret = mesos().digest("mesos", Secret::from_env("ZK_PASSWORD")).tls(tls());
-    let mut output = String::new();
-    for (name, layout) in [
-        ("package", ChronosLayout::mesosphere()),
-        ("archive", ChronosLayout::archive("/opt/chronos")),
-        ("Upstart", ChronosLayout::mesosphere().init(Init::Upstart)),
-    ] {
-        let role = Chronos::new(CHRONOS_VERSION, &secret)
-            .layout(layout)
-            .principal("chronos", Secret::from_env("CHRONOS"));
-        writeln!(output, "# {name}\n{}", render_files(&single_host_cluster(role))).unwrap();
-    }
-    assert_snapshot("role_chronos", output);
-}
+    let chronos = Chronos::new(CHRONOS_VERSION, &secret).principal("chronos", Secret::from_env("CHRONOS"));
+    let with = |layout| chronos.clone().layout(layout);
+    let (packaged, unpacked) = (ChronosLayout::mesosphere, || ChronosLayout::archive("/opt/chronos"));
+    // The unit passes a flag and its value as two arguments, so Chronos would misread these values.
+    let realm = |value| with(unpacked()).flag(chronos::HTTP_REALM, value);
 
-#[test]
-fn archive_requires_systemd_and_java_is_optional() {
-    let chronos = |layout| Chronos::new(CHRONOS_VERSION, &mesos()).layout(layout);
-    let errors = compile_errors(
-        &Cluster::new("lab").hosts(
-            host("a")
-                .addr("198.18.0.1")
-                .role(chronos(ChronosLayout::archive("/opt/chronos").init(Init::Upstart))),
-        ),
-    );
-    assert!(errors.contains("ChronosLayout::mesosphere()"), "{errors}");
-    let compiled = single_host_cluster(chronos(ChronosLayout::mesosphere().java_is_present()))
-        .compile()
-        .unwrap();
-    let packages: Vec<&str> = compiled.hosts[0]
-        .catalog
-        .all::<Package>()
-        .map(|(name, _)| name)
-        .collect();
-    assert_eq!(packages, ["chronos"]);
+    let test = mesos_iac::test_role!(with(packaged()))
+        .case("archive", |host| host.role(with(unpacked())))
+        .case("upstart", |host| {
+            host.os(Os::ubuntu("14.04")).role(with(packaged().init(Init::Upstart)))
+        })
+        .case("own-java", |host| host.role(with(packaged().java_is_present())))
+        .rejects("ChronosLayout::mesosphere()", |host| {
+            host.role(with(unpacked().init(Init::Upstart)))
+        })
+        .rejects("`--http_realm` of chronos", |host| host.role(realm("")))
+        .rejects("does not start with `-`", |host| host.role(realm("-x")));
+
+    // Warnings are expected: Chronos takes the password only on its command line.
+    let hosts = snapshot_settings().bind(|| test.run());
+    assert_eq!(hosts.host("debian-12-own-java").catalog().all::<Package>().count(), 1);
 }
 
 /// Marathon and Chronos connect to Mesos through the Mesos library, which reads the TLS settings from environment
@@ -168,20 +141,4 @@ fn tls_needs_init_script_that_reads_env_file() {
     let errors = compile_errors(&marathon(Version::new(0, 8, 1)));
     assert!(errors.contains("for Marathon 0.8.1"), "{errors}");
     marathon(Version::new(0, 8, 2)).build().unwrap().compile().unwrap();
-}
-
-/// The generated systemd unit passes a flag and its value as separate arguments, so Chronos would misread a value that
-/// is empty or starts with `-`.
-#[test]
-fn values_that_look_like_flags_are_rejected() {
-    for value in ["", "-x"] {
-        let role = Chronos::new(CHRONOS_VERSION, &mesos())
-            .layout(ChronosLayout::archive("/opt/chronos"))
-            .flag(chronos::HTTP_REALM, value);
-        let errors = compile_errors(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(role)));
-        assert!(
-            errors.contains("`--http_realm` of chronos") && errors.contains("does not start with `-`"),
-            "{errors}"
-        );
-    }
 }

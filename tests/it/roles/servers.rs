@@ -31,7 +31,6 @@ fn each_role_converges_alone_on_both_families() {
     }
     assert_each!(
         Account::new("anna").key(KEY).sudo(),
-        SshHardening,
         TimeSync,
         TimeServer,
         SecurityUpdates,
@@ -194,18 +193,6 @@ fn invalid_settings_are_rejected() {
             "expected 1 or more",
         ),
         (
-            one()
-                .role(SshHardening)
-                .set_entry(SshSettings::OPTIONS, "x11forwarding", "yes"),
-            "use one spelling",
-        ),
-        (
-            one()
-                .role(SshHardening)
-                .set_entry(SshSettings::OPTIONS, "Banner", "a\nb"),
-            "expected one line",
-        ),
-        (
             one().role(Prometheus).set(PrometheusSettings::RETENTION, "2 weeks"),
             "expected a duration",
         ),
@@ -232,24 +219,18 @@ fn invalid_settings_are_rejected() {
 }
 
 #[test]
-fn ssh_lockouts_are_found() {
-    let has_lockout = |hosts: Hosts| {
-        let cluster = Cluster::new("lab")
-            .hosts(hosts.os(Os::debian("12")).role(SshHardening))
-            .build()
-            .unwrap();
-        !lint::check(&cluster, &cluster.compile().unwrap()).errors().is_empty()
-    };
-    let allowing = |users| {
-        host("a")
-            .user("deploy")
-            .set_entry(SshSettings::OPTIONS, "AllowUsers", users)
-    };
-    assert!(has_lockout(host("a").set(SshSettings::ALLOWS_ROOT, false)));
-    assert!(has_lockout(host("a").set(SshSettings::PORTS, [2222])));
-    assert!(has_lockout(allowing("anna")));
-    assert!(!has_lockout(allowing("anna deploy@10.*")));
-    assert!(!has_lockout(host("a").port(2222)));
+fn role_ssh_hardening() {
+    let option = |name, value| move |host: Host| host.user("deploy").set_entry(SshSettings::OPTIONS, name, value);
+    let test = mesos_iac::test_role!(SshHardening)
+        .on([Os::debian("12"), Os::rocky("9")])
+        .case("port", |host| host.port(2222))
+        .case("users", option("AllowUsers", "anna deploy@10.*"))
+        .rejects("ssh-lockout", option("AllowUsers", "anna"))
+        .rejects("ssh-lockout", |host| host.set(SshSettings::ALLOWS_ROOT, false))
+        .rejects("ssh-lockout", |host| host.set(SshSettings::PORTS, [2222]))
+        .rejects("use one spelling", option("x11forwarding", "yes"))
+        .rejects("expected one line", option("Banner", "a\nb"));
+    crate::support::run_role_test(test);
 }
 
 #[test]

@@ -125,16 +125,34 @@ fn native_agent(
     kinds: &BTreeSet<&str>,
 ) -> Result<AgentExecutable, CliError> {
     let own_path = std::env::current_exe()?;
+    if let Some(agent) = find_standalone_agent(&own_path, cache, kinds)? {
+        return Ok(agent);
+    }
+
+    // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
+    // opened, for example because another build has just removed it.
+    let copy = ensure_stripped_copy(&own_path, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
+    let mut agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?;
+    agent.program.on_first_upload = Some(explain_own_upload);
+    tracing::debug!(agent = %agent.program.path().display(), "using this program as the agent");
+    Ok(agent)
+}
+
+fn find_standalone_agent(
+    own_path: &Path,
+    cache: &AgentCache,
+    kinds: &BTreeSet<&str>,
+) -> Result<Option<AgentExecutable>, CliError> {
     // `--prune` also needs the custom kinds that the definition no longer uses.
     let mut kinds = kinds.clone();
     for kind in custom_kinds() {
         kinds.insert(kind);
     }
-    for path in find_agents_with_kinds(&own_path, &kinds).filter(|path| has_custom_commands(path)) {
+    for path in find_agents_with_kinds(own_path, &kinds).filter(|path| has_custom_commands(path)) {
         let agent = cache.open_agent(&path)?;
-        if is_up_to_date(&agent, &own_path) {
+        if is_up_to_date(&agent, own_path) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
-            return Ok(agent);
+            return Ok(Some(agent));
         }
     }
     if !has_custom_agent_code() {
@@ -146,16 +164,30 @@ fn native_agent(
             |elf: &Elf| elf.arch.0 == default_architecture() && (elf.is_static || !cfg!(target_feature = "crt-static"));
         if let Some(agent) = installed.find(|agent| agent.has_same_sources && fits(agent.program.elf())) {
             tracing::debug!(agent = %agent.program.path().display(), "found an installed agent");
-            return Ok(agent);
+            return Ok(Some(agent));
         }
     }
-    // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
-    // opened, for example because another build has just removed it.
-    let copy = ensure_stripped_copy(&own_path, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
-    let mut agent = copy.map_or_else(|| cache.open_agent(&own_path), Ok)?;
-    agent.program.on_first_upload = Some(explain_own_upload);
-    tracing::debug!(agent = %agent.program.path().display(), "using this program as the agent");
-    Ok(agent)
+    Ok(None)
+}
+
+/// Returns an agent for this machine other than this program, and builds it if there is none.
+#[cfg(feature = "testing")]
+pub(super) fn find_or_build_agent(environment: &Environment) -> Result<PathBuf, CliError> {
+    let (directory, architecture) = (environment.cache_directory(), default_architecture());
+    let built = directory
+        .iter()
+        .flat_map(|directory| BuiltAgents::new(directory).find(&BTreeSet::new()));
+    if let Some(path) = built.into_iter().find(|path| path.ends_with(architecture)) {
+        return Ok(path);
+    }
+    if let Some(agent) =
+        find_standalone_agent(&std::env::current_exe()?, &AgentCache::new(directory), &BTreeSet::new())?
+    {
+        return Ok(agent.program.path().to_owned());
+    }
+
+    Environment::print_to_stderr("note: building the mesos-iac agent; later tests reuse it\n");
+    build_and_store_agent(environment, architecture)
 }
 
 /// Prints the size of this program as an agent, and how to get a smaller one.

@@ -1,5 +1,6 @@
 use super::error::CliError;
-use crate::model::{HostInput, InputValue, Inputs, RawValue};
+use crate::model::registry::current_name;
+use crate::model::{Cluster, Code, HostInput, InputValue, Inputs, Problem, Problems, RawValue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
@@ -12,9 +13,35 @@ const FORMAT_HINT: &str =
 const MAX_MIB: u64 = 16;
 const ENCODING_HINT: &str = "save the file as UTF-8 text";
 
-/// Reads the inputs from `--inputs` and `--set`. Later values override earlier ones, and `--set` overrides all files.
-pub(super) fn read_inputs(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliError> {
-    let mut inputs = Inputs::default();
+/// The content of `--inputs` and `--set`. Only the definition can tell whether a table is a prefix or a value.
+#[derive(Default)]
+pub(super) struct InputSources {
+    files: Vec<(KeyLocations, Table)>,
+    options: Vec<InputValue>,
+}
+
+impl InputSources {
+    /// Returns the inputs. Later values override earlier ones, and `--set` overrides all files.
+    fn resolve(&self, is_attribute: IsAttribute<'_>) -> Result<Inputs, CliError> {
+        let mut inputs = Inputs::default();
+        for (source, table) in &self.files {
+            parse_inputs(source, table.clone(), is_attribute, &mut inputs)?;
+        }
+        inputs.attributes.extend_from_slice(&self.options);
+        Ok(inputs)
+    }
+
+    pub(super) fn apply_to(&self, cluster: Cluster) -> Result<Cluster, Problems> {
+        let inputs = self.resolve(&|name| cluster.attributes().contains_key(current_name(name)));
+        cluster.with_inputs(&inputs.map_err(|error| Problem::new(Code::InvalidValue, error.message()))?)
+    }
+}
+
+type IsAttribute<'a> = &'a dyn Fn(&str) -> bool;
+
+/// Reads `--inputs` and `--set`, and checks their syntax.
+pub(super) fn read_inputs(set: &[String], files: &[PathBuf]) -> Result<InputSources, CliError> {
+    let mut inputs = InputSources::default();
     for file in files {
         let text = read_within_limit(file).map_err(|error| {
             let message = CliError::usage(format!("cannot read the inputs {}: {error}", file.display()));
@@ -27,13 +54,15 @@ pub(super) fn read_inputs(set: &[String], files: &[PathBuf]) -> Result<Inputs, C
                 _ => message.with_hint("choose a readable TOML file"),
             }
         })?;
-        parse_inputs(&text, file, &mut inputs)?;
+        inputs.files.push(parse_toml(&text, file)?);
     }
+    inputs.resolve(&|_| false)?;
+
     for pair in set {
         let Some((key, value)) = pair.split_once('=') else {
             return Err(CliError::usage("invalid `--set`: expected KEY=VALUE"));
         };
-        inputs.attributes.push(InputValue {
+        inputs.options.push(InputValue {
             key: key.trim().to_owned(),
             value: RawValue::Text(value.to_owned()),
             origin: "--set".into(),
@@ -116,7 +145,7 @@ fn child_path(path: &[String], key: &str) -> KeyPath {
     [path, &[key.to_owned()]].concat()
 }
 
-fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
+fn parse_toml(text: &str, file: &Path) -> Result<(KeyLocations, Table), CliError> {
     if let Some(index) = text.find('\0') {
         let location = format!("{}:{}", file.display(), line_number_at(text, index));
         return Err(invalid_inputs_error(&location, "this line contains a NUL byte").with_hint(ENCODING_HINT));
@@ -125,17 +154,32 @@ fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliE
     let table: Table = text
         .parse()
         .map_err(|error: toml::de::Error| source.syntax_error(text, &error))?;
+    Ok((source, table))
+}
+
+fn parse_inputs(
+    source: &KeyLocations,
+    table: Table,
+    is_attribute: IsAttribute<'_>,
+    inputs: &mut Inputs,
+) -> Result<(), CliError> {
     for (name, value) in table {
         let path = child_path(&[], &name);
         match (name.as_str(), value) {
-            ("set", Value::Table(values)) => inputs.attributes.extend(parse_attributes(&source, &path, values)?),
+            ("set", Value::Table(values)) => {
+                inputs
+                    .attributes
+                    .extend(parse_attributes(source, &path, values, is_attribute)?);
+            }
             ("host", Value::Table(hosts)) => {
                 for (pattern, value) in hosts {
                     let path = child_path(&path, &pattern);
                     let Value::Table(fields) = value else {
                         return Err(source.error_at_key(&path, &format!("`host.{pattern}` must be a table")));
                     };
-                    inputs.hosts.push(parse_host(&source, &path, pattern, fields)?);
+                    inputs
+                        .hosts
+                        .push(parse_host(source, &path, pattern, fields, is_attribute)?);
                 }
             }
             ("set" | "host", _) => return Err(source.error_at_key(&path, &format!("`{name}` must be a table"))),
@@ -145,7 +189,13 @@ fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliE
     Ok(())
 }
 
-fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: Table) -> Result<HostInput, CliError> {
+fn parse_host(
+    source: &KeyLocations,
+    path: &[String],
+    pattern: String,
+    fields: Table,
+    is_attribute: IsAttribute<'_>,
+) -> Result<HostInput, CliError> {
     let mut input = HostInput {
         pattern,
         origin: source.file.clone(),
@@ -164,7 +214,7 @@ fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: T
             ("port", Value::Integer(port)) => {
                 input.port = Some(u16::try_from(port).map_err(|_| invalid("must be a port number: 0-65535"))?);
             }
-            ("set", Value::Table(values)) => input.attributes = parse_attributes(source, &path, values)?,
+            ("set", Value::Table(values)) => input.attributes = parse_attributes(source, &path, values, is_attribute)?,
             ("address" | "connect" | "user", Value::Integer(_) | Value::Float(_) | Value::Boolean(_)) => {
                 return Err(invalid("must be a string: write the value in quotes"));
             }
@@ -186,15 +236,24 @@ fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: T
     Ok(input)
 }
 
-fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
+fn parse_attributes(
+    source: &KeyLocations,
+    path: &[String],
+    values: Table,
+    is_attribute: IsAttribute<'_>,
+) -> Result<Vec<InputValue>, CliError> {
     let mut all: Vec<InputValue> = Vec::new();
-    flatten_to_dotted_keys(source, path, "", values, &mut all)?;
+    flatten_to_dotted_keys(source, path, "", values, is_attribute, &mut all)?;
     // Reject an attribute that is set twice. TOML treats `"lab.port"` and `lab.port` as different keys, but both name
     // the same attribute.
     let mut seen = BTreeSet::new();
-    if let Some(duplicate) = all.iter().find(|input| !seen.insert(&input.key)) {
+    if let Some(duplicate) = all.iter().find(|input| !seen.insert(current_name(&input.key))) {
+        let ways = match all.iter().filter(|input| input.key == duplicate.key).count() {
+            1 => "by its name and by a former name",
+            _ => "as a table and as a quoted key",
+        };
         let reason = format!(
-            "`{}` sets `{}` twice, as a table and as a quoted key: keep one of them",
+            "`{}` sets `{}` twice, {ways}: keep one of them",
             path.join("."),
             duplicate.key
         );
@@ -203,12 +262,14 @@ fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Re
     Ok(all)
 }
 
-/// Converts nested tables to dotted keys: `[set.lab] port = 5050` equals `set."lab.port" = 5050`.
+/// Converts nested tables to dotted keys: `[set.lab] port = 5050` equals `set."lab.port" = 5050`. A table with the name
+/// of an attribute is its value.
 fn flatten_to_dotted_keys(
     source: &KeyLocations,
     path: &[String],
     prefix: &str,
     values: Table,
+    is_attribute: IsAttribute<'_>,
     all: &mut Vec<InputValue>,
 ) -> Result<(), CliError> {
     for (name, value) in values {
@@ -219,7 +280,9 @@ fn flatten_to_dotted_keys(
             format!("{prefix}.{name}")
         };
         match value {
-            Value::Table(inner) => flatten_to_dotted_keys(source, &path, &key, inner, all)?,
+            Value::Table(inner) if !is_attribute(&key) || names_attribute(&key, &inner, is_attribute) => {
+                flatten_to_dotted_keys(source, &path, &key, inner, is_attribute, all)?;
+            }
             // Reject NUL bytes. The value may later be used in a command argument, an environment variable or a
             // configuration file, where NUL is not allowed.
             value if has_nul(&value) => {
@@ -234,6 +297,17 @@ fn flatten_to_dotted_keys(
         }
     }
     Ok(())
+}
+
+/// Returns whether a key in a table completes the name of an attribute. `app` and `app.port` can both be attributes.
+fn names_attribute(prefix: &str, table: &Table, is_attribute: IsAttribute<'_>) -> bool {
+    table.iter().any(|(name, value)| {
+        let key = format!("{prefix}.{name}");
+        is_attribute(&key)
+            || value
+                .as_table()
+                .is_some_and(|inner| names_attribute(&key, inner, is_attribute))
+    })
 }
 
 fn has_nul(value: &Value) -> bool {
@@ -272,7 +346,8 @@ mod tests {
 
     fn parse(text: &str) -> Result<Inputs, String> {
         let mut inputs = Inputs::default();
-        parse_inputs(text, Path::new("lab.toml"), &mut inputs)
+        parse_toml(text, Path::new("lab.toml"))
+            .and_then(|(source, table)| parse_inputs(&source, table, &|_| false, &mut inputs))
             .map_err(|error| error.render(crate::report::Paint::plain()))?;
         Ok(inputs)
     }

@@ -2,9 +2,10 @@
 
 use super::environment::Environment;
 use super::error::CliError;
+use super::selection::{parse_selection, with_pools_as_hosts};
 use super::session::{OutputSettings, Session};
 use crate::collect::CollectTree as _;
-use crate::compile::{Compiled, CompiledHost, compile_valid_hosts};
+use crate::compile::{Compiled, CompiledHost, compile_selected, compile_valid_hosts};
 use crate::lint::{self, Findings};
 use crate::model::{Cluster, Finding, Host, Level};
 use crate::words::{HostName, fold_names};
@@ -73,6 +74,26 @@ pub(super) fn compile_session<'e>(
     };
     session.check_lints()?;
     Ok(session)
+}
+
+/// Compiles only the hosts and pools that `limit` selects. Errors in the resources of other hosts are left to `check`.
+pub(super) fn compile_for_display<'e>(
+    cluster: Cluster,
+    limit: &str,
+    terminal: OutputSettings<'e>,
+) -> Result<Session<'e>, CliError> {
+    // After an invalid selection, errors of the definition come first, and the command reports the rest.
+    let selected = parse_selection(limit)
+        .ok()
+        .and_then(|selection| selection.select_with_pools(&cluster).ok());
+    let compiled = selected.map_or_else(|| cluster.compile(), |indices| compile_selected(&cluster, &indices))?;
+
+    Ok(with_pools_as_hosts(Session {
+        cluster,
+        compiled,
+        findings: Findings::default(),
+        terminal,
+    }))
 }
 
 /// Removes the lint errors that involve only unselected hosts, and returns the hosts on which those errors were

@@ -16,7 +16,8 @@ use super::selection;
 use super::session::{OutputSettings, Session};
 use crate::lint::{self, Findings};
 use crate::machines::with_launched_machines;
-use crate::model::{Cluster, Error, Inputs, Problems, Result};
+use crate::model::registry::current_name;
+use crate::model::{Cluster, Error, Problems, Result};
 use crate::report::View;
 use crate::words::escape_each_line;
 use clap::error::ErrorKind;
@@ -176,9 +177,12 @@ fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &
 }
 
 /// Builds the cluster and applies the inputs. On failure, returns all problems that were found.
-fn build_cluster(cluster: impl FnOnce() -> Result<Cluster>, inputs: &Inputs) -> std::result::Result<Cluster, Problems> {
+fn build_cluster(
+    cluster: impl FnOnce() -> Result<Cluster>,
+    inputs: &inputs_file::InputSources,
+) -> std::result::Result<Cluster, Problems> {
     let cluster = cluster().map_err(|error| error.into_problems(None))?;
-    cluster.with_inputs(inputs)
+    inputs.apply_to(cluster)
 }
 
 /// Compiles the cluster, and runs the lints if `needs_lints` is set. On failure, returns all compile errors.
@@ -200,7 +204,7 @@ fn compile_and_lint(
     })
 }
 
-fn run_built_in_command(
+pub(super) fn run_built_in_command(
     cli: Cli,
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
@@ -276,10 +280,11 @@ fn run_built_in_command(
             let index = selection::resolve_host_index(&cluster, &host)?;
             let variables = cluster.hosts_and_pools()[index].variables.clone();
             let value = subject.as_deref().and_then(|subject| {
-                match cluster
-                    .attributes()
-                    .get(variables.as_ref().map_or(subject, |own| own.attribute_of(subject)))
-                {
+                match cluster.attributes().get(
+                    variables
+                        .as_ref()
+                        .map_or_else(|| current_name(subject), |own| own.attribute_of(subject)),
+                ) {
                     Some(spec) => Some(commands::explain_attribute(&terminal, &cluster, index, spec)),
                     None => commands::explain_variable(&terminal, &cluster, index, subject),
                 }
@@ -288,11 +293,10 @@ fn run_built_in_command(
         }
         Command::Diff(command) => commands::diff(|| compiled(define()?), &cli.global, &command),
         Command::Render(command) => {
-            let session = remove_unselected(
-                shown(define()?)?,
-                command.selection.limit.as_deref(),
-                &command.only.only,
-            )?;
+            let session = match (command.selection.limit.as_deref(), command.only.only.as_slice()) {
+                (Some(limit), []) => limited_compile::compile_for_display(define()?, limit, terminal)?,
+                (limit, only) => remove_unselected(shown(define()?)?, limit, only)?,
+            };
             commands::render(&session, command.output.as_deref(), &command.selection)
         }
         Command::Graph(command) => {

@@ -23,6 +23,8 @@ mod host_run;
 mod in_lab;
 mod inputs_file;
 mod installed_agents;
+#[cfg(feature = "testing")]
+mod lab_test;
 mod limited_compile;
 mod main_fn;
 mod metrics_file;
@@ -46,5 +48,7 @@ mod table;
 mod windows;
 
 pub use clap;
+#[cfg(feature = "testing")]
+pub(crate) use lab_test::test_in_lab;
 pub use main_fn::{main, main_without_cluster};
 pub use registered::{CommandCx, CommandError, CommandOutput, ProgramCommand};

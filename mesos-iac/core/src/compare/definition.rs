@@ -4,10 +4,10 @@ use super::secret_files::encrypted_files;
 use super::updates::{quorum_group, quorum_members};
 use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
+use crate::describe::{HostDescription, Link, join_texts};
+use crate::model::registry::is_built_in;
 use crate::model::run::updates::HostUpdates;
-use crate::model::{
-    Branches, Catalog, Cluster, DeclaredFacts, Entry, Host, RefreshAction, Resource, Sha256Digest, short_role_name,
-};
+use crate::model::{Catalog, Cluster, DeclaredFacts, Entry, Host, RefreshAction, Resource, Sha256Digest};
 use crate::words::{HostName, ResourceId, SecretSource};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -74,7 +74,11 @@ pub(super) type Variants = Vec<(Option<String>, Value)>;
 
 impl Declaration {
     pub(super) fn parse(&self) -> Variants {
-        serde_json::from_str(&self.variants).unwrap_or_default()
+        let mut variants: Variants = serde_json::from_str(&self.variants).unwrap_or_default();
+        if is_built_in(&self.id) {
+            variants.iter_mut().for_each(|(_, resource)| join_texts(resource));
+        }
+        variants
     }
 
     /// Returns the resource of the first variant, or `None` if this program cannot read it.
@@ -85,33 +89,33 @@ impl Declaration {
     }
 }
 
-impl HostDetails {
-    fn new(
+impl StoredHost {
+    /// Stores a host. `intern` returns the index of a declaration.
+    fn new<'c>(
         host: &Host,
-        catalog: &Catalog,
-        updates: Option<&HostUpdates>,
-        declarations: &[usize],
+        catalog: &'c Catalog,
+        all_updates: Option<&'c HostUpdates>,
+        intern: impl FnMut((&'c Entry, String)) -> usize,
     ) -> Result<Self, serde_json::Error> {
+        let HostDescription {
+            facts,
+            settings,
+            declarations,
+            links,
+            updates,
+            drains,
+        } = HostDescription::new(host, catalog, all_updates)?;
+        let resources: Vec<usize> = declarations.into_iter().map(intern).collect();
         let ids = catalog.resources().map(|entry| &entry.id);
-        let indices: HashMap<_, _> = ids.zip(declarations.iter().copied()).collect();
-        let (mut details, mut graph) = (
-            Self {
-                settings: settings(host),
-                ..Self::default()
-            },
-            Vec::new(),
-        );
-        for entry in catalog.ordered_entries() {
-            let Entry {
-                id,
-                resource,
-                after,
-                refresh_on,
-                retry,
-            } = entry;
-            // The declarations have all other resources.
-            let anchor = (entry.is_anchor() && entry.as_kind::<Branches>().is_none()).then_some(resource);
-            serde_json::to_writer(&mut graph, &(id, anchor, after, refresh_on, retry))?;
+        let indices: HashMap<_, _> = ids.zip(resources.iter().copied()).collect();
+
+        let mut graph = Vec::new();
+        let mut details = HostDetails {
+            settings,
+            ..HostDetails::default()
+        };
+        for link @ Link(id, _, _, refresh_on, _) in links {
+            serde_json::to_writer(&mut graph, &link)?;
             let Some(&watcher) = indices.get(id) else { continue };
             for trigger in refresh_on {
                 let (mut sources, mut seen) = (vec![&trigger.on], HashSet::new());
@@ -124,28 +128,36 @@ impl HostDetails {
                 }
             }
         }
-        let none = HostUpdates::default();
-        let HostUpdates { roles, drains } = updates.unwrap_or(&none);
-        for update in roles {
-            let name = format!("rolling update of {}", short_role_name(&update.role));
-            let after: BTreeSet<_> = update.after.iter().map(|role| short_role_name(role)).collect_tree();
-            let rules = serde_json::to_string(&(&update.environment, &update.group, after, &update.rules))?;
-            details.updates.entry(name).or_default().push_str(&rules);
-            serde_json::to_writer(&mut graph, &update.resources)?;
+
+        for (name, rules, covered) in updates {
+            details
+                .updates
+                .entry(name)
+                .or_default()
+                .push_str(&serde_json::to_string(&rules)?);
+            serde_json::to_writer(&mut graph, covered)?;
+        }
+        for (name, target, drained) in drains {
+            let rule = serde_json::to_string(&(target, &drained.resource))?;
+            details.updates.entry(name).or_default().push_str(&rule);
+        }
+        for update in all_updates.iter().flat_map(|all| &all.roles) {
             let own = update.resources.iter().filter_map(|id| indices.get(id).copied());
             details
                 .quorum_resources
                 .extend(quorum_group(update).map(|group| (group, own.collect())));
         }
-        for drain in drains {
-            let rule = serde_json::to_string(&(&drain.target.host, &drain.drained.resource))?;
-            let name = format!("drains of {}", short_role_name(&drain.target.role));
-            details.updates.entry(name).or_default().push_str(&rule);
-        }
-        details.graph = Sha256Digest::of(&graph).to_string();
-        Ok(details)
-    }
 
+        details.graph = Sha256Digest::of(&graph).to_string();
+        Ok(Self {
+            facts: facts.clone(),
+            resources,
+            details: Some(details),
+        })
+    }
+}
+
+impl HostDetails {
     fn indices(&self) -> impl Iterator<Item = &usize> {
         let triggers = self
             .triggers
@@ -153,24 +165,6 @@ impl HostDetails {
             .flat_map(|(watcher, watched, _)| [watcher, watched]);
         triggers.chain(self.quorum_resources.values().flatten())
     }
-}
-
-fn settings(host: &Host) -> BTreeMap<String, String> {
-    let keys: Vec<_> = host.pinned_keys().iter().map(ToString::to_string).collect();
-    let has_detour = host.is_local() || host.reached_at() != host.address().unwrap_or(host.name().as_str());
-    let settings = [
-        ("address", host.address().map(str::to_owned)),
-        ("connect", has_detour.then(|| host.reached_at().to_owned())),
-        ("user", host.login().map(str::to_owned)),
-        ("port", host.ssh_port().map(|port| port.to_string())),
-        ("host keys", (!keys.is_empty()).then(|| keys.join(", "))),
-        ("environment", host.environment_name().map(str::to_owned)),
-        ("limit of the pool", host.pool_limit.map(|limit| limit.to_string())),
-    ];
-    settings
-        .into_iter()
-        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-        .collect_tree()
 }
 
 /// Returns an entry once for each of its conditional resources.
@@ -195,16 +189,12 @@ impl StoredDefinition {
     pub(crate) fn new(cluster: &Cluster, compiled: &Compiled) -> Result<Self, serde_json::Error> {
         let (mut declarations, mut hosts) = (Vec::new(), BTreeMap::new());
         let (mut indices, mut secrets) = (HashMap::new(), BTreeSet::new());
-        let declared: HashMap<_, _> = cluster
-            .hosts_and_pools()
-            .iter()
-            .map(|host| (host.name(), host))
-            .collect();
-        for host in &compiled.hosts {
-            let mut resources = Vec::new();
-            for entry in host.catalog.resources() {
-                let variants = serde_json::to_string(&host.catalog.variants(entry))?;
-                resources.push(
+        for (declared, host) in cluster.hosts_and_pools().iter().zip(compiled.hosts_and_pools()) {
+            let stored = StoredHost::new(
+                declared,
+                &host.catalog,
+                compiled.updates_of(host.name()),
+                |(entry, variants)| {
                     *indices
                         .entry((&entry.id, variants))
                         .or_insert_with_key(|(_, variants)| {
@@ -216,24 +206,10 @@ impl StoredDefinition {
                                 is_removable: entry.resource.behavior().inverse().is_some(),
                             });
                             declarations.len() - 1
-                        }),
-                );
-            }
-            let facts = host.catalog.declared.clone();
-            let name = host.name();
-            let updates = compiled.updates.get(name).or_else(|| compiled.pool_updates.get(name));
-            let details = declared
-                .get(name)
-                .map(|declared| HostDetails::new(declared, &host.catalog, updates, &resources))
-                .transpose()?;
-            hosts.insert(
-                name.clone(),
-                StoredHost {
-                    facts,
-                    resources,
-                    details,
+                        })
                 },
             );
+            hosts.insert(host.name().clone(), stored?);
         }
         for deployment in compiled
             .deployments

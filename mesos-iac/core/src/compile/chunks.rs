@@ -4,12 +4,13 @@
 //! updates. A survey therefore compiles all hosts once, checks them, and keeps only these links. Afterwards, any set of
 //! hosts compiles to the same result as in a whole compilation.
 
-use super::compiled::{Compiled, CompiledHost};
+use super::compiled::{Compiled, CompiledHost, RecordedUsage};
 use super::phases::Prepared;
 use super::updates::{RoleIndex, UpdateCollector};
 use super::workloads;
 use crate::collect::CollectTree as _;
 use crate::kinds::Service;
+use crate::model::attributes::usage::Usage;
 use crate::model::run::updates::{ControllerNeed, DrainTarget, HostUpdates};
 use crate::model::{
     Cluster, Deployment, Problems, RemoteValue, UnmatchedAmendments, UsedFacts, recording_used_facts,
@@ -28,6 +29,7 @@ pub(crate) struct ChunkCompiler<'c> {
     roles: RoleIndex,
     deployments: Vec<Deployment>,
     used_facts: BTreeMap<String, UsedFacts>,
+    usage: RecordedUsage,
     /// The first host that drains each role of a host.
     drainers: BTreeMap<DrainTarget, HostName>,
     /// Sets of hosts and pools that have the same roles and run the same services.
@@ -47,8 +49,13 @@ impl<'c> ChunkCompiler<'c> {
         mut visit: impl FnMut(&CompiledHost, Option<&HostUpdates>),
     ) -> Result<Self, Problems> {
         let survey = || stopping_endless_templates(|| Self::survey(cluster, &is_enrolled, &mut visit));
-        let (compiler, used_facts) = recording_used_facts(cluster, survey);
+        let mut usage = (cluster.hosts_and_pools().len() <= crate::lint::chunks::CHUNK_HOSTS).then(Usage::default);
+        let (compiler, used_facts) = match &mut usage {
+            Some(usage) => usage.record(|| recording_used_facts(cluster, survey)),
+            None => recording_used_facts(cluster, survey),
+        };
         Ok(Self {
+            usage: RecordedUsage(usage.map(Into::into)),
             used_facts,
             ..compiler?
         })
@@ -91,6 +98,7 @@ impl<'c> ChunkCompiler<'c> {
             roles,
             deployments,
             used_facts: BTreeMap::new(),
+            usage: RecordedUsage(None),
             drainers: links.drainers,
             classes,
         })
@@ -119,6 +127,7 @@ impl<'c> ChunkCompiler<'c> {
                 facts.clone().add_to(&mut host.catalog);
             }
         }
+        compiled.usage = self.usage.clone();
         compiled.deployments.clone_from(&self.deployments);
         problems.into_result(compiled)
     }

@@ -2,7 +2,6 @@
 
 use super::event::Outcome;
 use super::executor::Run;
-use super::pool;
 use crate::model::{Catalog, Entry, System};
 use crate::plan::{PlannedLinksView, RealPaths, resolve_real_path};
 use crate::words::{AbsPath, ResourceId};
@@ -75,7 +74,7 @@ impl<'c> Run<'c, '_> {
         }
         let may_have_moved = self.has_changes || locations.is_forecast;
         let located: Vec<_> = if may_have_moved {
-            pool::map(self.options.workers, ready, |(index, entry): (usize, &'c Entry)| {
+            crate::workers::map(self.options.workers, ready, |(index, entry): (usize, &'c Entry)| {
                 (index, entry, resolve_real_path(entry, system))
             })
         } else {

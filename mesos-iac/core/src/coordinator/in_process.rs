@@ -1,5 +1,4 @@
-//! Runs several sandboxes or fake hosts in this process. Only one host works at a time. That host keeps working until
-//! it has to wait or its run ends.
+//! Runs several sandboxes or fake hosts in this process. A host keeps working until it has to wait or its run ends.
 
 use super::{Action, HostFailure, Participant, Roster};
 use crate::converge::{Control, Event};
@@ -55,9 +54,10 @@ impl<R: Send> Uplink for ThreadUplink<R> {
     }
 }
 
-/// Calls `run` once for each host, and passes the progress of all hosts to `report`.
+/// Calls `run` once for each host, and passes the progress of all hosts to `report`. `parallel` hosts work at a time.
 pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>(
     roster: &Roster<'_>,
+    parallel: usize,
     new_control: impl Fn() -> Control,
     run: impl Fn(&HostContext<'_>, &mut dyn FnMut(Event)) -> Result<T, E> + Sync,
     mut report: impl FnMut(&HostName, Progress<Result<T, E>>),
@@ -88,7 +88,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
         let result = catch_unwind(AssertUnwindSafe(|| run(&hosts[host], emit)));
         outputs.send((host, Output::Finished(result))).ok();
     };
-    let (mut coordinator, mut remaining) = (roster.build_coordinator(1), hosts.len());
+    let (mut coordinator, mut remaining) = (roster.build_coordinator(parallel), hosts.len());
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&hosts);
         loop {
@@ -100,7 +100,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
                     Action::Start(host) => {
                         let name = hosts[host].participant.name();
                         report(name, Progress::Started);
-                        if hosts[host].participant.has_coordination_data() {
+                        if parallel > 1 || hosts[host].participant.has_coordination_data() {
                             scope.spawn(move || run_on_thread(host));
                         } else {
                             let result = run(&hosts[host], &mut |event| report(name, Progress::Event(event)));

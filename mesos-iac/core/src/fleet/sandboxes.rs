@@ -57,6 +57,7 @@ impl SandboxRun<'_> {
     pub(crate) fn execute(&self, roster: &Roster<'_>, emit: &mut dyn FnMut(FleetEvent)) {
         run_in_process(
             roster,
+            1,
             || self.stop.create_sandbox_control(),
             |host, emit| self.run_host(host, emit),
             |host, progress| emit(self.record_and_convert_progress(host.clone(), progress)),

@@ -414,12 +414,13 @@ impl<'a> ImportState<'a> {
 
     /// Returns the names of the attributes that a variable sets.
     fn attributes_set_by(&self, variable: &str) -> Vec<String> {
+        let attribute = registry::current_name(variable);
         match self.mapping.named.get(variable) {
             _ if !self.mapping.sets_attributes => Vec::new(),
             Some(_) if self.mapping.ignored.iter().any(|name| name.as_str() == variable) => Vec::new(),
             Some(specs) => specs.iter().map(|spec| spec.name.clone()).collect(),
-            None if self.cluster.keys.contains_key(variable) && !self.mapping.is_ignored(variable) => {
-                vec![variable.to_owned()]
+            None if self.cluster.keys.contains_key(attribute) && !self.mapping.is_ignored(variable) => {
+                vec![attribute.to_owned()]
             }
             // The columns of a table may have any letter case.
             None if self.mapping.separator.is_some() && !self.mapping.is_ignored(variable) => {
@@ -440,6 +441,7 @@ impl<'a> ImportState<'a> {
     /// the variable. Conversion problems are then not reported, because an overridden value appears only in the output
     /// of `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
+        self.cluster.note_name(&variable.name, &variable.at);
         let spec = self.cluster.keys.get(&key)?;
         let result = self.converted.entry((variable, key.clone())).or_insert_with(|| {
             convert_to_attribute_type(variable, spec).or_else(|problem| {

@@ -205,11 +205,11 @@ impl Lab {
             return Ok(());
         }
         self.network.create(&lock)?;
-        // Prefer an IPv6 socket, which also accepts IPv4 connections. Fall back to IPv4 if the kernel has no IPv6
-        // support.
-        let listener =
-            self.within(|| TcpListener::bind(("::", PORT)).or_else(|_| TcpListener::bind(("0.0.0.0", PORT))))?;
-        let listener = OwnedFd::from(listener.context("listen in", self.namespace_file())?);
+        let listener = match self.within(listen)? {
+            // A test serves the downloads itself.
+            Err(error) if error.kind() == ErrorKind::AddrInUse => return Ok(()),
+            listener => OwnedFd::from(listener.context("listen in", self.namespace_file())?),
+        };
         let program = std::env::current_exe().context("read", "/proc/self/exe")?;
         cgroup.start_daemon(|command| {
             command
@@ -219,6 +219,19 @@ impl Lab {
                 .stdout(listener)
                 .stderr(Stdio::null());
         })
+    }
+
+    /// Runs `work` while a thread of this process is the lab's proxy.
+    #[cfg(feature = "testing")]
+    pub(crate) fn with_own_proxy<T>(&self, work: impl FnOnce() -> T) -> Result<T> {
+        self.network.create(&self.lock_shared_state()?)?;
+        let listener = std::sync::Arc::new(self.within(listen)?.context("listen in", self.namespace_file())?);
+        let (shared, directory) = (listener.clone(), self.directory().to_owned());
+        std::thread::spawn(move || accept_requests(&shared, &directory));
+
+        let result = work();
+        let _ends_with_process = rustix::net::shutdown(&*listener, rustix::net::Shutdown::Read);
+        Ok(result)
     }
 
     /// Returns the reasons why the proxy refused requests, oldest first.
@@ -259,11 +272,28 @@ fn serve(arguments: &[OsString]) -> ExitCode {
     let ([directory], Some(listener)) = (arguments, listener.ok().filter(|socket| socket.local_addr().is_ok())) else {
         return ExitCode::FAILURE;
     };
+    accept_requests(&listener, Path::new(directory));
+    ExitCode::FAILURE
+}
+
+/// Prefers an IPv6 socket, which also accepts IPv4 connections. Falls back to IPv4 if the kernel has no IPv6 support.
+fn listen() -> io::Result<TcpListener> {
+    TcpListener::bind(("::", PORT)).or_else(|_| TcpListener::bind(("0.0.0.0", PORT)))
+}
+
+/// Serves requests until the socket is shut down.
+fn accept_requests(listener: &TcpListener, directory: &Path) {
     loop {
-        let directory = directory.clone();
-        let started = listener.accept().and_then(|(client, _)| {
-            std::thread::Builder::new().spawn(move || handle_request(&client, Path::new(&directory)))
-        });
+        let directory = directory.to_owned();
+        let started = listener
+            .accept()
+            .and_then(|(client, _)| std::thread::Builder::new().spawn(move || handle_request(&client, &directory)));
+        if started
+            .as_ref()
+            .is_err_and(|error| error.kind() == ErrorKind::InvalidInput)
+        {
+            return;
+        }
         if started.is_err() {
             // The connection could not be served, probably for lack of threads or file descriptors. Pause, so that
             // other connections can finish and release their resources.

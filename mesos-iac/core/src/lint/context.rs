@@ -7,14 +7,14 @@ use crate::words::{HostName, ResourceId};
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The context that a rule receives: the compiled cluster with all its hosts.
 pub struct LintCx<'c> {
     cluster: &'c Cluster,
     deployments: &'c [Deployment],
-    hosts: Vec<LintHost<'c>>,
-    by_name: HashMap<&'c HostName, usize>,
+    hosts: Arc<Vec<LintHost<'c>>>,
+    by_name: Arc<HashMap<&'c HostName, usize>>,
     findings: RefCell<Vec<Finding>>,
     reported: RefCell<HashSet<FindingKey>>,
 }
@@ -31,6 +31,7 @@ pub struct LintHost<'c> {
     by_path: HashMap<&'c str, usize>,
     /// The large files that an earlier host has too. The hosts share one copy of the text.
     repeated: HashMap<&'c str, Arc<RenderedFile<'c>>>,
+    program_names: OnceLock<Vec<String>>,
 }
 
 /// The size from which a file that many hosts share is listed on only some of them.
@@ -83,14 +84,21 @@ impl<'c> LintCx<'c> {
         Self {
             cluster,
             deployments: &compiled.deployments,
-            by_name: hosts
-                .iter()
-                .enumerate()
-                .map(|(index, host)| (host.name(), index))
-                .collect(),
-            hosts,
+            by_name: Arc::new(hosts.iter().map(LintHost::name).zip(0..).collect()),
+            hosts: Arc::new(hosts),
             findings: RefCell::default(),
             reported: RefCell::default(),
+        }
+    }
+
+    /// Returns a context with the same hosts and without findings.
+    pub(super) fn fork(&self) -> Self {
+        Self {
+            hosts: Arc::clone(&self.hosts),
+            by_name: Arc::clone(&self.by_name),
+            findings: RefCell::default(),
+            reported: RefCell::default(),
+            ..*self
         }
     }
 
@@ -200,6 +208,7 @@ impl<'c> LintHost<'c> {
                 .collect(),
             files,
             repeated,
+            program_names: OnceLock::new(),
         }
     }
 
@@ -260,6 +269,12 @@ impl<'c> LintHost<'c> {
     #[must_use]
     pub fn get<R: Kind>(&self, key: &str) -> Option<&'c R> {
         self.compiled.catalog.get(key)
+    }
+
+    /// Returns the names of the programs that the host starts. Only the first call runs `find`.
+    #[doc(hidden)]
+    pub fn program_names(&self, find: impl FnOnce() -> Vec<String>) -> &[String] {
+        self.program_names.get_or_init(find)
     }
 
     /// Returns where and why a resource was declared.

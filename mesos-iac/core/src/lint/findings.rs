@@ -1,8 +1,11 @@
+use super::rules::unread::find_unread_values;
 use super::{LintCx, Rule};
 use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
+use crate::model::attributes::usage::Usage;
 use crate::model::{Allowance, Cluster, Finding, Level, Lint, Problems};
 use crate::words::HostName;
+use crate::workers;
 use std::collections::{BTreeSet, HashMap};
 use std::ptr;
 
@@ -42,34 +45,43 @@ pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     Findings::with_allowances(cluster, find_all(cluster, compiled))
 }
 
+/// Returns the errors that [`check`] would find. Skips the rules that can only warn.
+#[cfg(feature = "testing")]
+pub(crate) fn find_errors(cluster: &Cluster, compiled: &Compiled) -> Problems {
+    let can_fail = |rule: &Rule| rule.lints.iter().any(|lint| lint.level == Level::Error);
+    Findings::with_allowances(cluster, run_rules(can_fail, cluster, compiled).0).errors()
+}
+
 /// Returns the findings of all rules and roles, including the allowed ones.
 pub(super) fn find_all(cluster: &Cluster, compiled: &Compiled) -> Vec<Finding> {
-    let mut rules: Vec<&Rule> = inventory::iter::<Rule>().collect();
+    let (mut findings, usage) = run_rules(|_| true, cluster, compiled);
+    findings.extend(find_unread_values(cluster, compiled, usage));
+    findings
+}
+
+/// Returns the findings of the selected rules and of the roles, and the attributes that the rules have read.
+fn run_rules(is_selected: fn(&Rule) -> bool, cluster: &Cluster, compiled: &Compiled) -> (Vec<Finding>, Usage) {
+    let mut rules: Vec<&Rule> = inventory::iter::<Rule>().filter(|rule| is_selected(rule)).collect();
     // Sort the rules for stable output, because their registration order depends on the linker.
     rules.sort_by_key(|rule| rule.lints.first().map(|lint| lint.name));
-    let cx = run_rules(&rules, cluster, compiled);
+
+    let cx = LintCx::new(cluster, compiled);
+    let work = rules.into_iter().map(|rule| (rule, cx.fork())).collect();
+    let results = workers::map(workers::processors(), work, |(rule, cx): (&Rule, LintCx<'_>)| {
+        let mut usage = Usage::default();
+        usage.record(|| (rule.look)(&cx));
+        (cx.into_findings(), usage)
+    });
+
+    let mut all_usage = Usage::default();
+    for (findings, usage) in results {
+        findings.into_iter().for_each(|finding| cx.report(finding));
+        all_usage.extend(usage);
+    }
     for host in compiled.hosts_and_pools() {
         host.findings.iter().for_each(|finding| cx.report(finding.clone()));
     }
-    cx.into_findings()
-}
-
-/// Runs half of the rules on each of two threads, and collects the findings in the order of `rules`. More threads would
-/// cost memory, because each thread needs its own copy of all rendered files.
-fn run_rules<'c>(rules: &[&Rule], cluster: &'c Cluster, compiled: &'c Compiled) -> LintCx<'c> {
-    let run = |rules: &[&Rule]| {
-        let cx = LintCx::new(cluster, compiled);
-        rules.iter().for_each(|rule| (rule.look)(&cx));
-        cx
-    };
-    let (first, second) = rules.split_at(rules.len() / 2);
-    std::thread::scope(|scope| {
-        let thread = scope.spawn(|| run(second).into_findings());
-        let cx = run(first);
-        let findings = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        findings.into_iter().for_each(|finding| cx.report(finding));
-        cx
-    })
+    (cx.into_findings(), all_usage)
 }
 
 impl Findings {

@@ -42,6 +42,8 @@ pub(crate) mod rules;
 
 pub use crate::model::{Allowance, Finding, Level, Lint};
 pub use context::{LintCx, LintHost, RenderedFile};
+#[cfg(feature = "testing")]
+pub(crate) use findings::find_errors;
 pub use findings::{Allowed, Findings, UNUSED_ALLOWANCE, check};
 pub use rules::*;
 

@@ -12,6 +12,7 @@ use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -33,6 +34,8 @@ pub struct FakeCluster {
     options: RunOptions,
     /// Number of events after which the next run stops.
     interruption: Option<usize>,
+    /// Number of hosts that work at the same time.
+    parallel: NonZeroUsize,
 }
 
 impl FakeCluster {
@@ -42,14 +45,18 @@ impl FakeCluster {
     /// # Errors
     /// The cluster does not compile.
     pub fn new(cluster: &Cluster) -> Result<Self, Problems> {
-        let compiled = cluster.compile()?.with_pools_as_hosts();
-        let hosts = compiled
-            .hosts
-            .iter()
-            .map(|host| (host.name().clone(), create_host(&compiled, host)));
-        Ok(Self {
+        Ok(Self::of(cluster, cluster.compile()?, NonZeroUsize::MIN))
+    }
+
+    pub(super) fn of(cluster: &Cluster, compiled: Compiled, parallel: NonZeroUsize) -> Self {
+        let compiled = compiled.with_pools_as_hosts();
+        let create = |host: &CompiledHost| (host.name().clone(), create_host(&compiled, host));
+        let hosts = crate::workers::map(parallel, Vec::from_iter(&compiled.hosts), create);
+
+        Self {
             cluster: cluster.clone().with_pools_as_hosts(),
-            hosts: hosts.collect_tree(),
+            hosts: hosts.into_iter().collect_tree(),
+            parallel,
             compiled,
             limit: None,
             only: Vec::new(),
@@ -57,7 +64,7 @@ impl FakeCluster {
             settings: RunSettings::default(),
             options: RunOptions::default(),
             interruption: None,
-        })
+        }
     }
 
     /// Replaces the cluster definition. Existing hosts keep their files and their stored state.
@@ -252,6 +259,7 @@ impl FakeCluster {
         let mut run = FakeRun::default();
         run_in_process(
             &roster,
+            self.parallel.get(),
             || control.clone(),
             run_host,
             |host, progress| match progress {

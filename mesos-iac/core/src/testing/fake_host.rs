@@ -1,7 +1,6 @@
-use super::FakeCluster;
 use crate::compile::CompiledHost;
 use crate::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, TurnOutcome, TurnResult, converge};
-use crate::model::{Cluster, Effect, Facts};
+use crate::model::{Effect, Facts};
 use crate::state::Store;
 use crate::system::FakeSystem;
 use crate::words::{AbsPath, ResourceId, SecretSource};
@@ -82,10 +81,22 @@ impl FakeHost {
     }
 
     /// Creates a simulated host and applies the catalog of `host` to it once.
+    ///
+    /// # Panics
+    /// Panics if a resource fails. To test a failure, call [`Self::new`] and [`Self::converge`].
     #[must_use]
+    #[track_caller]
     pub fn converged(host: &CompiledHost) -> Self {
         let mut fake = Self::new(host);
         fake.converge(host);
+
+        let failures: Vec<String> = fake.events.iter().filter_map(describe_failure).collect();
+        assert!(
+            failures.is_empty(),
+            "the run has failed on {}:\n{}",
+            host.name(),
+            failures.join("\n")
+        );
         fake
     }
 
@@ -141,40 +152,6 @@ pub(super) fn with_placeholder_secret(system: FakeSystem, secret: SecretSource) 
     let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
     let name: String = secret.to_string().chars().map(plain).collect();
     system.with_secret(secret, &format!("value:of-{name}"))
-}
-
-/// Checks that a cluster is idempotent by applying it twice to a [`FakeCluster`].
-///
-/// `prepare` can change each host before the first run, for example to add files or define the results of commands.
-///
-/// The check ignores resources whose result is unknown, such as commands for which `prepare` defines no result. Define
-/// a result with `.with_command`, or with `.with_command_that_makes` if the command should also create a file.
-///
-/// # Errors
-/// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message
-/// lists the causes by host.
-pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeSystem) -> Result<(), String> {
-    let mut fake = FakeCluster::new(cluster).map_err(|problems| problems.to_string())?;
-    if cluster.hosts_and_pools().is_empty() {
-        return Ok(());
-    }
-    let mut offenders = fake.prepare("*", prepare).apply().failures();
-    for (host, event) in fake.apply().events() {
-        let repeated = describe_change(event).map(|change| match event {
-            Event::ResourceFinished { .. } => format!("{change} was changed again"),
-            _ => change,
-        });
-        offenders.extend(
-            describe_failure(event)
-                .or(repeated)
-                .map(|cause| format!("{host}: in the second run: {cause}")),
-        );
-    }
-    if offenders.is_empty() {
-        Ok(())
-    } else {
-        Err(offenders.join("\n"))
-    }
 }
 
 pub(super) fn describe_failure(event: &Event) -> Option<String> {

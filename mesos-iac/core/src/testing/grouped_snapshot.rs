@@ -1,6 +1,6 @@
-//! The snapshot of a whole cluster, in which each distinct resource appears once.
+//! Format 1 of the snapshot of a whole cluster. Stored snapshots depend on each character.
 
-use super::snapshot::{is_default, key_field, sorted_fields, write_links};
+use super::snapshot::{is_default, key_field, show_content, sorted_fields, write_links};
 use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::kinds::File;
@@ -12,7 +12,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// Formats a cluster for [`assert_grouped_snapshot!`](crate::assert_grouped_snapshot).
+/// Formats a cluster in format 1 of snapshots, which lacks connections, rolling updates and workloads.
+/// [`TestedHosts::snapshot`](super::TestedHosts::snapshot) returns the complete text.
 ///
 /// The text lists the hosts, and then has a section for each set of hosts that share roles or resources. A new host therefore
 /// changes only the headings of its sections, and adds the resources that no other host has.
@@ -125,7 +126,7 @@ fn describe_properties(entry: &Entry, resource: &dyn Resource) -> String {
     }
     write_links(entry, &mut text);
     if let Some(content) = content {
-        write_lines(&content.to_string(), "  ", &mut text);
+        write_lines(&show_content(content), "  ", &mut text);
     }
     text
 }
@@ -167,7 +168,7 @@ fn write_fields(fields: &serde_json::Map<String, Value>, indent: &str, text: &mu
 fn as_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
-        _ => crate::plan::as_content(value).map(|content| content.to_string()),
+        _ => crate::plan::as_content(value).map(|content| show_content(&content)),
     }
 }
 

@@ -1,6 +1,6 @@
-use crate::model::{BUILT_INS, registry, render_values};
-use minijinja::Value;
+use crate::model::{BUILT_INS, TemplateError, registry, render_values};
 use minijinja::value::{Enumerator, Object, ObjectRepr};
+use minijinja::{ErrorKind, Value};
 use std::fmt;
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 ///
 /// A placeholder prints as `1`. A template can also read any field of a placeholder, or loop over it as a list or a map
 /// with one element. Ansible's filters and your own return it unchanged. For arithmetic, numbers are tried too.
+/// An error that only the type of a placeholder causes does not count, and ends the check of that template.
 ///
 /// Templates in Ansible's dialect are only counted. They check the types of values, so a placeholder would fail.
 ///
@@ -28,10 +29,15 @@ pub fn render_every_template() -> Result<usize, String> {
             let values = names.map(|name| (*name, placeholder(is_map, levels)));
             render_values(&template.source, values.collect())
         };
-        let other_shapes = [(true, MAX_LEVELS), (false, 0), (false, 1), (false, 2)];
-        if let Err(error) = render((false, MAX_LEVELS))
-            && other_shapes.into_iter().all(|shape| render(shape).is_err())
-        {
+        let shapes = [
+            (false, MAX_LEVELS),
+            (true, MAX_LEVELS),
+            (false, 0),
+            (false, 1),
+            (false, 2),
+        ];
+        let errors: Option<Vec<_>> = shapes.into_iter().map(|shape| render(shape).err()).collect();
+        if let Some(error) = errors.into_iter().flatten().find(|error| !depends_on_values(error)) {
             failures.push(format!("{error} (declared at {})", template.at()));
         }
     }
@@ -40,6 +46,27 @@ pub fn render_every_template() -> Result<usize, String> {
     } else {
         Err(failures.join("\n"))
     }
+}
+
+/// Returns whether a real value could avoid the error, because it has another type, length or size than a placeholder.
+fn depends_on_values(error: &TemplateError) -> bool {
+    use ErrorKind::{BadSerialization, CannotUnpack, InvalidOperation, NonKey, NonPrimitive, UndefinedError};
+
+    let TemplateError::Render { why, .. } = error else {
+        return false;
+    };
+    let kinds = [
+        BadSerialization,
+        CannotUnpack,
+        InvalidOperation,
+        NonKey,
+        NonPrimitive,
+        UndefinedError,
+    ];
+    let method = why
+        .split_once("no method named ")
+        .and_then(|(_, rest)| rest.split(' ').next());
+    kinds.iter().any(|kind| why.starts_with(&kind.to_string())) || method.is_some_and(mesos_iac_jinja::is_method)
 }
 
 const MAX_LEVELS: u8 = 12;

@@ -28,6 +28,21 @@ impl fmt::Display for PathError {
 
 impl std::error::Error for PathError {}
 
+/// Returns whether a path is short, in ASCII, and certainly valid and normal. Each resource parses many paths, and
+/// iterators are slow in a debug build.
+const fn is_plain_path(path: &[u8]) -> bool {
+    let [b'/', after_root @ ..] = path else { return false };
+
+    let (mut rest, mut previous) = (after_root, b'/');
+    while let [byte, others @ ..] = rest {
+        if matches!((previous, *byte), (b'/', b'/' | b'.') | (_, ..b' ' | 0x7f..)) {
+            return false;
+        }
+        (rest, previous) = (others, *byte);
+    }
+    previous != b'/' && path.len() <= 255
+}
+
 impl AbsPath {
     /// Returns the root directory.
     #[must_use]
@@ -40,7 +55,14 @@ impl AbsPath {
     /// # Errors
     /// The path is relative, too long, or contains `..` or a control character.
     pub fn new(path: impl AsRef<str>) -> Result<Self, PathError> {
-        let path = path.as_ref();
+        Self::parse(path.as_ref())
+    }
+
+    fn parse(path: &str) -> Result<Self, PathError> {
+        if is_plain_path(path.as_bytes()) {
+            return Ok(Self(path.to_owned()));
+        }
+
         let invalid = |reason| PathError {
             path: path.to_owned(),
             reason,

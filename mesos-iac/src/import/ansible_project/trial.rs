@@ -9,9 +9,8 @@ use crate::import::ansible::Inventory;
 use crate::import::passwords::hide_passwords;
 use crate::import::program::error_to_problems;
 use crate::lint::{self, Finding, Level};
-use crate::model::{Cluster, Problem, Problems};
-use crate::words::fold_names;
-use std::cmp::Reverse;
+use crate::model::{Cluster, Problem, Problems, RoleOrigin};
+use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -88,7 +87,7 @@ impl Definition {
                     .extend(problems.iter().map(|problem| describe(problem, project)));
             }
         };
-        self.snapshot = self.format_snapshot(&compiled, roles);
+        self.snapshot = self.format_snapshot(&cluster, &compiled, roles);
         let findings = lint::check(&cluster, &compiled);
         report
             .errors
@@ -141,7 +140,7 @@ impl Definition {
     }
 
     /// Returns the text of `assert_grouped_snapshot!` for roles without resources. This program lacks their types.
-    fn format_snapshot(&self, compiled: &Compiled, roles: &[Role]) -> String {
+    fn format_snapshot(&self, cluster: &Cluster, compiled: &Compiled, roles: &[Role]) -> String {
         let names = compiled.hosts.iter().map(crate::CompiledHost::name).collect::<Vec<_>>();
         let positions: BTreeMap<&str, usize> = names.iter().map(|name| name.as_str()).zip(0..).collect();
         let mut hosts_of_roles = BTreeMap::<String, BTreeSet<usize>>::new();
@@ -161,23 +160,20 @@ impl Definition {
                 hosts_of_roles.entry(roles[*role].name()).or_default().extend(&hosts);
             }
         }
-        let mut sections = BTreeMap::<_, Vec<String>>::new();
+
+        let mut compiled = compiled.clone();
         for (role, hosts) in hosts_of_roles {
-            let section = (hosts.first().copied(), Reverse(hosts.len()), hosts);
-            sections.entry(section).or_default().push(format!("role {role}"));
+            let origin = RoleOrigin {
+                role,
+                at: Location::caller(),
+                included_by: None,
+                rollout: None,
+            };
+            hosts
+                .into_iter()
+                .for_each(|host| compiled.hosts[host].provenance.roles.push(origin.clone()));
         }
-        let mut lines = vec![format!("cluster {}", self.cluster_name)];
-        lines.extend(compiled.hosts.iter().map(|host| match &host.catalog.declared.address {
-            Some(address) => format!("host {} at {address}", host.name()),
-            None => format!("host {}", host.name()),
-        }));
-        for ((_, _, hosts), roles) in sections {
-            lines.push(format!(
-                "\n======== {} ========",
-                fold_names(hosts.iter().map(|host| names[*host]))
-            ));
-            lines.extend(roles);
-        }
-        lines.join("\n") + "\n"
+        // Only a resource can fail to serialize.
+        crate::internal::format_snapshot(cluster, &compiled).unwrap_or_default()
     }
 }

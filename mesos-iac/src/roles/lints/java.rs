@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::mesos::started_programs;
+use super::read::mesos::started_programs_named;
 use super::read::release;
 use crate::kinds::Package;
 use crate::lint::LintCx;
@@ -33,9 +33,9 @@ fn check_missing_java(cx: &LintCx<'_>) {
         let package = PACKAGES_NEEDING_JAVA
             .iter()
             .find(|name| release::find_installed_package(host, &[name]).is_some());
-        let service = started_programs(host)
+        let service = started_programs_named(host, &["java", "zkServer.sh", "marathon", "chronos"])
             .into_iter()
-            .find(|service| matches!(service.program_name(), "java" | "zkServer.sh" | "marathon" | "chronos"));
+            .next();
         let dependent = match (package, &service) {
             (Some(package), _) => format!("the package `{package}`"),
             (None, Some(service)) => service.source.clone(),

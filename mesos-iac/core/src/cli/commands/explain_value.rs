@@ -3,7 +3,7 @@
 use super::explain::Explanation;
 use super::explain_variable::explain_references;
 use crate::model::variables::{Definition, Rank};
-use crate::model::{AttributeSpec, Cluster, HostView, Scope, catch_panic, registry};
+use crate::model::{AttributeSpec, Cluster, HostView, Scope, catch_panic, registry, short_role_name};
 use crate::words::visible;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -48,6 +48,16 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
     let mut others = registry::attribute_declarations();
     others.retain(|other| other.name == spec.name && other.at != spec.at);
     lines.extend(others.iter().map(|other| format!("  declared again at {}", other.at)));
+    lines.extend(registry::former_names(&spec.name).map(|former| format!("  formerly {former}")));
+    lines.extend(
+        registry::deprecations()
+            .get(spec.name.as_str())
+            .map(|note| format!("  deprecated: {note}")),
+    );
+    if is_unread(cluster, host, &spec.name) {
+        lines.push(format!("  no role reads it on {name}"));
+    }
+
     let to_json = |one: &ScopedValue| {
         let mut json = json!({ "scope": one.scope, "value": one.text, "origin": one.origin });
         if !one.reads.is_empty() {
@@ -66,6 +76,17 @@ pub(super) fn explain_value(cluster: &Cluster, host: usize, spec: &AttributeSpec
         json["references"] = references;
     }
     Explanation { lines, json }
+}
+
+/// Returns whether a value is set, and the definition compiles without reading it. `launch` reads those of machines.
+fn is_unread(cluster: &Cluster, host: usize, attribute: &str) -> bool {
+    let usage = || cluster.compile().ok()?.usage.0;
+    // An expression in a variable is evaluated once for all equal hosts, which hides the reads of the others.
+    let is_certain = !attribute.starts_with("machine.") && cluster.hosts_and_pools()[host].variables.is_none();
+
+    is_certain
+        && HostView::new(cluster, host).has_value_for(attribute)
+        && usage().is_some_and(|it| !it.is_read(host, attribute))
 }
 
 /// Appends the chain of attributes from which a default was computed. Explains each attribute only once.
@@ -164,6 +185,10 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
             false,
             Vec::new(),
         );
+    }
+    for one in HostView::new(cluster, host).role_defaults_of(&spec.name) {
+        let origin = format!("role {} at {}", short_role_name(one.role), one.at);
+        add(Scope::Default, one.value.to_string(), origin, false, Vec::new());
     }
     if let Some(computer) = &spec.computed {
         let (value, reads) = match catch_panic(|| computer.0(&HostView::new(cluster, host))) {

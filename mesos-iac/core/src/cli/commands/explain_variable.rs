@@ -54,7 +54,7 @@ pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Ex
     Explanation { lines, json }
 }
 
-fn shorten(text: &str) -> String {
+pub(super) fn shorten(text: &str) -> String {
     text.char_indices()
         .nth(MAX_VALUE_CHARS)
         .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))

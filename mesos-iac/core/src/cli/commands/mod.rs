@@ -9,6 +9,7 @@ mod deploy;
 mod diff;
 mod enroll;
 mod explain;
+mod explain_role;
 mod explain_value;
 mod explain_variable;
 mod facts;

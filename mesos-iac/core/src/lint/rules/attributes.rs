@@ -1,7 +1,7 @@
 //! Lints for the declarations and values of attributes.
 
 use crate::collect::CollectTree as _;
-use crate::lint::{Level, Lint, LintCx};
+use crate::lint::{DEPRECATED_ATTRIBUTE, Level, Lint, LintCx};
 use crate::lint_rule;
 use crate::model::{BUILT_INS, Origin, Value, registry};
 use std::collections::BTreeSet;
@@ -24,6 +24,44 @@ pub static TEMPLATE_IN_ATTRIBUTE: Lint = Lint {
 
 lint_rule!(check_declarations => [&ATTRIBUTE_CLASH]);
 lint_rule!(check_values => [&TEMPLATE_IN_ATTRIBUTE]);
+lint_rule!(check_deprecations => [&DEPRECATED_ATTRIBUTE]);
+
+fn check_deprecations(cx: &LintCx<'_>) {
+    let (cluster, notes) = (cx.cluster(), registry::deprecations());
+    let variables = super::variables::all_definitions(cluster);
+    let mut former_names = cluster.former_names.clone();
+    for variable in variables
+        .iter()
+        .filter(|it| registry::current_name(&it.name) != it.name)
+    {
+        former_names
+            .entry(variable.name.clone())
+            .or_insert_with(|| variable.at.to_string());
+    }
+
+    for (former, place) in former_names {
+        let name = registry::current_name(&former);
+        let finding = DEPRECATED_ATTRIBUTE.finding(format!("{place}: `{former}` is renamed to `{name}`"));
+        cx.report(finding.hint(format!("write `{name}`")));
+    }
+
+    let report = |attribute: &str, place: &dyn std::fmt::Display| {
+        let Some(note) = notes.get(attribute) else { return };
+        let finding = DEPRECATED_ATTRIBUTE.finding(format!("{place}: `{attribute}` is deprecated"));
+        cx.report(finding.hint(if note.is_empty() {
+            "see the documentation of its role"
+        } else {
+            note
+        }));
+    };
+    cluster.all_assignments().for_each(|one| report(&one.key, &one.origin));
+    cluster
+        .role_defaults()
+        .values()
+        .flatten()
+        .for_each(|one| report(one.attribute, &one.at));
+    variables.iter().for_each(|one| report(&one.name, &one.at));
+}
 
 fn check_declarations(cx: &LintCx<'_>) {
     for all in registry::attribute_declarations().chunk_by(|one, two| one.name == two.name) {

@@ -27,8 +27,9 @@ lint_rule!(check_directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTEN
 
 /// Directories that are assumed to exist on a new host. The list has the standard Unix directories and the directories
 /// of a minimal Debian installation with systemd and sshd.
-const STANDARD_DIRECTORIES: [&str; 97] = [
+const STANDARD_DIRECTORIES: [&str; 115] = [
     "/",
+    "/bin",
     "/boot",
     "/dev",
     "/dev/shm",
@@ -95,35 +96,52 @@ const STANDARD_DIRECTORIES: [&str; 97] = [
     "/etc/zypp",
     "/etc/zypp/repos.d",
     "/home",
+    "/lib",
     "/lib/systemd/system",
+    "/lib64",
     "/media",
     "/mnt",
     "/opt",
     "/root",
     "/run",
+    "/run/lock",
+    "/run/systemd/system",
+    "/sbin",
     "/srv",
     "/tmp",
+    "/usr",
     "/usr/bin",
+    "/usr/include",
     "/usr/lib",
+    "/usr/lib/sysctl.d",
     "/usr/lib/systemd/system",
+    "/usr/lib/tmpfiles.d",
     "/usr/lib64",
     "/usr/libexec",
     "/usr/local",
     "/usr/local/bin",
     "/usr/local/etc",
+    "/usr/local/include",
     "/usr/local/lib",
     "/usr/local/sbin",
     "/usr/local/share",
     "/usr/local/src",
     "/usr/sbin",
     "/usr/share",
+    "/usr/share/doc",
     "/usr/share/keyrings",
+    "/usr/src",
     "/var",
     "/var/cache",
     "/var/lib",
+    "/var/local",
+    "/var/lock",
     "/var/log",
+    "/var/mail",
     "/var/opt",
+    "/var/run",
     "/var/spool",
+    "/var/spool/mail",
     "/var/tmp",
 ];
 
@@ -168,11 +186,11 @@ fn check_directories(cx: &LintCx<'_>) {
         if missing.is_empty() && late.is_empty() {
             continue;
         }
-        let provided = provided_paths(host);
+        let provided = std::cell::LazyCell::new(|| provided_paths(host));
         let may_exist = |entry, parent: &AbsPath| {
-            provided.iter().any(|path| parent.is_within(path))
+            depends_on_command_or_package(host, entry)
                 || is_in_declared_package(host, parent)
-                || depends_on_command_or_package(host, entry)
+                || provided.iter().any(|path| parent.is_within(path))
         };
         let mut reported = BTreeSet::new();
         for (entry, parent) in missing {

@@ -13,11 +13,15 @@ mod secrets;
 mod ssh;
 mod text;
 mod triggers;
+mod unit_settings;
 mod units;
+pub(super) mod unread;
 mod upgrades;
 mod variables;
 
-pub use crate::model::warnings::{AMENDMENT_MISSES_HOST, DECIMAL_MODE, JOB_MISREAD, SUDO_PATTERN};
+pub use crate::model::warnings::{
+    AMENDMENT_MISSES_HOST, DECIMAL_MODE, DEPRECATED_ATTRIBUTE, JOB_MISREAD, SUDO_PATTERN,
+};
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
@@ -31,7 +35,9 @@ pub use secrets::{DEFAULT_PASSWORD, PRIVATE_KEY_IN_DEFINITION, SECRET_READABLE};
 pub use ssh::SSH_ROOT_LOGIN;
 pub use text::{BROKEN_CONTINUATION, BYTE_ORDER_MARK, CRLF_LINES, JINJA_HEADER, TYPOGRAPHIC_DAMAGE};
 pub use triggers::CONSTANT_TRIGGER;
+pub use unit_settings::UNIT_SETTING_IGNORED;
 pub use units::{ENABLED_WITHOUT_INSTALL, RELOAD_UNSUPPORTED, RUNNING_ONE_SHOT, TIMER_NEVER_STARTS};
+pub use unread::UNREAD_ATTRIBUTE;
 pub use upgrades::UPGRADE_WITHOUT_RESTART;
 pub use variables::{UNUSED_KEY, UNUSED_VARIABLE};
 

@@ -40,7 +40,7 @@ lint_rule!(check_units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_
 lint_rule!([&super::JOB_MISREAD]);
 
 /// Directories of unit files, in order of precedence.
-const UNIT_DIRECTORIES: [&str; 4] = [
+pub(super) const UNIT_DIRECTORIES: [&str; 4] = [
     "/etc/systemd/system",
     "/usr/local/lib/systemd/system",
     "/usr/lib/systemd/system",

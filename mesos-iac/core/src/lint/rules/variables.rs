@@ -28,7 +28,7 @@ lint_rule!(check_variables => [&UNUSED_KEY, &UNUSED_VARIABLE]);
 /// Maximum number of findings of each lint. One mistake in a generated file can repeat on thousands of lines.
 const MAX_FINDINGS: usize = 100;
 
-fn all_definitions(cluster: &Cluster) -> Vec<&Definition> {
+pub(super) fn all_definitions(cluster: &Cluster) -> Vec<&Definition> {
     let (mut all, mut seen) = (Vec::new(), HashSet::new());
     for host in cluster.hosts().iter().filter_map(|host| host.variables.as_ref()) {
         if seen.insert(Arc::as_ptr(&host.class.set)) {

@@ -3,6 +3,7 @@
 use super::Adjustment;
 use super::methods::{Action, Amendable, Amendment, AnyBuilder};
 use crate::kinds::Edit;
+use crate::model::attributes::usage::without_record;
 use crate::model::define::declare::Links;
 use crate::model::define::member_data::rejecting_member_data;
 use crate::model::warnings::capture_warnings;
@@ -115,8 +116,8 @@ impl State {
 
     fn to_json(&self, host: &HostView<'_>) -> Option<Value> {
         let Self::Builder(builder) = self else { return None };
-        // Only the result of all amendments can cause warnings.
-        let (built, _) = capture_warnings(|| builder.build_on(host));
+        // Only the result of all amendments can cause warnings, or read attributes.
+        let (built, _) = capture_warnings(|| without_record(|| builder.build_on(host)));
         serde_json::to_value(built.ok()?).ok()
     }
 }
@@ -275,8 +276,8 @@ impl Cx<'_> {
         let (Action::Amend(_), Some(before), State::Builder(after)) = (&one.amendment.action, before, after) else {
             return Ok(());
         };
-        let (built, _) =
-            capture_warnings(|| [&one.amendment.builder, after].map(|builder| builder.build_on(&self.host).ok()));
+        let build = || [&one.amendment.builder, after].map(|builder| builder.build_on(&self.host).ok());
+        let (built, _) = capture_warnings(|| without_record(build));
         let [Some(selector), Some(after)] = built else {
             return Ok(());
         };
@@ -425,7 +426,7 @@ fn is_included(inner: &HostAmendment, outer: &HostAmendment) -> bool {
     inner.is_some_and(|(role, _)| outer.covers_role(role))
 }
 
-fn included_roles(roles: &[RoleInstance], start: &'static str) -> BTreeSet<&'static str> {
+pub(in crate::model) fn included_roles(roles: &[RoleInstance], start: &'static str) -> BTreeSet<&'static str> {
     let (mut found, mut open) = (BTreeSet::new(), vec![start]);
     while let Some(name) = open.pop() {
         let including = roles.iter().filter(|role| role.name() == name);

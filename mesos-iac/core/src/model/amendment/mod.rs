@@ -7,6 +7,7 @@ mod apply;
 mod methods;
 mod unmatched;
 
+pub(super) use apply::included_roles;
 pub(crate) use apply::{HostAmendment, edited_part, starting_call};
 pub(crate) use methods::Amendment;
 pub use methods::{Amendable, Amended, IfAny, Selector};

@@ -1,3 +1,4 @@
+use super::usage;
 use crate::model::{Arch, AttributeValue, Family, HostView, IntoValue, Key, Result};
 use std::fmt;
 use std::ops::{BitAnd, BitOr, Not};
@@ -19,6 +20,8 @@ pub struct Condition(Node);
 #[derive(Clone)]
 enum Node {
     Test(Arc<dyn Predicate>),
+    /// A `bool` of Rust code, with its description.
+    Constant(bool, String),
     Not(Box<Self>),
     All(Box<Self>, Box<Self>),
     Any(Box<Self>, Box<Self>),
@@ -202,7 +205,45 @@ impl Condition {
     /// # Errors
     /// An attribute is not set, or a fact is not declared.
     pub fn holds(&self, host: &HostView<'_>) -> Result<bool> {
+        if !self.attributes().is_empty() {
+            usage::record_hidden_branch();
+        }
+        self.evaluate(host)
+    }
+
+    /// Returns whether the declarations under this condition run. A lint runs all of them, to find their reads.
+    #[doc(hidden)]
+    pub fn admits(&self, host: &HostView<'_>) -> Result<bool> {
+        let result = self.evaluate(host);
+        if usage::assumes_conditions() { Ok(true) } else { result }
+    }
+
+    fn evaluate(&self, host: &HostView<'_>) -> Result<bool> {
+        // `&` and `|` may skip an attribute, which is then switched off rather than unread.
+        for attribute in self.attributes() {
+            usage::record_read(host.index(), attribute.into());
+        }
+        let result = self.selects(host);
+
+        if let Ok(holds) = result {
+            usage::record_condition(host.index(), self.to_string(), holds);
+        }
+        result
+    }
+
+    /// Returns whether the condition holds, for a search among hosts.
+    pub(in crate::model) fn selects(&self, host: &HostView<'_>) -> Result<bool> {
         self.0.holds(host)
+    }
+
+    /// Describes a condition that was a `bool` by the code that computed it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn written_as(mut self, code: &str) -> Self {
+        if let Node::Constant(_, description) = &mut self.0 {
+            *description = code.split_whitespace().collect::<Vec<_>>().join(" ");
+        }
+        self
     }
 
     /// Returns the names of the attributes that the condition reads, in order of appearance.
@@ -225,6 +266,7 @@ impl Node {
     fn cache_key(&self) -> Option<String> {
         Some(match self {
             Self::Test(test) => format!("{:?}", test.cache_key()?),
+            Self::Constant(holds, _) => holds.to_string(),
             Self::Not(node) => format!("!{}", node.cache_key()?),
             Self::All(a, b) => format!("({}&{})", a.cache_key()?, b.cache_key()?),
             Self::Any(a, b) => format!("({}|{})", a.cache_key()?, b.cache_key()?),
@@ -234,6 +276,7 @@ impl Node {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         Ok(match self {
             Self::Test(test) => test.holds(host)?,
+            Self::Constant(holds, _) => *holds,
             Self::Not(node) => !node.holds(host)?,
             Self::All(a, b) => a.holds(host)? && b.holds(host)?,
             Self::Any(a, b) => a.holds(host)? || b.holds(host)?,
@@ -249,6 +292,7 @@ impl Node {
                     }
                 }
             }
+            Self::Constant(..) => {}
             Self::Not(node) => node.collect_attributes(names),
             Self::All(a, b) | Self::Any(a, b) => {
                 a.collect_attributes(names);
@@ -267,6 +311,7 @@ impl Node {
         };
         match self {
             Self::Test(test) => f.write_str(&test.describe()),
+            Self::Constant(_, description) => f.write_str(description),
             Self::Not(node) => {
                 f.write_str("not ")?;
                 node.write(f, true)
@@ -305,6 +350,16 @@ impl From<Key<bool>> for Condition {
     }
 }
 
+impl From<bool> for Condition {
+    #[track_caller]
+    fn from(holds: bool) -> Self {
+        Self(Node::Constant(
+            holds,
+            format!("the bool at {}", crate::words::Location::caller()),
+        ))
+    }
+}
+
 macro_rules! operators {
     ($($type:ty),*) => { $(
         impl Not for $type {
@@ -315,12 +370,14 @@ macro_rules! operators {
         }
         impl<R: Into<Condition>> BitAnd<R> for $type {
             type Output = Condition;
+            #[track_caller]
             fn bitand(self, other: R) -> Condition {
                 Condition(Node::All(Box::new(Condition::from(self).0), Box::new(other.into().0)))
             }
         }
         impl<R: Into<Condition>> BitOr<R> for $type {
             type Output = Condition;
+            #[track_caller]
             fn bitor(self, other: R) -> Condition {
                 Condition(Node::Any(Box::new(Condition::from(self).0), Box::new(other.into().0)))
             }

@@ -1,5 +1,6 @@
 use crate::collect::CollectTree as _;
 use crate::model::define::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port};
+use crate::model::registry::current_name;
 use crate::model::{Assignment, AttributeSpec, Cluster, Code, Host, HostSelection, Origin, Problem, Problems, nearest};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, HashMap};
@@ -91,6 +92,10 @@ impl Cluster {
     pub fn with_inputs(mut self, inputs: &Inputs) -> Result<Self, Problems> {
         self.inventory = crate::model::Inventory::default();
         let mut problems = Problems::new();
+        let of_hosts = inputs.hosts.iter().flat_map(|host| &host.attributes);
+        for input in inputs.attributes.iter().chain(of_hosts) {
+            self.note_name(&input.key, &input.origin);
+        }
         for input in &inputs.attributes {
             match self.parse_assignment(input) {
                 Ok(assignment) => self.inputs.push(assignment),
@@ -113,12 +118,14 @@ impl Cluster {
                 apply_sections(&mut self.hosts[index], sections, &mut problems);
             }
         }
+        // A selection may have used the cluster before the values of its hosts were set.
+        self.inventory = crate::model::Inventory::default();
         problems.into_result(self)
     }
 
     fn parse_assignment(&self, input: &InputValue) -> Result<Assignment, Problem> {
         let InputValue { key, value, origin } = input;
-        let Some(spec) = self.keys.get(key) else {
+        let Some(spec) = self.keys.get(current_name(key)) else {
             let problem = Problem::new(Code::UnknownAttribute, format!("{origin}: unknown attribute `{key}`"));
             return Err(problem.hint(nearest(
                 key,
@@ -140,7 +147,7 @@ impl Cluster {
                 .hint(invalid_value_hint(spec, value))
         })?;
         Ok(Assignment {
-            key: key.clone(),
+            key: spec.name.clone(),
             value,
             origin: Origin::Input(origin.clone()),
         })
@@ -313,6 +320,6 @@ fn section_fields(input: &HostInput) -> impl Iterator<Item = (String, RawValue)>
     let attributes = input
         .attributes
         .iter()
-        .map(|attribute| (format!("set.{}", attribute.key), attribute.value.clone()));
+        .map(|attribute| (format!("set.{}", current_name(&attribute.key)), attribute.value.clone()));
     connection.chain(attributes)
 }

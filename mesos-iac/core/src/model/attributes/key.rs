@@ -100,6 +100,11 @@ impl<T> Key<T> {
         self.name
     }
 
+    /// Returns the name of the attribute, also for a handwritten key that has its former name.
+    pub(in crate::model) fn current_name(self) -> &'static str {
+        crate::model::registry::current_name(self.name)
+    }
+
     /// Returns the default value, or `None` if the key has no default, the default depends on the host, or creating it
     /// fails.
     #[must_use]

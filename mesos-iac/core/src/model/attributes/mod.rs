@@ -6,7 +6,9 @@ mod condition;
 mod inputs;
 mod key;
 mod layer;
+pub(crate) mod role_defaults;
 mod scope;
+pub(crate) mod usage;
 mod value;
 
 pub use appliance::{Appliance, AttributeGroup, appliance, attributes_of};

@@ -3,7 +3,7 @@ use serde::de::DeserializeOwned;
 use std::any::{Any, type_name};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -26,7 +26,8 @@ use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not an attribute type",
     label = "not an attribute type",
-    note = "for a custom type, derive Debug, Clone, PartialEq, Serialize and Deserialize, and add `impl AttributeValue for {Self} {{}}`"
+    note = "use `AbsPath` for a path, `mesos_iac::HumanDuration` for a time, `f64` for a fraction, `Vec` for a set, and `BTreeMap<String, _>` for a map",
+    note = "for a type of your own crate, derive Debug, Clone, PartialEq, Serialize and Deserialize, and add an empty `impl AttributeValue`"
 )]
 pub trait AttributeValue:
     fmt::Debug + Clone + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
@@ -47,14 +48,19 @@ attribute_values!(
     u16,
     u32,
     u64,
+    usize,
     i8,
     i16,
     i32,
     i64,
+    isize,
     f64,
     IpAddr,
     Ipv4Addr,
     Ipv6Addr,
+    SocketAddr,
+    SocketAddrV4,
+    SocketAddrV6,
     AbsPath,
     Mode,
     HumanDuration,
@@ -79,7 +85,9 @@ impl<T: AttributeValue> AttributeValue for Secret<T> {
 /// type.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a valid value for an attribute of type `{T}`",
-    label = "expected `{T}`, or text that parses as `{T}`"
+    label = "expected `{T}`",
+    note = "text also serves for a type that implements `FromStr`, and an array for a `Vec` or a map",
+    note = "for an `Option`, write `None`, `Some(80)`, `Some(\"…\".into())` or `Some(\"…\".parse()?)`"
 )]
 pub trait IntoValue<T> {
     /// Converts this value to a `T`.

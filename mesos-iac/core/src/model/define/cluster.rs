@@ -30,8 +30,10 @@ pub struct Cluster {
     pub(crate) keys: BTreeMap<String, AttributeSpec>,
     pub(in crate::model) inputs: crate::model::Assignments,
     pub(crate) import_warnings: Problems,
+    /// The former names of attributes that inputs and imports use, each with the place of its first use.
+    pub(crate) former_names: BTreeMap<String, String>,
     pub(crate) facts: FactsFile,
-    pub(in crate::model) inventory: Inventory,
+    pub(crate) inventory: Inventory,
     allowed: Vec<Allowance>,
     pub(super) ignored: Vec<IgnoreRule>,
     pub(super) reports_unmanaged: bool,
@@ -70,7 +72,7 @@ pub struct ClusterBuilder {
     #[cfg(feature = "controller")]
     extensions: Vec<Extension>,
     pub(super) problems: Problems,
-    facts: FactsFile,
+    pub(crate) facts: FactsFile,
 }
 
 /// The part of a cluster that an imported attribute value belongs to.
@@ -269,10 +271,18 @@ impl Cluster {
     /// it, it has only one entry, which is added to the earlier values.
     #[must_use]
     pub fn assignments(&self, host: usize, key: &str) -> Vec<(Scope, &Assignment)> {
-        let Some(host) = self.hosts.get(host) else {
-            return Vec::new();
-        };
         let mut values = Vec::new();
+        self.visit_assignments(host, &mut |scope, assignment| {
+            if assignment.key == key {
+                values.push((scope, assignment));
+            }
+        });
+        values
+    }
+
+    /// Passes the values of all attributes of a host to `visit`, in the order of precedence.
+    pub(crate) fn visit_assignments<'c>(&'c self, host: usize, visit: &mut dyn FnMut(Scope, &'c Assignment)) {
+        let Some(host) = self.hosts.get(host) else { return };
         for scope in self.precedence.scopes() {
             let assignments = match scope {
                 Scope::Default => None,
@@ -294,15 +304,38 @@ impl Cluster {
                 Scope::HostInput => Some(&host.inputs),
             };
             if let Some(assignments) = assignments {
-                values.extend(
-                    assignments
-                        .iter()
-                        .filter(|assignment| assignment.key == key)
-                        .map(|assignment| (scope, assignment)),
-                );
+                assignments.iter().for_each(|assignment| visit(scope, assignment));
             }
         }
-        values
+    }
+
+    /// Returns the appliances, environments and operating systems that set a value.
+    #[cfg(feature = "lint")]
+    pub(crate) fn groups_with_values(&self) -> impl Iterator<Item = (Scope, &str, &Location)> {
+        let appliances = self
+            .appliances
+            .values()
+            .map(|it| (Scope::Appliance, &it.name, &it.at, &it.settings));
+        let groups = [(Scope::Environment, &self.environments), (Scope::Os, &self.systems)].into_iter();
+        let groups =
+            groups.flat_map(|(scope, all)| all.values().map(move |it| (scope, &it.name, &it.at, &it.settings)));
+
+        let is_written = |one: &Assignment| matches!(one.origin, crate::model::Origin::Source(_));
+        appliances
+            .chain(groups)
+            .filter(move |(.., settings)| {
+                settings.assignments.iter().any(is_written) || !settings.amendments.is_empty()
+            })
+            .map(|(scope, name, at, _)| (scope, name.as_str(), at))
+    }
+
+    /// Remembers a name in an input or an import, if it is the former name of an attribute.
+    pub(crate) fn note_name(&mut self, name: &str, place: &dyn fmt::Display) {
+        if registry::current_name(name) != name {
+            self.former_names
+                .entry(name.to_owned())
+                .or_insert_with(|| place.to_string());
+        }
     }
 
     /// Returns the warnings about imported files. The lint `suspicious-import` reports these warnings.
@@ -602,6 +635,9 @@ impl ClusterBuilder {
     /// has the wrong type, or an attribute has two types. The error lists all problems that can be found without
     /// compiling.
     pub fn build(self) -> Result<Cluster> {
+        // Two versions of a crate cause many other errors, whose hints would mislead.
+        registry::find_duplicate_crates().into_result(())?;
+
         let (cluster, problems) = self.assemble();
         Ok(problems.into_result(cluster)?)
     }
@@ -681,6 +717,7 @@ impl ClusterBuilder {
             keys,
             inputs: crate::model::Assignments::new(),
             import_warnings: Problems::new(),
+            former_names: BTreeMap::new(),
             facts: self.facts,
             inventory: Inventory::default(),
             allowed: self.allowed,

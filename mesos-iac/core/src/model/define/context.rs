@@ -1,10 +1,14 @@
+use super::host::invalid_value_problem;
 use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::rolling_update::UpdateDrafts;
+use crate::model::attributes::role_defaults::RoleDefault;
+use crate::model::attributes::usage;
 use crate::model::warnings::capture_warnings;
 use crate::model::{
-    Add, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint, EndpointInstance, Error,
-    Expression, Finding, Handle, HostView, LeftOut, Observation, Observed, ObservedCondition, Parts, Problem, Problems,
-    Result, Role, Stage, StageDraft, Wait, World, catch_panic, short_role_name,
+    Add, AttributeValue, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint,
+    EndpointInstance, Error, Expression, Finding, Handle, HostView, IntoValue, Key, LeftOut, Observation, Observed,
+    ObservedCondition, Parts, Problem, Problems, Result, Role, Stage, StageDraft, Value, Wait, World, catch_panic,
+    short_role_name,
 };
 use crate::words::{HostName, Location, ResourceId};
 use std::any::Any;
@@ -42,7 +46,13 @@ impl RoleInstance {
     /// Runs `call` on the role. If the role panics, catches the panic and returns it as an error in the cluster
     /// definition.
     pub(crate) fn call_catching_panics(&self, call: impl FnOnce(&dyn Declares) -> Result<()>) -> Result<()> {
-        let panicked = match catch_panic(|| rejecting_member_data(|| call(self.role.behavior()))) {
+        let run = || catch_panic(|| rejecting_member_data(|| call(self.role.behavior())));
+        let result = usage::as_role(self.name(), run);
+        if !matches!(result, Ok(Ok(()))) {
+            usage::record_failure(self.name());
+        }
+
+        let panicked = match result {
             Ok(result) => return result,
             Err(panicked) => panicked,
         };
@@ -99,6 +109,8 @@ pub struct IncludeCx<'w> {
     by: &'static str,
     pub(crate) included: Vec<RoleInstance>,
     pub(crate) amendments: Vec<crate::model::Amendment>,
+    pub(super) defaults: Vec<RoleDefault>,
+    pub(super) problems: Problems,
 }
 
 impl<'w> IncludeCx<'w> {
@@ -108,6 +120,41 @@ impl<'w> IncludeCx<'w> {
             by,
             included: Vec::new(),
             amendments: Vec::new(),
+            defaults: Vec::new(),
+            problems: Problems::new(),
+        }
+    }
+
+    /// Gives an attribute another default on this host, as `#[defaults(KEY = VALUE)]` does.
+    ///
+    /// Every scope of the cluster overrides the value, and so does a role that includes this role. It is an error if two
+    /// roles give different defaults, and neither includes the other.
+    #[track_caller]
+    pub fn set_default<T: AttributeValue>(&mut self, key: Key<T>, value: impl IntoValue<T>) {
+        let (attribute, at) = (key.current_name(), Location::caller());
+        self.defaults.retain(|earlier| earlier.attribute != attribute);
+
+        match value.into_value() {
+            Ok(value) => self.defaults.push(RoleDefault {
+                role: self.by,
+                attribute,
+                value: Value::new(value),
+                at,
+            }),
+            Err(reason) => self
+                .problems
+                .push(invalid_value_problem(key, &reason, at).on(self.host.label())),
+        }
+    }
+
+    /// Runs a part of `#[defaults(…)]`. After an error, the other parts still run, and may give the missing value.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn attempt(&mut self, part: impl FnOnce(&mut Self) -> Result<()>) {
+        if let Err(error) = part(self) {
+            let place = ("set", &Location::caller());
+            self.problems
+                .extend(convert_to_problems(error, self.by, self.host.label(), place, None));
         }
     }
 
@@ -126,6 +173,7 @@ impl<'w> IncludeCx<'w> {
     ///
     /// # Errors
     /// An attribute is not set, or a fact is not declared.
+    #[track_caller]
     pub fn holds(&self, condition: impl Into<Condition>) -> Result<bool> {
         condition.into().holds(&self.host)
     }
@@ -530,6 +578,7 @@ impl<'w> Cx<'w> {
         match result {
             Ok(out) => Some(out),
             Err(error) => {
+                usage::record_failure(self.role);
                 self.record_failure(error, ("block", at), None);
                 None
             }
@@ -627,7 +676,7 @@ impl<'w> Cx<'w> {
         at: &Location,
         resources: &[Option<ResourceId>],
     ) -> Option<bool> {
-        match condition.holds(&self.host) {
+        match condition.admits(&self.host) {
             Ok(true) => Some(true),
             Ok(false) => {
                 let attributes = condition.attributes();
@@ -652,6 +701,7 @@ impl<'w> Cx<'w> {
     ///
     /// # Errors
     /// An attribute is not set, or a fact is not declared.
+    #[track_caller]
     pub fn holds(&self, condition: impl Into<Condition>) -> Result<bool> {
         condition.into().holds(&self.host)
     }

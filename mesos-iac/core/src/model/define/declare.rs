@@ -1,3 +1,4 @@
+use super::initial_options::InitialOptions;
 use crate::model::{
     AfterFailure, Amendable, Cx, Error, Expression, HostView, RefreshAction, Reload, Rerun, Resource, Restart, Result,
     Retry, StageDraft, Timing, Wait,
@@ -249,6 +250,12 @@ pub trait Declare: Sized {
     /// Returns a copy of the builder, so that users of a role can `amend` it. Implement this method with
     /// `amendable!();`. By default, the resource can only be replaced or left out.
     fn builder_to_amend(&self) -> Option<Amendable> {
+        None
+    }
+
+    /// Returns the options that no call has set, which a matcher ignores.
+    #[doc(hidden)]
+    fn initial_options(&self) -> Option<&InitialOptions<Self::Out>> {
         None
     }
 
@@ -516,6 +523,12 @@ pub trait Add {
         None
     }
 
+    /// See [`Declare::initial_options`].
+    #[doc(hidden)]
+    fn inner_initial_options(&self) -> Option<&InitialOptions<Self::Out>> {
+        None
+    }
+
     /// Like [`Add::into_parts`], but with another resource in place of the declared one.
     #[doc(hidden)]
     fn into_amended_parts(self, resource: Box<dyn Resource>, host: &HostView<'_>) -> Result<Parts>
@@ -565,6 +578,10 @@ impl<B: Declare> Add for B {
         self.builder_to_amend()
     }
 
+    fn inner_initial_options(&self) -> Option<&InitialOptions<B::Out>> {
+        self.initial_options()
+    }
+
     fn into_amended_parts(self, resource: Box<dyn Resource>, _: &HostView<'_>) -> Result<Parts> {
         Ok(Parts::new(resource.id()?, resource))
     }
@@ -588,6 +605,10 @@ impl<B: Declare> Add for Declared<B> {
 
     fn inner_builder_to_amend(&self) -> Option<Amendable> {
         self.inner.builder_to_amend()
+    }
+
+    fn inner_initial_options(&self) -> Option<&InitialOptions<B::Out>> {
+        self.inner.initial_options()
     }
 
     fn into_amended_parts(self, resource: Box<dyn Resource>, _: &HostView<'_>) -> Result<Parts> {

@@ -36,20 +36,22 @@ impl AttributeSettings {
         self.keys.push(AttributeSpec::from_key(key, at.clone()));
         match value {
             Ok(value) => self.assignments.push(Assignment {
-                key: key.name().to_owned(),
+                key: key.current_name().to_owned(),
                 value,
                 origin: Origin::Source(at),
             }),
-            Err(reason) => {
-                let expected = short_type_name(std::any::type_name::<T>());
-                let message = format!(
-                    "invalid value for attribute `{}` of type {expected}: {reason}",
-                    key.name()
-                );
-                self.problems.push(Problem::new(Code::WrongType, message).at("set", at));
-            }
+            Err(reason) => self.problems.push(invalid_value_problem(key, &reason, at)),
         }
     }
+}
+
+pub(super) fn invalid_value_problem<T>(key: Key<T>, reason: &str, at: Location) -> Problem {
+    let expected = short_type_name(std::any::type_name::<T>());
+    let message = format!(
+        "invalid value for attribute `{}` of type {expected}: {reason}",
+        key.name()
+    );
+    Problem::new(Code::WrongType, message).at("set", at)
 }
 
 /// The variables, encrypted files and warnings of an imported inventory or table. The variables take effect only when
@@ -78,6 +80,8 @@ pub struct Host {
     at: Location,
     /// Maximum number of members, if this value represents a pool.
     pub(crate) pool_limit: Option<u32>,
+    #[cfg(feature = "testing")]
+    pub(in crate::model) fake_facts: Vec<(String, serde_json::Value)>,
     address: Option<String>,
     connect: Option<String>,
     user: Option<String>,
@@ -147,6 +151,8 @@ impl Host {
             name,
             at,
             pool_limit: None,
+            #[cfg(feature = "testing")]
+            fake_facts: Vec::new(),
             address: None,
             connect: None,
             user: None,

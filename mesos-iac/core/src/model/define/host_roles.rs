@@ -1,11 +1,16 @@
 //! The first phase of compilation: collects the roles of a host, with the roles that they include.
 
+use crate::model::attributes::role_defaults::{self, RoleDefault};
+use crate::model::attributes::usage;
 use crate::model::{
     Amendment, Cluster, Code, HostView, IncludeCx, Problem, Problems, RoleInstance, instance_of, short_role_name,
 };
 
 /// Limit for chains of included roles. Only a role that includes ever new instances of itself reaches it.
 const MAX_INCLUDE_DEPTH: usize = 64;
+
+/// Limit for chains of defaults, in which each depends on the previous one.
+const MAX_DEFAULT_ROUNDS: usize = 16;
 
 /// Maximum length of the name of an instance, which is that of a domain name.
 const MAX_INSTANCE_LENGTH: usize = 253;
@@ -19,21 +24,52 @@ pub(crate) struct HostRoles<'w> {
     open: Vec<RoleInstance>,
     /// Amendments of the roles, innermost role first.
     pub(crate) amendments: Vec<(&'static str, Amendment)>,
+    pub(crate) defaults: Vec<RoleDefault>,
     pub(crate) problems: Problems,
     is_endless: bool,
 }
 
 impl<'w> HostRoles<'w> {
     pub(crate) fn collect(cluster: &'w Cluster, host: usize) -> Self {
+        let round = |assumed: &[RoleDefault]| {
+            usage::record_if(
+                || Self::collect_with(cluster, host, assumed),
+                |roles| roles.defaults == assumed,
+            )
+        };
+
+        let (mut roles, mut assumed) = (round(&[]), Vec::new());
+        for _ in 0..MAX_DEFAULT_ROUNDS {
+            if roles.defaults == assumed {
+                return roles;
+            }
+            assumed = roles.defaults;
+            roles = round(&assumed);
+        }
+
+        let mut both = roles.defaults.iter().chain(&assumed);
+        let unsettled = both.find(|one| !assumed.contains(one) || !roles.defaults.contains(one));
+        let problem = unsettled.map(|one| describe_unsettled(one).on(roles.host.label()));
+        roles.problems.extend(problem);
+        roles
+    }
+
+    fn collect_with(cluster: &'w Cluster, host: usize, assumed: &[RoleDefault]) -> Self {
         let mut roles = Self {
             host: HostView::new(cluster, host),
             instances: Vec::new(),
             open: Vec::new(),
             amendments: Vec::new(),
+            defaults: Vec::new(),
             problems: Problems::new(),
             is_endless: false,
         };
-        cluster.assigned_roles(host).for_each(|instance| roles.add(instance));
+        role_defaults::assuming(host, assumed, || {
+            cluster.assigned_roles(host).for_each(|instance| roles.add(instance));
+        });
+
+        let disagreements = role_defaults::rank(&mut roles.defaults, &roles.instances, roles.host);
+        roles.problems.extend(disagreements);
         roles
     }
 
@@ -80,8 +116,21 @@ impl<'w> HostRoles<'w> {
                 .problems
                 .extend(instance.error_to_problems(error, self.host.label())),
         }
+        // A role may fail only for lack of its own default, which it has in the next round.
+        self.defaults.extend(cx.defaults);
+        self.problems.extend(cx.problems);
         self.instances.extend(self.open.pop());
     }
+}
+
+fn describe_unsettled(default: &RoleDefault) -> Problem {
+    let (role, attribute) = (short_role_name(default.role), default.attribute);
+    let message =
+        format!("the default that role {role} gives to `{attribute}` depends on itself, or differs in each call");
+
+    Problem::new(Code::Cycle, message)
+        .at("set", default.at.clone())
+        .hint("to build on the attribute's own default, read `KEY.default_value()`; a default needs no `is_set`")
 }
 
 fn check_instance_name(name: &str) -> Result<(), String> {

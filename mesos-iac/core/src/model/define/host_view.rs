@@ -1,8 +1,9 @@
 use super::member_data::MemberData;
-use crate::model::attributes::computed;
+use crate::model::attributes::role_defaults::RoleDefault;
+use crate::model::attributes::{computed, usage};
 use crate::model::variables::Conversion;
 use crate::model::{
-    Arch, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
+    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
 };
 use crate::words::{HostName, Location};
 use std::fmt;
@@ -25,7 +26,7 @@ impl<'w> HostView<'w> {
         self.index
     }
 
-    pub(in crate::model) const fn cluster(&self) -> &'w Cluster {
+    pub(crate) const fn cluster(&self) -> &'w Cluster {
         self.cluster
     }
 
@@ -136,24 +137,28 @@ impl<'w> HostView<'w> {
     }
 
     /// Returns the value of an attribute for this host, taken from the scope with the highest precedence. Falls back to
-    /// the [variable](Self::variables) of the same name, and then to the attribute's default.
+    /// the [variable](Self::variables) of the same name, then to the default that a role gives, and then to the
+    /// attribute's own default.
     ///
     /// # Errors
     /// The attribute is not set and has no default, or was set with another type.
     #[track_caller]
     pub fn get<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
-        let at = Location::caller();
-        computed::record_read(key.name());
-        let assignments = self.cluster.assignments(self.index, key.name());
+        let (at, name) = (Location::caller(), key.current_name());
+        computed::record_read(name);
+        usage::record_read(self.index, name.into());
+
+        let assignments = self.cluster.assignments(self.index, name);
         let entries = assignments
             .iter()
             .rev()
             .take_while(|(_, one)| one.value.is_entry())
             .count();
         let (whole, entries) = assignments.split_at(assignments.len() - entries);
-        let wrong_type = |assignment| AttributeError::wrong_type::<T>(assignment, at.clone());
-        let mut value = match whole.last() {
-            Some((_, assignment)) => Some(
+        let wrong_type = |assignment: &Assignment| AttributeError::wrong_type::<T>(assignment, at.clone());
+        let of_role = whole.is_empty().then(|| self.effective_role_default(name)).flatten();
+        let mut value = match whole.last().map(|(_, one)| *one).or(of_role.as_ref()) {
+            Some(assignment) => Some(
                 assignment
                     .value
                     .get::<T>()
@@ -163,11 +168,11 @@ impl<'w> HostView<'w> {
             None => {
                 let target = (std::any::type_name::<T>(), T::HOLDS_SECRETS);
                 match (
-                    self.read_variable_for(key.name(), target, &Conversion::run)?,
+                    self.read_variable_for(name, target, &Conversion::run)?,
                     key.computed_default(),
                 ) {
                     (Some(value), _) => Some(value),
-                    (None, Some(compute)) => Some(computed::compute_default(self, key.name(), || compute(self)).0?),
+                    (None, Some(compute)) => Some(computed::compute_default(self, name, || compute(self)).0?),
                     (None, None) => key.default_value(),
                 }
             }
@@ -187,10 +192,25 @@ impl<'w> HostView<'w> {
         })
     }
 
-    /// Returns whether any scope or variable sets an attribute for this host, even to its default.
+    /// Returns the default that the roles give to an attribute, unless a variable overrides it.
+    pub(in crate::model) fn effective_role_default(&self, attribute: &str) -> Option<Assignment> {
+        let first = self.role_defaults_of(attribute).into_iter().next();
+        first
+            .filter(|_| self.variable_for(attribute).is_none())
+            .map(RoleDefault::into_assignment)
+    }
+
+    /// Returns whether any scope, variable or role sets an attribute for this host, even to its default.
     #[must_use]
     pub fn is_set<T: AttributeValue>(&self, key: Key<T>) -> bool {
-        !self.cluster.assignments(self.index, key.name()).is_empty() || self.variable_for(key.name()).is_some()
+        usage::record_read(self.index, key.current_name().into());
+        self.has_value_for(key.current_name())
+    }
+
+    pub(crate) fn has_value_for(&self, attribute: &str) -> bool {
+        !self.cluster.assignments(self.index, attribute).is_empty()
+            || self.variable_for(attribute).is_some()
+            || !self.role_defaults_of(attribute).is_empty()
     }
 
     /// Reads the host's values for all fields of `A`, a struct with `#[derive(Attributes)]`.
@@ -204,13 +224,18 @@ impl<'w> HostView<'w> {
 
     /// Returns the value of an attribute whose type is unknown, or `None` if it has no value.
     pub(in crate::model) fn attribute_by_name(&self, name: &str) -> Result<Option<serde_json::Value>> {
+        let name = crate::model::registry::current_name(name);
         let Some(spec) = self.cluster.attributes().get(name) else {
             return Ok(None);
         };
+        usage::record_read(self.index, name.to_owned().into());
+
+        let of_role = self.effective_role_default(name);
         let assignments = self.cluster.assignments(self.index, name);
         let whole = assignments.iter().rposition(|(_, one)| !one.value.is_entry());
         let default = match &spec.computed {
             _ if whole.is_some() => None,
+            _ if of_role.is_some() => of_role.map(|one| one.value),
             #[cfg(feature = "controller")]
             _ if self.variable_for(name).is_some() => {
                 self.read_variable_for(name, (spec.type_name, spec.holds_secrets), &spec.convert)?

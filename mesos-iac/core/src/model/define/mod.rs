@@ -9,6 +9,7 @@ pub(super) mod host;
 mod host_roles;
 mod host_view;
 pub(crate) mod ignore;
+pub(super) mod initial_options;
 pub(super) mod member_data;
 mod peers;
 pub(crate) mod pool;

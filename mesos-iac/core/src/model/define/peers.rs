@@ -34,6 +34,8 @@ enum Lookup {
     /// The type of an endpoint, and the number of endpoints at the time of the lookup.
     Endpoint(TypeId, usize),
     Condition(String),
+    /// The type of an endpoint, and its key.
+    EndpointWithKey(TypeId, String),
 }
 
 impl<'w> World<'w> {
@@ -129,7 +131,7 @@ impl<'w> World<'w> {
         let mut hosts = Vec::new();
         let count = self.cluster.hosts().len();
         // Keep the hosts with an error among the candidates, so that the loop reports it.
-        let may_hold = |index| condition.holds(&self.host_view(index)).unwrap_or(true);
+        let may_hold = |index| condition.selects(&self.host_view(index)).unwrap_or(true);
         let candidates = condition.cache_key().map_or_else(
             || (0..count).collect(),
             |key| self.find_once(Lookup::Condition(key), count, may_hold),
@@ -140,7 +142,7 @@ impl<'w> World<'w> {
             .filter(|index| self.cluster.is_visible(from.index(), *index))
         {
             let host = self.host_view(index);
-            if condition.holds(&host)? {
+            if condition.selects(&host)? {
                 hosts.push(host);
             }
         }
@@ -177,6 +179,25 @@ impl<'w> Cx<'w> {
         let mut endpoints = self.world.endpoints_of();
         endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
         endpoints
+    }
+
+    /// Returns the endpoints that have this key, without visiting the others. A type must always use the same `key_of`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn endpoints_with_key<E: Endpoint>(&self, key: &str, key_of: fn(&E) -> &str) -> Vec<(HostView<'w>, &'w E)> {
+        let (world, own) = (self.world, self.host.index());
+        world.flag_lookup_if_incomplete(own, &world.hosts_missing_endpoints);
+
+        let lookup = Lookup::EndpointWithKey(TypeId::of::<E>(), key.to_owned());
+        let found = world.find_once(lookup, world.endpoints.len(), |index| {
+            world.endpoints[index].get().map(key_of) == Some(key)
+        });
+        found
+            .iter()
+            .map(|index| &world.endpoints[*index])
+            .filter(|one| world.cluster.is_visible(own, one.host))
+            .filter_map(|one| Some((world.host_view(one.host), one.get()?)))
+            .collect()
     }
 
     /// Returns the error to report when no endpoint of the role `R` is found.

@@ -80,6 +80,8 @@ pub enum Code {
     InvalidInPool,
     /// A resource that would keep its host from pulling.
     StopsPulling,
+    /// Two roles give different defaults to an attribute, and neither includes the other.
+    ConflictingDefaults,
 }
 
 impl Serialize for Code {
@@ -112,6 +114,7 @@ impl Code {
             Self::InvalidAmendment => "invalid-amendment",
             Self::InvalidInPool => "invalid-in-pool",
             Self::StopsPulling => "stops-pulling",
+            Self::ConflictingDefaults => "conflicting-defaults",
             Self::Cycle => "cycle",
             Self::InvalidFlag => "invalid-flag",
             Self::Lint(name) => name,

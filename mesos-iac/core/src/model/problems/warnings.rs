@@ -55,6 +55,24 @@ pub static AMENDMENT_MISSES_HOST: Lint = Lint {
     page: include_str!("pages/amendment-misses-host.md"),
 };
 
+/// Lint for a use of a deprecated attribute, or of the former name of an attribute.
+#[cfg_attr(
+    not(feature = "lint"),
+    expect(unreachable_pub, reason = "only the module `lint` exports it")
+)]
+pub static DEPRECATED_ATTRIBUTE: Lint = Lint {
+    name: "deprecated-attribute",
+    level: Level::Warning,
+    summary: "an attribute is renamed or deprecated",
+    page: include_str!("pages/deprecated-attribute.md"),
+};
+
+/// Warns that a template uses the former name of a field.
+pub fn warn_about_former_field(former: &str, field: &str) {
+    let finding = DEPRECATED_ATTRIBUTE.finding(format!("a template uses `{former}`, which is renamed to `{field}`"));
+    warn(finding.hint(format!("write `{field}` in the template")));
+}
+
 thread_local! {
     /// The warnings in the innermost call of `capture_warnings`. `None` outside of such a call.
     static WARNINGS: RefCell<Option<Vec<Finding>>> = const { RefCell::new(None) };

@@ -25,6 +25,8 @@ pub(crate) struct FactsFile {
     pub(crate) path: PathBuf,
     /// Cleared if runs go to other hosts than those that the facts describe.
     pub(crate) is_verified: bool,
+    #[cfg(feature = "testing")]
+    pub(crate) fakes: super::fake::FakeFacts,
     hosts: Arc<OnceLock<std::result::Result<Hosts, String>>>,
 }
 
@@ -39,6 +41,8 @@ impl FactsFile {
         Self {
             path,
             is_verified: true,
+            #[cfg(feature = "testing")]
+            fakes: super::fake::FakeFacts::Never,
             hosts: Arc::default(),
         }
     }
@@ -97,6 +101,17 @@ impl<'w> HostView<'w> {
         if self.host().is_pool() {
             return Err(MemberData::Facts.to_error(Some(Location::caller())));
         }
+        #[cfg(feature = "testing")]
+        if let Some(values) = self.fake_facts(|| self.saved_facts().is_ok()) {
+            return Ok(HostFacts {
+                host: self.index(),
+                values: values.map_err(Error::message)?,
+            });
+        }
+        self.saved_facts()
+    }
+
+    fn saved_facts(&self) -> Result<HostFacts<'w>> {
         let file = &self.cluster().facts;
         let values = file
             .hosts(self.cluster_name())?
@@ -115,6 +130,10 @@ impl<'w> HostView<'w> {
     }
 
     pub(in crate::model) fn has_saved_facts(&self) -> bool {
+        #[cfg(feature = "testing")]
+        if self.cluster().facts.fakes == super::fake::FakeFacts::IfMissing && self.host().fake_facts.is_empty() {
+            return !self.host().is_pool() && self.saved_facts().is_ok();
+        }
         self.facts().is_ok()
     }
 }

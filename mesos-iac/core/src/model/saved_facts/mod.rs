@@ -3,6 +3,8 @@
 //! A compilation records which facts it reads. The catalog of their host gets these facts, and a run compares them with
 //! the host before it does anything else.
 
+#[cfg(feature = "testing")]
+pub(crate) mod fake;
 mod file;
 mod used;
 mod values;

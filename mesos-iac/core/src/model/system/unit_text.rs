@@ -51,6 +51,14 @@ impl UnitSettings {
         settings.map(|setting| (setting.key, setting.value)).collect()
     }
 
+    /// Returns the section, key and value of each setting.
+    #[cfg(feature = "lint")]
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (&str, &str, &str)> {
+        self.0
+            .iter()
+            .map(|it| (it.section.as_str(), it.key.as_str(), it.value.as_str()))
+    }
+
     /// Returns the words of a list setting such as `WantedBy=`, which may occur several times. As in systemd, an empty
     /// value resets the list.
     pub(crate) fn words(&self, section: &str, key: &str) -> Vec<&str> {

@@ -42,6 +42,10 @@ const COMPARING_FILTERS: [&str; 5] = ["groupby", "max", "min", "sort", "unique"]
 /// Filters and tests that only check whether a value is present, and can therefore accept secrets.
 const PRESENCE_CHECKS: [&str; 5] = ["d", "default", "defined", "none", "undefined"];
 
+/// A variable that no template can name. It exists if the template uses an `Option` without a value and without a
+/// default, and is true if no other value is `none`. Those stay defined, because released files depend on that.
+pub(super) const NONE_IS_UNDEFINED: &str = "none is undefined";
+
 type NamedFunctions = Vec<(&'static str, Value)>;
 
 macro_rules! named {
@@ -90,6 +94,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
         let call_kind = move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
             let (guard, arguments) = (guard_slot.guard(), arguments.into_values());
             check_filter_call(&guard, name, state, &arguments)?;
+            let arguments = hide_none(name, state, arguments)?;
             filter.call(state, &arguments)
         };
         environment.add_filter(*name, call_kind);
@@ -104,6 +109,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
                 return Err(guard.stop(StopReason::Secret(format!("test `{name}` is applied to {secret}"))));
             }
             guard.check_namespace_size()?;
+            let arguments = hide_none(name, state, arguments)?;
             test.call(state, &arguments)
         };
         environment.add_test(*name, call_kind);
@@ -123,6 +129,24 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
             Ok::<_, Error>(namespace)
         },
     );
+}
+
+/// Lets `default` and `is defined` take an `Option` without a value for an undefined variable.
+fn hide_none(function: &str, state: &State<'_, '_>, mut arguments: Vec<Value>) -> Result<Vec<Value>, Error> {
+    // `default(…, true)` replaces both.
+    if matches!(function, "d" | "default" | "defined" | "undefined")
+        && let [first] | [first, _] = &mut arguments[..]
+        && first.is_none()
+        && let Some(flag) = state.lookup(NONE_IS_UNDEFINED).filter(|flag| !flag.is_undefined())
+    {
+        if !flag.is_true() {
+            let reason =
+                format!("`{function}` is ambiguous beside an explicit `None`: write `is none` or `default(…, true)`");
+            return Err(Error::new(minijinja::ErrorKind::InvalidOperation, reason));
+        }
+        *first = Value::UNDEFINED;
+    }
+    Ok(arguments)
 }
 
 /// Converts a value to a boolean. Text is true only if it is a word such as `yes`, as in Ansible.

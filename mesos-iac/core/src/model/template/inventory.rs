@@ -4,6 +4,7 @@ use super::ansible::attribute_variable;
 use super::ansible_facts;
 use super::source::{absent, is_absent};
 use crate::collect::CollectTree as _;
+use crate::model::attributes::role_defaults::KnownDefaults;
 use crate::model::define::member_data::MemberData;
 use crate::model::{Cluster, Error, HostView, Result};
 use mesos_iac_jinja::is_host_variable;
@@ -29,6 +30,9 @@ pub(crate) struct Inventory {
     /// A number that no other state of any cluster has.
     pub(in crate::model) id: u64,
     index: OnceLock<Index>,
+    pub(crate) role_defaults: KnownDefaults,
+    #[cfg(feature = "testing")]
+    pub(in crate::model) fake_facts: crate::model::FakeFactsCache,
 }
 
 impl Default for Inventory {
@@ -37,6 +41,9 @@ impl Default for Inventory {
         Self {
             id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
             index: OnceLock::new(),
+            role_defaults: KnownDefaults::default(),
+            #[cfg(feature = "testing")]
+            fake_facts: OnceLock::new(),
         }
     }
 }

@@ -161,17 +161,34 @@ impl AttributeTemplate {
             context.extend_from_slice(values);
             return ansible::render_for_host(&self.source, &context, host, self.field);
         }
-        let mut context = self
+
+        // Read all fields before the first error, so that each counts as read.
+        let read: Vec<_> = self
             .fields
             .iter()
-            .map(|field| Ok((*field, (self.field)(host, field)?)))
-            .collect::<Result<Vec<_>>>()?;
+            .map(|field| (*field, (self.field)(host, field)))
+            .collect();
+        let (mut context, mut unset) = (Vec::new(), Vec::new());
+        for (field, result) in read {
+            match result {
+                Err(error) if is_unset_option(&error, host) => {
+                    context.push((field, serde_json::Value::Null));
+                    unset.push(error);
+                }
+                result => context.push((field, result?)),
+            }
+        }
         if let Some((_, facts)) = context.iter_mut().find(|(_, value)| is_absent(value)) {
             *facts = self.facts_variable(host)?;
         }
         context.push(("host", host.template_value()));
         context.push(("cluster", serde_json::json!({ "name": host.cluster_name() })));
         context.extend_from_slice(values);
+        if !unset.is_empty() {
+            let nones: usize = context.iter().map(|(_, value)| count_nulls(value)).sum();
+            context.push((super::filters::NONE_IS_UNDEFINED, (nones == unset.len()).into()));
+        }
+
         render_cached(&self.source, &context).map_err(|error| {
             let message = error.to_string();
             let lacks = |field: &str| {
@@ -181,6 +198,7 @@ impl AttributeTemplate {
             match (lacks("name"), lacks("address")) {
                 (true, _) => MemberData::Name.to_error(None),
                 (_, true) => MemberData::Address.to_error(None),
+                _ if unset.len() == 1 && message.contains("the value is none") => unset.remove(0),
                 _ => Error::from(error),
             }
         })
@@ -292,3 +310,22 @@ impl TemplateRegistration {
 }
 
 inventory::collect!(TemplateRegistration);
+
+fn count_nulls(value: &serde_json::Value) -> usize {
+    match value {
+        serde_json::Value::Array(items) => items.iter().map(count_nulls).sum(),
+        serde_json::Value::Object(fields) => fields.values().map(count_nulls).sum(),
+        _ => value.is_null().into(),
+    }
+}
+
+/// Returns whether an error only means that an attribute of the type `Option` has no value.
+fn is_unset_option(error: &Error, host: &HostView<'_>) -> bool {
+    let Error::Attribute(error) = error else { return false };
+    let crate::model::AttributeError::Unset { key, .. } = &**error else {
+        return false;
+    };
+
+    let spec = host.cluster().attributes().get(key);
+    spec.is_some_and(|spec| spec.type_name().starts_with("Option<"))
+}

@@ -211,13 +211,22 @@ impl HostDefinitions {
     /// Returns the name of the variable that an attribute takes.
     pub(crate) fn variable_of<'n>(&'n self, attribute: &'n str) -> &'n str {
         let renamed = self.class.set.renamed.iter().find(|(_, known)| known == attribute);
-        renamed.map_or(attribute, |(variable, _)| variable)
+        if let Some((variable, _)) = renamed {
+            return variable;
+        }
+
+        // The former names of the attribute compete with its name, as if they were one variable.
+        let precedence = |name: &&str| self.candidates(name, &Viewpoint::Play).map(|(rank, _)| rank).max();
+        let former = crate::model::registry::former_names(attribute).max_by_key(precedence);
+        former
+            .filter(|former| precedence(former) > precedence(&attribute))
+            .unwrap_or(attribute)
     }
 
     /// Returns the name of the attribute that takes a variable.
     pub(crate) fn attribute_of<'n>(&'n self, variable: &'n str) -> &'n str {
         let renamed = self.class.set.renamed.iter().find(|(known, _)| known == variable);
-        renamed.map_or(variable, |(_, attribute)| attribute)
+        crate::model::registry::current_name(renamed.map_or(variable, |(_, attribute)| attribute))
     }
 }
 

@@ -178,9 +178,15 @@ impl Results {
     pub(super) fn of(cluster: &Cluster) -> Arc<Self> {
         let known = RESULTS.with_borrow(|known| known.clone().filter(|known| known.cluster == cluster.inventory.id));
         known.unwrap_or_else(|| {
+            let defaults = cluster.role_defaults();
+            let of_roles = defaults.values().flatten().map(|one| one.attribute.to_owned());
             let results = Arc::new(Self {
                 cluster: cluster.inventory.id,
-                varying_attributes: cluster.narrow_assignments().map(|one| one.key.clone()).collect(),
+                varying_attributes: cluster
+                    .narrow_assignments()
+                    .map(|one| one.key.clone())
+                    .chain(of_roles)
+                    .collect(),
                 ..Self::default()
             });
             RESULTS.set(Some(Arc::clone(&results)));

@@ -193,7 +193,10 @@ impl VariableScope {
             return is_host_variable(name).then(|| built_in(name))?;
         };
         let definitions = host.host().variables.as_deref();
-        let attribute = definitions.map_or(name, |definitions| definitions.attribute_of(name));
+        let attribute = definitions.map_or_else(
+            || crate::model::registry::current_name(name),
+            |definitions| definitions.attribute_of(name),
+        );
         let spec = host.cluster().attributes().get(attribute);
         let attribute_value = || {
             // Another import, or the computation of a default, may have taken the value from a host.
@@ -207,7 +210,9 @@ impl VariableScope {
             if memos.results.varying_attributes.contains(attribute) {
                 restrict_to(Validity::Host);
             }
-            if !host.cluster().assignments(host.index(), attribute).is_empty() {
+            let is_set_by_role =
+                self.0.viewpoint != Viewpoint::Inventory && host.effective_role_default(attribute).is_some();
+            if is_set_by_role || !host.cluster().assignments(host.index(), attribute).is_empty() {
                 return attribute_value();
             }
         }

@@ -1,4 +1,4 @@
-use super::mesos::{Setting, started_programs};
+use super::mesos::{Setting, started_programs_named};
 use super::release;
 use super::shell::parse_variables;
 use crate::kinds::Service;
@@ -17,10 +17,7 @@ pub(crate) fn read_chronos_flags<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
     let variables: Vec<_> = defaults.iter().flat_map(|file| parse_variables(&file.text)).collect();
     let mut uses_start_script =
         host.get::<Service>("chronos").is_some() || release::find_installed_package(host, &["chronos"]).is_some();
-    for service in started_programs(host) {
-        if service.program_name() != "chronos" {
-            continue;
-        }
+    for service in started_programs_named(host, &["chronos"]) {
         uses_start_script = service
             .words
             .first()

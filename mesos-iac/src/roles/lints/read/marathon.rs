@@ -1,4 +1,4 @@
-use super::mesos::{FlagChannel, Setting, started_programs, unit_variables};
+use super::mesos::{FlagChannel, Setting, started_programs, started_programs_named, unit_variables};
 use super::release::{self, Release};
 use super::shell::parse_variables;
 use crate::kinds::Service;
@@ -46,10 +46,7 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<MarathonConfig<'c
         }
     }
     let (mut has_unit, mut uses_start_script) = (false, true);
-    for service in started_programs(host) {
-        if service.program_name() != "marathon" {
-            continue;
-        }
+    for service in started_programs_named(host, &["marathon"]) {
         has_unit = true;
         uses_start_script &= service
             .words

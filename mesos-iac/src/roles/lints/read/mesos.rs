@@ -172,17 +172,20 @@ impl fmt::Display for Daemon {
 
 /// Returns the configuration of a daemon. Returns `None` if the host doesn't run the daemon.
 pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<MesosDaemonConfig<'c>> {
-    let program = started_programs(host)
-        .into_iter()
-        .find(|service| match service.program_name() {
-            "mesos-master" => daemon == Daemon::Master,
-            "mesos-slave" | "mesos-agent" => daemon == Daemon::Agent,
-            "mesos-init-wrapper" => service
-                .words
-                .get(1)
-                .is_some_and(|role| daemon.script_arguments().contains(&role.as_str())),
-            _ => false,
-        });
+    let program = started_programs_named(
+        host,
+        &["mesos-master", "mesos-slave", "mesos-agent", "mesos-init-wrapper"],
+    )
+    .into_iter()
+    .find(|service| match service.program_name() {
+        "mesos-master" => daemon == Daemon::Master,
+        "mesos-slave" | "mesos-agent" => daemon == Daemon::Agent,
+        "mesos-init-wrapper" => service
+            .words
+            .get(1)
+            .is_some_and(|role| daemon.script_arguments().contains(&role.as_str())),
+        _ => false,
+    });
     let uses_start_script = program
         .as_ref()
         .is_none_or(|service| service.program_name() == "mesos-init-wrapper");
@@ -236,6 +239,27 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
 /// Returns whether Upstart starts a job automatically.
 fn starts_automatically(job: &str) -> bool {
     job.lines().any(|line| line.trim_start().starts_with("start on "))
+}
+
+/// Returns the started programs that have one of these names. Many rules ask, so the names on a host are found once.
+pub(crate) fn started_programs_named<'c>(host: &LintHost<'c>, names: &[&str]) -> Vec<StartedProgram<'c>> {
+    let find = || {
+        started_programs(host)
+            .iter()
+            .map(|it| it.program_name().to_owned())
+            .collect()
+    };
+    if !host
+        .program_names(find)
+        .iter()
+        .any(|name| names.contains(&name.as_str()))
+    {
+        return Vec::new();
+    }
+
+    let mut programs = started_programs(host);
+    programs.retain(|program| names.contains(&program.program_name()));
+    programs
 }
 
 /// Returns the programs that the host's systemd units and Upstart jobs start. Upstart jobs count only if they start
