@@ -96,7 +96,7 @@ try_projects() {
         actionlint .github/workflows/ci.yml
         cargo fmt --check
         without_warnings cargo test --quiet
-        grep -q 'ok. 3 passed' "$place/output"
+        grep -q 'ok. [13] passed' "$place/output"
         # All dependencies must have the tested versions.
         untested=$(comm -23 <(checksums Cargo.lock) <(checksums "$repository/Cargo.lock") | wc -l)
         [ "$untested" = "$(grep -A3 '^name = "mesos-iac' Cargo.lock | grep -c '^checksum' || true)" ]
@@ -231,6 +231,38 @@ composed_roles() {
     without_warnings cargo test --quiet --workspace
 }
 
+# Follows the README of the example, and then gives the wrapper and the cluster different versions of the role.
+published_role() {
+    cp -r source/examples/published_role .
+    cd published_role
+    sed -i '/^mesos-iac = /d' Cargo.toml
+    grep '^mesos-iac = ' ../packages/lab/Cargo.toml >>Cargo.toml
+    cp ../packages/lab/Cargo.lock .
+    cp -r cache ../old-cache
+    cargo fmt --check
+    without_warnings cargo test --quiet --workspace
+
+    diff <(block 'memcached (crate' guide/roles) <(cargo run --quiet -- explain test role=memcached)
+    block 'cargo run -- explain' ../examples/published_role/README | bash -e 2>&1 | tee "$place/output"
+    grep -q 'overridden .* role session-cache at company/src/lib.rs' "$place/output"
+    grep -A1 'deprecated.*renamed to `MEMORY_MIB`' "$place/output" | grep shop/src/main.rs
+
+    sed -i 's/1.0.0/0.9.0/; /^mesos-iac/d' ../old-cache/Cargo.toml
+    grep '^mesos-iac = ' Cargo.toml >>../old-cache/Cargo.toml
+    sed -i 's|../cache|../../old-cache|' company/Cargo.toml
+    [[ $(cargo run --quiet -- check 2>&1 || true) == *'two versions of the crate `cache`'*'cargo tree -d'* ]]
+}
+
+# The workflow of a cluster must run the tests of the other crates in its workspace.
+role_in_workspace() {
+    mesos-iac new whole
+    cd whole
+    printf '[workspace]\nmembers = ["roles/*"]\n' >>Cargo.toml
+    mesos-iac new roles/banner --role
+    echo broken >roles/banner/templates/config.j2
+    [[ $(grep -o 'cargo test.*' .github/workflows/ci.yml | bash 2>&1 || true) == *'tests::server ... FAILED'* ]]
+}
+
 # Checks a dependency by path with the default features, and with the versions that `cargo update` would select.
 newest_dependencies() {
     cd newest
@@ -240,7 +272,7 @@ newest_dependencies() {
 }
 
 for step in publish from_packages imported_ansible_project own_commands definition_of_the_readme composed_roles \
-    from_git snapshots_and_agents newest_dependencies review_step; do
+    published_role role_in_workspace from_git snapshots_and_agents newest_dependencies review_step; do
     echo "== $step (after $SECONDS s)"
     cd "$place"
     "$step"
