@@ -86,7 +86,7 @@ pub(crate) type FakeFactsCache = OnceLock<Vec<Result<FactValues, String>>>;
 
 impl<'w> HostView<'w> {
     /// Returns the fixed facts of the host, or `None` if only saved facts count.
-    pub(super) fn fake_facts(&self, are_saved: impl FnOnce() -> bool) -> Option<Result<&'w FactValues, String>> {
+    pub(super) fn fake_facts(&self) -> Option<Result<&'w FactValues, String>> {
         let cluster = self.cluster();
         match (cluster.facts.fakes, self.host().fake_facts.is_empty()) {
             (FakeFacts::Never, true) => return None,
@@ -95,12 +95,37 @@ impl<'w> HostView<'w> {
                     "`fake_fact` needs a host of `test_role!` or `one_host_per_family`".to_owned()
                 ));
             }
-            (FakeFacts::IfMissing, true) if are_saved() => return None,
+            (FakeFacts::IfMissing, true) if !cluster.facts.lacks(cluster.name(), self.name().as_str()) => return None,
             _ => {}
         }
 
         let create = || cluster.hosts_and_pools().iter().map(fake_facts_of).collect();
         let all = cluster.inventory.fake_facts.get_or_init(create);
         Some(all[self.index()].as_ref().map_err(Clone::clone))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Cluster, host};
+
+    #[test]
+    fn fixed_facts_replace_no_damaged_file() {
+        let saved = tempfile::NamedTempFile::new().unwrap();
+        let memory_with = |text: &str| {
+            std::fs::write(&saved, text).unwrap();
+            let mut cluster = Cluster::new("lab").hosts(host("a")).facts_file(saved.path());
+            cluster.facts.fakes = FakeFacts::IfMissing;
+
+            let cluster = cluster.build().unwrap();
+            let facts = HostView::new(&cluster, 0).facts();
+            facts.map_or_else(|error| error.to_string(), |facts| facts.memory_mib().to_string())
+        };
+
+        assert_eq!(memory_with(r#"{"format": 1, "cluster": "lab", "hosts": {}}"#), "4096");
+        assert_eq!(memory_with(r#"{"format": 1, "cluster": "other", "hosts": {}}"#), "4096");
+        assert!(memory_with("<<<<<<< HEAD").contains("restore the file"));
+        assert!(memory_with(r#"{"format": 9, "cluster": "lab", "hosts": {}}"#).contains("unknown format 9"));
     }
 }

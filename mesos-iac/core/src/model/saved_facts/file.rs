@@ -11,7 +11,7 @@ const FORMAT: u32 = 1;
 
 type Hosts = BTreeMap<String, FactValues>;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Stored<H> {
     format: u32,
@@ -27,7 +27,7 @@ pub(crate) struct FactsFile {
     pub(crate) is_verified: bool,
     #[cfg(feature = "testing")]
     pub(crate) fakes: super::fake::FakeFacts,
-    hosts: Arc<OnceLock<std::result::Result<Hosts, String>>>,
+    hosts: Arc<OnceLock<std::result::Result<Stored<Hosts>, String>>>,
 }
 
 impl Default for FactsFile {
@@ -49,13 +49,36 @@ impl FactsFile {
 
     /// Returns the facts by host name. A missing file has none.
     pub(crate) fn hosts(&self, cluster: &str) -> Result<&Hosts> {
-        let hosts = self.hosts.get_or_init(|| self.read(cluster)).as_ref();
-        hosts.map_err(|reason| Error::message(format!("cannot read {}: {reason}", self.path.display())))
+        let reason = match self.stored(cluster) {
+            Ok(stored) if stored.cluster == cluster => return Ok(&stored.hosts),
+            Ok(Stored { cluster, .. }) => {
+                format!("it belongs to the cluster {cluster:?}; choose another file with `.facts_file(…)`")
+            }
+            Err(reason) => reason.clone(),
+        };
+        Err(Error::message(format!("cannot read {}: {reason}", self.path.display())))
     }
 
-    fn read(&self, cluster: &str) -> std::result::Result<Hosts, String> {
+    /// Returns whether the file is known to have no facts of a host. A damaged file may have some.
+    #[cfg(feature = "testing")]
+    pub(super) fn lacks(&self, cluster: &str, host: &str) -> bool {
+        self.stored(cluster)
+            .is_ok_and(|stored| stored.cluster != cluster || !stored.hosts.contains_key(host))
+    }
+
+    fn stored(&self, cluster: &str) -> std::result::Result<&Stored<Hosts>, &String> {
+        self.hosts.get_or_init(|| self.read(cluster)).as_ref()
+    }
+
+    fn read(&self, cluster: &str) -> std::result::Result<Stored<Hosts>, String> {
         let text = match std::fs::read_to_string(&self.path) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Hosts::new()),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                return Ok(Stored {
+                    format: FORMAT,
+                    cluster: cluster.to_owned(),
+                    hosts: Hosts::new(),
+                });
+            }
             text => text.map_err(|error| error.to_string())?,
         };
         let text = text.trim_start_matches('\u{feff}');
@@ -67,13 +90,7 @@ impl FactsFile {
                 head.format
             ));
         }
-        if head.cluster != cluster {
-            return Err(format!(
-                "it belongs to the cluster {:?}; choose another file with `.facts_file(…)`",
-                head.cluster
-            ));
-        }
-        Ok(serde_json::from_str::<Stored<Hosts>>(text).map_err(invalid)?.hosts)
+        serde_json::from_str(text).map_err(invalid)
     }
 
     /// Replaces the file atomically.
@@ -102,7 +119,7 @@ impl<'w> HostView<'w> {
             return Err(MemberData::Facts.to_error(Some(Location::caller())));
         }
         #[cfg(feature = "testing")]
-        if let Some(values) = self.fake_facts(|| self.saved_facts().is_ok()) {
+        if let Some(values) = self.fake_facts() {
             return Ok(HostFacts {
                 host: self.index(),
                 values: values.map_err(Error::message)?,
