@@ -124,7 +124,7 @@ struct SshAccess;
 
 impl Declares for SshAccess {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if cx.holds(HAS_EXTRA_UPDATES)? {
+        if cx.get(HAS_EXTRA_UPDATES)? {
             let certificate = cx.add(file("/etc/certificate").content("new"));
             let config = cx.add(file("/etc/sshd_config").content("new"));
             let mut ssh = service("ssh").running().restart_on(config).unless_anything_failed();

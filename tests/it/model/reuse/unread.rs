@@ -37,7 +37,9 @@ fn value_that_nothing_reads_is_reported() {
 
 #[test]
 fn value_that_something_may_read_is_not_reported() {
-    let readers: [fn(&mut Cx<'_>); 6] = [
+    let readers: [fn(&mut Cx<'_>); 8] = [
+        |cx| assert!(!cx.get(Cache::TLS).unwrap()),
+        |cx| assert!(cx.get(Cache::MAIL).unwrap().is_none()),
         |cx| assert!(!cx.holds(Cache::TLS).unwrap()),
         |cx| drop(cx.when(Cache::TLS, |cx| cx.get(Cache::CIPHERS))),
         |cx| {

@@ -102,7 +102,7 @@ fn describe_unread(cluster: &Cluster, attribute: &str, setter: &Setter<'_>, host
         Setter::Input(origin) => finding(origin),
     };
     finding
-        .hint("remove the value, or assign its role; `explain HOST role=NAME` lists the attributes that a role reads")
+        .hint("the value has no effect with these roles and settings; `explain HOST role=NAME` lists what a role reads")
 }
 
 /// Reports the groups of values that no host gets.

@@ -51,7 +51,7 @@ impl<T: AttributeValue> Predicate for AttributeEquals<T> {
 
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         match &self.value {
-            Ok(value) => Ok(host.get(self.key)? == *value),
+            Ok(value) => Ok(host.value_of(self.key)? == *value),
             Err(reason) => Err(crate::model::Error::message(format!(
                 "cannot compare attribute `{}`: {reason}",
                 self.key.name()
@@ -75,7 +75,7 @@ struct AttributeIsTrue(Key<bool>);
 
 impl Predicate for AttributeIsTrue {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
-        host.get(self.0)
+        host.value_of(self.0)
     }
 
     fn attributes(&self) -> Vec<&'static str> {

@@ -161,7 +161,7 @@ pub trait Attributes: Sized {
 /// The attribute is not set and has no default, or can't be serialized.
 #[track_caller]
 pub fn attribute_json<T: AttributeValue>(host: &HostView<'_>, key: Key<T>) -> Result<serde_json::Value> {
-    let value = host.get(key)?;
+    let value = host.value_of(key)?;
     crate::model::template::attribute_to_json(&value)
         .map_err(|error| crate::model::Error::message(format!("cannot serialise attribute `{}`: {error}", key.name())))
 }

@@ -21,7 +21,7 @@ pub(crate) struct Usage {
     /// The role, the text and the result of each evaluated condition.
     pub(crate) conditions: BTreeSet<(&'static str, String, bool)>,
     pub(crate) hosts_with_false_conditions: BTreeSet<usize>,
-    /// The roles that may read more: their code has failed, or has a Rust `if` on a condition.
+    /// The roles that may read more: their code has failed, or may branch on a value.
     pub(crate) uncertain_roles: BTreeSet<&'static str>,
     role: &'static str,
     assumes_conditions: bool,
@@ -129,7 +129,7 @@ pub(in crate::model) fn record_failure(role: &'static str) {
     update(|usage| usage.uncertain_roles.insert(role));
 }
 
-pub(super) fn record_hidden_branch() {
+pub(in crate::model) fn record_hidden_branch() {
     update(|usage| usage.uncertain_roles.insert(usage.role));
 }
 

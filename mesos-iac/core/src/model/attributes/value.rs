@@ -34,14 +34,19 @@ pub trait AttributeValue:
 {
     /// Set if values of this type can contain secrets. Parse errors then never quote the invalid text.
     const HOLDS_SECRETS: bool = false;
+
+    /// Set if code usually branches on such a value, as on a `bool`, an `Option` or an enum.
+    #[doc(hidden)]
+    const IS_CHOICE: bool = true;
 }
 
+impl AttributeValue for bool {}
+
 macro_rules! attribute_values {
-    ($($type:ty),* $(,)?) => { $(impl AttributeValue for $type {})* };
+    ($($type:ty),* $(,)?) => { $(impl AttributeValue for $type { const IS_CHOICE: bool = false; })* };
 }
 
 attribute_values!(
-    bool,
     String,
     char,
     u8,

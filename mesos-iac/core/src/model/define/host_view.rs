@@ -144,6 +144,15 @@ impl<'w> HostView<'w> {
     /// The attribute is not set and has no default, or was set with another type.
     #[track_caller]
     pub fn get<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
+        if T::IS_CHOICE {
+            usage::record_hidden_branch();
+        }
+        self.value_of(key)
+    }
+
+    /// Returns the value for a condition or a template. Unlike Rust code, these hide no other reads behind it.
+    #[track_caller]
+    pub(in crate::model) fn value_of<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
         let (at, name) = (Location::caller(), key.current_name());
         computed::record_read(name);
         usage::record_read(self.index, name.into());
