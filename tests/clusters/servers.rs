@@ -44,6 +44,15 @@ struct Legacy;
 #[resource(authorized_key("ben", variable("PUBLIC_KEY")).path("/home/ben/.ssh/authorized_keys2"))]
 struct Helpful;
 
+/// A part of the configuration of nginx, with the name of its directory and its text.
+#[derive(Role, Clone)]
+#[role(name = "fragment")]
+#[resource(directory(format!("/etc/nginx/conf.d/{}", self.0)))]
+#[resource(config = file(format!("/etc/nginx/conf.d/{}/site", self.0)).content(self.1))]
+#[resource(nginx = service("nginx").running().restart_on(config))]
+#[resource(safeguard("fragment-restart").restores_files().before(nginx))]
+struct Fragment(&'static str, &'static str);
+
 fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_default()
 }
@@ -86,6 +95,9 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "exporter" => cluster.role(NodeExporter),
         "fail2ban" => cluster.role(Fail2ban),
         "firewall" => cluster.role(Firewall),
+        "fragment" => cluster.role(Fragment("old", "server { server_name a.test; return 200 old; }")),
+        "fragment-moved" => cluster.role(Fragment("new", "server { server_name a.test; return 200 new; }")),
+        "fragment-typo" => cluster.role(Fragment("new", "sever {}")),
         "helpful" => cluster.role(Helpful),
         "legacy" => cluster.role(Legacy),
         "maria" => cluster.role(MariaDatabase::new("shop", password).reader("reports", other)),

@@ -10,6 +10,10 @@ pub(super) const TESTS: &[Test] = &[
     ("directives_reach_the_app", directives_reach_the_app),
     ("existing_app_keeps_its_data", existing_app_keeps_its_data),
     ("bad_release_leaves_the_app_running", bad_release_leaves_the_app_running),
+    (
+        "failed_restart_restores_pruned_files",
+        failed_restart_restores_pruned_files,
+    ),
     ("pool_runs_beside_existing_php", pool_runs_beside_existing_php),
     (
         "failed_challenge_leaves_the_site_alone",
@@ -164,6 +168,20 @@ fn bad_release_leaves_the_app_running(host: &Host<'_>) {
     host.bed.operate(mesos_iac::lab::Lab::start, &[host.name]);
     program("fatal").fails("runs with its previous settings");
     assert!(get(host, "a", ":8081").ends_with(key));
+}
+
+fn failed_restart_restores_pruned_files(host: &Host<'_>) {
+    host.start_with("nginx curl");
+    host.sh("echo 'include conf.d/*/site;' >/etc/nginx/conf.d/all.conf");
+    host.roles("fragment").converge();
+
+    let failed = host.roles("fragment-typo").run(&["apply", "--prune"], 4);
+    failed.assert_output_contains("runs with its previous settings");
+    assert_eq!(get(host, "a.test", "/"), "old");
+
+    host.roles("fragment-moved").run(&["apply", "--prune"], 0);
+    assert_eq!(get(host, "a.test", "/"), "new");
+    host.sh("[ ! -e /etc/nginx/conf.d/old ] && [ ! -e /var/lib/mesos-iac/fallbacks-1.json ]");
 }
 
 fn pool_runs_beside_existing_php(host: &Host<'_>) {

@@ -3,10 +3,12 @@
 
 use super::event::Event;
 use super::executor::{Change, Run};
+use super::prune::objects_owned_by;
 use super::undo::{UndoOptions, undo_in_order, undo_steps};
 use crate::collect::CollectTree as _;
 use crate::kinds::Service;
-use crate::model::{Diff, Entry, LedgerRecord, RefreshAction};
+use crate::model::{Check, Diff, Effect, Entry, LedgerRecord, Orphan, Ownership, RefreshAction, Resource};
+use crate::plan::call_kind_catching_panics;
 use crate::state::history::{Action, LogEntry, RecordedChange};
 use crate::state::{Fallback, UndoStep};
 use crate::words::{ResourceId, join_list};
@@ -36,24 +38,76 @@ impl Fallbacks {
 impl Run<'_, '_> {
     /// Saves the files of a change for each running service that it triggers and that a safeguard protects.
     pub(super) fn save_fallbacks(&mut self, change: &Change<'_>) -> Result<(), String> {
-        let trigger = &change.entry.id;
-        for (target, _) in self.subscribers.targets_of(trigger) {
-            let Some(service) = target.as_kind::<Service>() else {
-                continue;
+        let Entry { id, resource, .. } = change.entry;
+        self.save_files(self.protected_services(id), id, &**resource, &change.diff)
+    }
+
+    /// Saves the files of an orphan in the same way. Services restart after the removals, so a failure comes too late
+    /// to prevent them.
+    pub(super) fn save_fallbacks_of_orphan(&mut self, orphan: &Orphan) -> Result<(), String> {
+        let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
+        let Some(inverse) = inverse.filter(|_| orphan.ownership != Ownership::Adopted) else {
+            return Ok(());
+        };
+
+        // A saved file also needs its directory, which no service may watch.
+        let removed = objects_owned_by(orphan);
+        let is_inside = |step: &UndoStep| {
+            let UndoStep::Path { path, .. } = step else {
+                return false;
             };
-            let is_saved = |one: &Fallback| one.service == target.id && one.trigger == *trigger;
-            if self.safeguards.restoring(&target.id).is_empty()
-                || self.fallbacks.saved.iter().any(is_saved)
-                || !self.system.unit(&service.unit()).is_ok_and(|state| state.is_running())
-            {
+            removed
+                .iter()
+                .any(|effect| matches!(effect, Effect::Path(directory) if path.is_within(directory)))
+        };
+        let inside = self
+            .fallbacks
+            .saved
+            .iter()
+            .filter(|one| one.steps.iter().any(is_inside));
+        let mut services = self.protected_services(&orphan.id);
+        services.extend(inside.map(|one| one.service.clone()));
+        if services.is_empty() {
+            return Ok(());
+        }
+
+        match call_kind_catching_panics("check", || inverse.behavior().check(self.system)) {
+            Ok(Check::Change(diff)) => self.save_files(services, &orphan.id, &*inverse, &diff),
+            // The removal repeats the check, and reports its error.
+            Ok(Check::NoChange) | Err(_) => Ok(()),
+        }
+    }
+
+    fn protected_services(&self, trigger: &ResourceId) -> Vec<ResourceId> {
+        let is_running = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
+
+        let mut services = Vec::new();
+        for (target, _) in self.subscribers.targets_of(trigger) {
+            if !self.safeguards.restoring(&target.id).is_empty() && target.as_kind().is_some_and(is_running) {
+                services.push(target.id.clone());
+            }
+        }
+        services
+    }
+
+    fn save_files(
+        &mut self,
+        services: Vec<ResourceId>,
+        trigger: &ResourceId,
+        resource: &dyn Resource,
+        diff: &Diff,
+    ) -> Result<(), String> {
+        for service in services {
+            let is_saved = |one: &Fallback| one.service == service && one.trigger == *trigger;
+            if self.fallbacks.saved.iter().any(is_saved) {
                 continue;
             }
-            let mut steps = undo_steps(self.system, &*change.entry.resource, Some(&change.diff))
-                .map_err(|error| error.to_string())?;
+
+            let mut steps = undo_steps(self.system, resource, Some(diff)).map_err(|error| error.to_string())?;
             steps.retain(|step| matches!(step, UndoStep::Path { .. }));
             if !steps.is_empty() {
                 self.fallbacks.saved.push(Fallback {
-                    service: target.id.clone(),
+                    service,
                     trigger: trigger.clone(),
                     managed: self.store.ledger().owned.get(trigger).cloned(),
                     steps,

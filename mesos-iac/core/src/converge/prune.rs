@@ -442,6 +442,7 @@ impl Run<'_, '_> {
         let watchers = orphan.inverse.as_ref().map(|_| removals.watchers_of(id));
         let undeclared = self.subscribe_watchers(id, watchers.unwrap_or_default());
         self.record_orphan_undo_steps(orphan)?;
+        self.save_fallbacks_of_orphan(orphan)?;
         let pending = self.journal_refreshes_of_removal(id)?;
         let outcome = self.prune_and_restore(
             catalog,
