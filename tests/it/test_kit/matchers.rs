@@ -84,3 +84,32 @@ fn matcher_names_each_difference() {
     assert_fails(|| host.assert(queue("mail").readers([""; 0])), "READERS is [\"eve\"]");
     assert_fails(|| test.host("b"), "choose from a");
 }
+
+#[test]
+fn default_name_matches_on_each_family() {
+    let web = part("web", |cx| {
+        let program = cx.add(package("apache2").named_on(Family::RedHat, "httpd"));
+        cx.add(
+            service("apache2")
+                .named_on(Family::RedHat, "httpd")
+                .running()
+                .restart_on(program),
+        )
+    });
+    let test = test_hosts(
+        Cluster::new("lab")
+            .hosts(host("a").os(Os::rocky("9")).role(web))
+            .build(),
+    );
+    let host = test.host("a");
+
+    for name in ["apache2", "httpd"] {
+        host.assert(package(name))
+            .assert(service(name).running().restart_on(resource::<Package>(name)));
+        assert_fails(|| host.assert(service(name).stopped()), "running is true");
+        assert_fails(
+            || host.assert_undeclared(package(name)),
+            "package[httpd] on a: expected no",
+        );
+    }
+}

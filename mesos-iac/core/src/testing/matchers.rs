@@ -71,6 +71,7 @@ impl TestedHosts {
                 name,
                 view: HostView::new(cluster, *index),
                 host: compiled.hosts_and_pools().nth(*index)?,
+                compiled,
             })
         })
     }
@@ -95,6 +96,7 @@ pub struct TestedHost<'t> {
     name: &'t HostName,
     view: HostView<'t>,
     host: &'t CompiledHost,
+    compiled: &'t Compiled,
 }
 
 impl<'t> TestedHost<'t> {
@@ -157,7 +159,8 @@ impl<'t> TestedHost<'t> {
         assert!(!drafts.is_empty(), "invalid matcher: it declares no resource");
 
         for draft in drafts {
-            let (id, causes) = (&draft.parts.id, self.find_mismatches(&draft.parts, &options));
+            let id = self.resolve(&draft.parts.id);
+            let causes = self.find_mismatches(id, &draft.parts, &options);
             assert!(
                 causes.is_empty(),
                 "{id} on {}: {}{}",
@@ -180,13 +183,23 @@ impl<'t> TestedHost<'t> {
             crate::model::Declare::identity_on(&start.into_builder(), &self.view),
             "invalid matcher",
         );
+        let id = self.resolve(&id);
         assert!(
-            self.catalog().entry(&id).is_none(),
+            self.catalog().entry(id).is_none(),
             "{id} on {}: expected no declaration{}",
             self.name,
-            self.place_of(&id)
+            self.place_of(id)
         );
         self
+    }
+
+    /// Returns the ID on this host of a resource that `named_on` may have renamed.
+    fn resolve<'i>(&'i self, id: &'i ResourceId) -> &'i ResourceId {
+        let renamed = self.compiled.renamed.get(self.host.name()).and_then(|all| all.get(id));
+        let candidates: Vec<_> = [id].into_iter().chain(renamed.into_iter().flatten()).collect();
+
+        let declared = candidates.iter().find(|id| self.catalog().entry(id).is_some());
+        declared.or_else(|| candidates.last()).copied().unwrap_or(id)
     }
 
     fn place_of(&self, id: &ResourceId) -> String {
@@ -196,14 +209,13 @@ impl<'t> TestedHost<'t> {
             .unwrap_or_default()
     }
 
-    fn find_mismatches(&self, expected: &Parts, options: &Options) -> Vec<String> {
-        let Some(entry) = self.catalog().entry(&expected.id) else {
-            return vec![self.explain_missing(&expected.id)];
+    fn find_mismatches(&self, id: &ResourceId, expected: &Parts, options: &Options) -> Vec<String> {
+        let Some(entry) = self.catalog().entry(id) else {
+            return vec![self.explain_missing(id)];
         };
 
         let variants = self.catalog().variants(entry).into_iter();
-        let of_variants =
-            variants.map(|(_, actual)| compare_resources(&*expected.resource, actual, options, is_built_in(&entry.id)));
+        let of_variants = variants.map(|(_, actual)| compare_resources(expected, id, actual, options));
         let mut causes = of_variants.min_by_key(Vec::len).unwrap_or_default();
         causes.extend(self.compare_links(expected, entry).unwrap_or_else(|| {
             vec!["a matcher takes only dependencies of the form `resource::<KIND>(KEY)`".to_owned()]
@@ -227,7 +239,7 @@ impl<'t> TestedHost<'t> {
     /// Returns the missing dependencies, triggers and retries, or `None` if the matcher has one without an ID.
     fn compare_links(&self, expected: &Parts, entry: &Entry) -> Option<Vec<String>> {
         let id_of = |dependency: &Dependency| match dependency {
-            Dependency::Id(id) => id.clone().ok(),
+            Dependency::Id(Ok(id)) => Some(self.resolve(id).clone()),
             _ => None,
         };
         let mut missing = Vec::new();
@@ -309,13 +321,9 @@ fn fields_of(resource: &dyn Resource) -> Value {
         .unwrap_or_default()
 }
 
-/// Describes each property that `expected` sets, and in which `actual` differs.
-fn compare_resources(
-    expected: &dyn Resource,
-    actual: &dyn Resource,
-    options: &Options,
-    is_built_in: bool,
-) -> Vec<String> {
+/// Describes each property that the matcher sets, and in which the resource `id` differs.
+fn compare_resources(matcher: &Parts, id: &ResourceId, actual: &dyn Resource, options: &Options) -> Vec<String> {
+    let (expected, is_built_in) = (&*matcher.resource, is_built_in(id));
     let [wanted, state] = [expected, actual].map(|it| {
         if it.behavior().declares_absence() {
             "absent"
@@ -344,6 +352,7 @@ fn compare_resources(
     while let Some((name, expected, actual)) = open.pop() {
         match expected {
             Value::Null => {}
+            Value::String(key) if *key == matcher.id.key && *actual == id.key => {}
             _ if expected == actual || is_built_in && is_unset(name, expected) => {}
             Value::Object(fields)
                 if actual.is_object() && (is_built_in || !fields.is_empty()) && !fields.contains_key(SECRET_FIELD) =>
