@@ -171,3 +171,31 @@ fn instances_of_an_app_are_in_the_snapshot() {
     assert_eq!(count_changed_lines(&old, &new), 2);
     assert!(new.contains("  instances 0\n"), "{new}");
 }
+
+#[test]
+fn second_host_of_a_role_changes_no_heading() {
+    let [old, new] = ["a[1-1]", "a[1-2]"].map(|pattern| {
+        let cluster = Cluster::new("lab")
+            .hosts(hosts(pattern).role(Rolling(1)))
+            .hosts(host("b"));
+        test_hosts(cluster.build()).snapshot()
+    });
+
+    for text in [old, new] {
+        assert!(text.contains("service[cache]  on role snapshot-rolling\n"), "{text}");
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "time-sync")]
+#[resource(package("openntpd"))]
+struct OwnTime;
+
+#[test]
+fn roles_with_one_name_are_shown_with_their_crates() {
+    let ours = host("a").os(Os::debian("12")).role(mesos_iac::servers::TimeSync);
+    let text = test_hosts(Cluster::new("lab").hosts(ours).hosts(host("b").role(OwnTime)).build()).snapshot();
+
+    assert!(text.contains("\nrole mesos_iac.time-sync  on a\n"), "{text}");
+    assert!(text.contains("package[openntpd]  on role it.time-sync\n"), "{text}");
+}

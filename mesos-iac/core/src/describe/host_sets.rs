@@ -1,5 +1,6 @@
 //! Names sets of hosts by what they have in common, so that a new host changes few lines of a snapshot.
 
+use crate::model::short_role_name;
 use crate::words::{HostName, fold_names};
 use std::collections::BTreeMap;
 
@@ -18,13 +19,27 @@ impl<'h> HostSets<'h> {
             own.iter()
                 .for_each(|label| members.entry(label.as_str()).or_default().push(host));
         }
-        // Roles of two crates can have the same short name.
-        members.values_mut().for_each(Vec::dedup);
         Self { names, labels, members }
     }
 
     pub(super) fn fold(&self, set: &[usize]) -> String {
         fold_names(set.iter().map(|host| self.names[*host]))
+    }
+
+    /// Describes the hosts of a block. Names its role even for one host, so that a second host changes no heading.
+    pub(super) fn describe_owners(&self, set: &[usize], role: Option<&str>) -> String {
+        let is_of_role = |label: &&String| {
+            label
+                .strip_prefix("role ")
+                .is_some_and(|name| Some(short_role_name(name)) == role)
+        };
+        let labels = || self.labels[set[0]].iter().filter(is_of_role).map(String::as_str);
+
+        match labels().find(|label| self.members[label] == set) {
+            Some(label) => label.to_owned(),
+            None if set.len() == 1 => self.fold(set),
+            None => self.describe(set, &(0..self.names.len()).collect::<Vec<_>>(), labels().next()),
+        }
     }
 
     /// Describes a part of the hosts in `within`. Uses the label `preferred` if it serves as well as another.
@@ -41,7 +56,7 @@ impl<'h> HostSets<'h> {
         matching.sort_unstable();
         match self.approximate(&extra, &matching, None) {
             (exception, rest) if rest.is_empty() && extra.len() > 1 => format!("{labels} except {exception}"),
-            _ if extra.len() < set.len() => format!("{labels} except {}", self.fold(&extra)),
+            _ if 2 * extra.len() < set.len() => format!("{labels} except {}", self.fold(&extra)),
             _ => self.fold(set),
         }
     }

@@ -5,11 +5,12 @@ use super::host_sets::HostSets;
 use super::values::format_value;
 use super::weave::weave;
 use super::{FORMAT_LINE, HostDescription};
+use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::{Cluster, Deployment, Host, short_role_name};
 use crate::words::{HostName, visible};
 use crate::workers;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::{Mutex, PoisonError};
 
@@ -27,6 +28,9 @@ pub(crate) struct SnapshotHost<'c> {
 /// The distinct bodies of a block, each with its hosts.
 type Variants = BTreeMap<Body, Vec<usize>>;
 
+/// The names that roles of several crates have.
+type Ambiguous<'c> = BTreeSet<&'c str>;
+
 impl<'c> SnapshotHost<'c> {
     pub(crate) fn all(cluster: &'c Cluster, compiled: &'c Compiled) -> Vec<Self> {
         let pairs = cluster.hosts_and_pools().iter().zip(compiled.hosts_and_pools());
@@ -41,15 +45,18 @@ impl<'c> SnapshotHost<'c> {
             .collect()
     }
 
-    fn roles(&self) -> impl DoubleEndedIterator<Item = String> {
+    fn roles(&self, ambiguous: &Ambiguous<'_>) -> impl DoubleEndedIterator<Item = String> {
         self.host
             .provenance
             .roles
             .iter()
-            .map(|it| format!("role {}", short_role_name(&it.role)))
+            .map(|it| match short_role_name(&it.role) {
+                short if ambiguous.contains(short) => format!("role {}", it.role),
+                short => format!("role {short}"),
+            })
     }
 
-    fn labels(&self) -> Vec<String> {
+    fn labels(&self, ambiguous: &Ambiguous<'_>) -> Vec<String> {
         let labels = [
             self.case.map(|case| format!("case {case}")),
             self.declared.declared_os().map(|os| format!("os {os}")),
@@ -61,16 +68,19 @@ impl<'c> SnapshotHost<'c> {
             .into_iter()
             .flatten()
             .map(|label| visible(&label))
-            .chain(self.roles().rev())
+            .chain(self.roles(ambiguous).rev())
             .collect()
     }
 
-    fn blocks(&self) -> serde_json::Result<Vec<(Heading<'c>, Body)>> {
+    fn blocks(&self, ambiguous: &Ambiguous<'_>) -> serde_json::Result<Vec<(Heading<'c>, Body)>> {
         let name = self.host.name();
         let description = HostDescription::new(self.declared, &self.host.catalog, self.compiled.updates_of(name))?;
 
         let mut blocks = divide(description, self.compiled.adjustments(name))?;
-        blocks.extend(self.roles().map(|role| (Heading::Property(role), Body::default())));
+        blocks.extend(
+            self.roles(ambiguous)
+                .map(|role| (Heading::Property(role), Body::default())),
+        );
         Ok(blocks)
     }
 }
@@ -96,10 +106,11 @@ pub(crate) fn format_hosts(
         let _infallible = writeln!(text, "{noun} {name}{}", address.unwrap_or_default());
     }
 
-    let labels: Vec<_> = hosts.iter().map(SnapshotHost::labels).collect();
+    let ambiguous = find_ambiguous_roles(hosts);
+    let labels: Vec<_> = hosts.iter().map(|host| host.labels(&ambiguous)).collect();
     let sets = HostSets::new(hosts.iter().map(|host| host.name).collect(), &labels);
     let format = |(heading, variants)| format_block(&heading, variants, hosts, &sets);
-    for block in workers::map(workers::processors(), collect_blocks(hosts)?, format) {
+    for block in workers::map(workers::processors(), collect_blocks(hosts, &ambiguous)?, format) {
         text += &block?;
     }
 
@@ -121,10 +132,25 @@ pub(crate) fn format_hosts(
     Ok(text)
 }
 
-fn collect_blocks<'c>(hosts: &[SnapshotHost<'c>]) -> serde_json::Result<Vec<(Heading<'c>, Variants)>> {
+fn find_ambiguous_roles<'c>(hosts: &[SnapshotHost<'c>]) -> Ambiguous<'c> {
+    let roles = hosts.iter().flat_map(|one| &one.host.provenance.roles);
+    let qualified: BTreeSet<&str> = roles.map(|origin| origin.role.as_str()).collect_tree();
+
+    let mut seen = BTreeSet::new();
+    qualified
+        .into_iter()
+        .map(short_role_name)
+        .filter(|short| !seen.insert(*short))
+        .collect_tree()
+}
+
+fn collect_blocks<'c>(
+    hosts: &[SnapshotHost<'c>],
+    ambiguous: &Ambiguous<'_>,
+) -> serde_json::Result<Vec<(Heading<'c>, Variants)>> {
     let blocks = Mutex::new(BTreeMap::<Heading<'c>, Variants>::new());
     let add_host = |index: usize| {
-        let own = hosts[index].blocks()?;
+        let own = hosts[index].blocks(ambiguous)?;
         let mut blocks = blocks.lock().unwrap_or_else(PoisonError::into_inner);
         for (heading, body) in own {
             blocks.entry(heading).or_default().entry(body).or_default().push(index);
@@ -191,13 +217,9 @@ fn format_heading(heading: &Heading<'_>, owners: &[usize], hosts: &[SnapshotHost
     }
 
     // The properties define the labels, so they name their hosts.
-    let names = match matches!(heading, Heading::Property(_)) || owners.len() == 1 {
-        true => sets.fold(owners),
-        false => sets.describe(
-            owners,
-            &(0..hosts.len()).collect::<Vec<_>>(),
-            role.map(|role| format!("role {role}")).as_deref(),
-        ),
+    let names = match heading {
+        Heading::Property(_) => sets.fold(owners),
+        _ => sets.describe_owners(owners, role),
     };
     format!("{title}  on {names}\n")
 }

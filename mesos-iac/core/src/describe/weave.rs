@@ -20,7 +20,30 @@ pub(super) fn weave(variants: &[Vec<String>]) -> Vec<WovenLine<'_>> {
         let mut rest = level.into_iter();
         level = std::iter::from_fn(|| Some(merge(rest.next()?, rest.next().unwrap_or_default()))).collect();
     }
-    level.pop().unwrap_or_default()
+    let mut woven = level.pop().unwrap_or_default();
+    join_split_lines(&mut woven, variants.len());
+    woven
+}
+
+/// Joins a line that all variants have, but that they have aligned with two copies of it. Blank lines often end up so.
+fn join_split_lines(woven: &mut Vec<WovenLine<'_>>, variants: usize) {
+    // The previous copy of each text, and the previous line of each variant.
+    let (mut copies, mut previous) = (BTreeMap::new(), vec![None; variants]);
+    for index in 0..woven.len() {
+        if let Some(copy) = copies.insert(woven[index].0, index)
+            && woven[index].1.len() < variants
+        {
+            let (moved, kept): (Vec<usize>, Vec<usize>) =
+                woven[index].1.iter().partition(|one| previous[**one] < Some(copy));
+            if woven[copy].1.len() + moved.len() == variants {
+                moved.iter().for_each(|one| previous[*one] = Some(copy));
+                woven[copy].1 = (0..variants).collect();
+                woven[index].1 = kept;
+            }
+        }
+        woven[index].1.iter().for_each(|one| previous[*one] = Some(index));
+    }
+    woven.retain(|(_, owners)| !owners.is_empty());
 }
 
 fn merge<'t>(left: Vec<WovenLine<'t>>, right: Vec<WovenLine<'t>>) -> Vec<WovenLine<'t>> {
@@ -104,6 +127,17 @@ fn longest_ascending(mut pairs: Vec<(usize, usize)>) -> Vec<(usize, usize)> {
 #[cfg(test)]
 mod tests {
     use proptest::collection::vec;
+
+    #[test]
+    fn repeated_line_of_all_variants_is_shared() {
+        let variants =
+            ["a x _ mail _", "a x _", "a x _", "b x _"].map(|text| text.split(' ').map(String::from).collect());
+
+        let shared = super::weave(&variants)
+            .into_iter()
+            .filter(|(_, owners)| owners.len() == 4);
+        assert_eq!(shared.map(|(line, _)| line).collect::<String>(), "x_");
+    }
 
     proptest::proptest! {
         #[test]
