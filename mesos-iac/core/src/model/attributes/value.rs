@@ -35,15 +35,17 @@ pub trait AttributeValue:
     /// Set if values of this type can contain secrets. Parse errors then never quote the invalid text.
     const HOLDS_SECRETS: bool = false;
 
-    /// Set if code usually branches on such a value, as on a `bool`, an `Option` or an enum.
+    /// Returns whether code usually branches on such a value, as on a `bool`, an `Option`, an enum or an empty list.
     #[doc(hidden)]
-    const IS_CHOICE: bool = true;
+    fn hides_branches(&self) -> bool {
+        true
+    }
 }
 
 impl AttributeValue for bool {}
 
 macro_rules! attribute_values {
-    ($($type:ty),* $(,)?) => { $(impl AttributeValue for $type { const IS_CHOICE: bool = false; })* };
+    ($($type:ty),* $(,)?) => { $(impl AttributeValue for $type { fn hides_branches(&self) -> bool { false } })* };
 }
 
 attribute_values!(
@@ -76,14 +78,26 @@ impl<T: AttributeValue> AttributeValue for Option<T> {
 
 impl<T: AttributeValue> AttributeValue for Vec<T> {
     const HOLDS_SECRETS: bool = T::HOLDS_SECRETS;
+
+    fn hides_branches(&self) -> bool {
+        self.is_empty()
+    }
 }
 
 impl<T: AttributeValue> AttributeValue for BTreeMap<String, T> {
     const HOLDS_SECRETS: bool = T::HOLDS_SECRETS;
+
+    fn hides_branches(&self) -> bool {
+        self.is_empty()
+    }
 }
 
 impl<T: AttributeValue> AttributeValue for Secret<T> {
     const HOLDS_SECRETS: bool = true;
+
+    fn hides_branches(&self) -> bool {
+        false
+    }
 }
 
 /// The `value` argument of `.set(KEY, value)`. It is either a value of the key's type, or text that parses as that

@@ -144,10 +144,11 @@ impl<'w> HostView<'w> {
     /// The attribute is not set and has no default, or was set with another type.
     #[track_caller]
     pub fn get<T: AttributeValue>(&self, key: Key<T>) -> Result<T> {
-        if T::IS_CHOICE {
+        let value = self.value_of(key);
+        if value.as_ref().map_or(true, T::hides_branches) {
             usage::record_hidden_branch();
         }
-        self.value_of(key)
+        value
     }
 
     /// Returns the value for a condition or a template. Unlike Rust code, these hide no other reads behind it.
