@@ -62,7 +62,17 @@ pub fn assert_cluster_matches(name: &str, cluster: &Cluster, place: &AssertionPl
         true => grouped_snapshot_text(&compiled),
         false => or_fail(format_cluster(cluster, &compiled), "invalid resource"),
     };
-    (place.compare)(name, &text);
+    compare_snapshot(name, &text, place);
+}
+
+/// Compares a text with its snapshot. The hint of `insta` needs a program that the user may lack.
+pub(super) fn compare_snapshot(name: &str, text: &str, place: &AssertionPlace) {
+    if let Err(panic) = std::panic::catch_unwind(|| (place.compare)(name, text)) {
+        print_note(&format!(
+            "hint: to accept the snapshot `{name}`, run `INSTA_UPDATE=always cargo test --workspace`"
+        ));
+        std::panic::resume_unwind(panic);
+    }
 }
 
 /// Implements [`assert_cluster_snapshot!`](crate::assert_cluster_snapshot). `compare_format_1` compares one host.

@@ -1,6 +1,6 @@
 //! The test of one role, over operating systems and cases.
 
-use super::assertions::{or_fail, print_note};
+use super::assertions::{compare_snapshot, or_fail, print_note};
 use super::coverage::describe_gaps;
 use super::idempotence::{MIN_COMPARED_HOSTS, UNSTABLE_HINT, apply_twice, compare_builds};
 use super::{AssertionPlace, FakeCluster, TestedHosts};
@@ -193,7 +193,7 @@ impl<'t> RoleTest<'t> {
         }
 
         let text = text + &describe_gaps(role, &clusters);
-        (self.place.compare)(&self.name, &text);
+        compare_snapshot(&self.name, &text, &self.place);
         self.run_in_lab(&variants)?;
         Ok(TestedHosts {
             hosts: variants
@@ -267,10 +267,16 @@ impl<'t> RoleTest<'t> {
     }
 
     fn compile_all(&self, variants: &[Variant<'_>]) -> Result<Vec<(Cluster, Compiled)>, String> {
-        variants
-            .iter()
-            .map(|variant| self.compile(variant).map_err(|error| variant.blame(error)))
-            .collect()
+        let compile = |variant: &Variant<'_>| {
+            let hint = match variant.case.name {
+                Some(_) => "",
+                None => {
+                    "\nthe test also runs the role without a case; `.cluster(…)` adds required attributes and hosts"
+                }
+            };
+            self.compile(variant).map_err(|error| variant.blame(error) + hint)
+        };
+        variants.iter().map(compile).collect()
     }
 
     fn expect_error(&self, variant: &Variant<'_>) -> Result<(), String> {

@@ -70,7 +70,9 @@ pub static DEPRECATED_ATTRIBUTE: Lint = Lint {
 /// Warns that a template uses the former name of a field.
 pub fn warn_about_former_field(former: &str, field: &str) {
     let finding = DEPRECATED_ATTRIBUTE.finding(format!("a template uses `{former}`, which is renamed to `{field}`"));
-    warn(finding.hint(format!("write `{field}` in the template")));
+    warn(finding.hint(format!(
+        "write `{field}` in the template of the resource, or in that of its amendment"
+    )));
 }
 
 thread_local! {
