@@ -26,7 +26,7 @@ const FIND_LEAKS_IN_PROCESSES: &str = r"for process in /proc/[0-9]*; do
     tr '\0' '\n' <$process/cmdline 2>/dev/null | grep -e 'canary-[efcs]' | grep -v grep
     tr '\0' '\n' <$process/environ 2>/dev/null | grep -e 'canary-[efcs]'
 done
-for temp in /etc/canary/.*.mesos-iac~; do
+for temp in /etc/canary/.*.mesos-iac*; do
     if test -e $temp && test $(stat -c %a $temp) != 600; then echo $temp is readable by others; fi
 done
 true";

@@ -6,6 +6,22 @@ use mesos_iac::prelude::*;
 
 pub(super) const STORIES: &[Story] = &[
     (
+        "verified_file_has_a_plain_name",
+        &[
+            define![
+                file("/srv/checked")
+                    .content("a")
+                    .verify(["sh", "-c", "kill -KILL $$", "{}"])
+            ],
+            Run(
+                "apply",
+                4,
+                ".mesos-iac.swp` gave no verdict on the new file: killed by signal 9",
+            ),
+            Sh("! ls -A /srv | grep checked"),
+        ],
+    ),
+    (
         "prune_keeps_file_that_no_run_placed",
         &[
             define![

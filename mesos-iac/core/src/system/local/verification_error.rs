@@ -1,7 +1,7 @@
 //! Builds the error message for a new file that failed verification.
 
 use super::temp_name::is_temp_name;
-use crate::model::{Output, SystemError};
+use crate::model::{Ended, Output, SystemError};
 use crate::words::{AbsPath, CommandLine};
 
 /// Maximum number of output lines in an error message.
@@ -36,7 +36,13 @@ pub(super) fn verification_error(path: &AbsPath, command: &CommandLine, output: 
         0 => String::new(),
         omitted => format!(" ({omitted} of {} output lines omitted)", lines.len()),
     };
-    let mut why = format!("`{shown}` rejects it: {}{omission}", output.ended);
+    let mut why = match output.ended {
+        Ended::Exit(_) => format!("`{shown}` rejects it: {}{omission}", output.ended),
+        Ended::Signal(_) => format!(
+            "`{command}` gave no verdict on the new file: {}{omission}",
+            output.ended
+        ),
+    };
     for line in relevant {
         why.push('\n');
         why.push_str(line);
@@ -68,7 +74,6 @@ fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Ended;
 
     fn rejection_message(stdout: &str, stderr: &str) -> String {
         let path = AbsPath::new("/etc/haproxy/haproxy.cfg").unwrap();
