@@ -44,7 +44,9 @@ pub(super) const STORIES: &[Story] = &[
             Sh("systemctl kill --signal=KILL part@2; until systemctl is-failed part@2; do sleep 0.1; done"),
             Run("plan", 0, "part@2.service failed: yes → no"),
             Apply,
-            Sh("systemctl is-active part@2"),
+            Sh("systemctl is-active part@2 && systemctl stop part@1 part@2"),
+            Run("plan", 0, "its part part@1.service is stopped"),
+            Run("apply", 0, "its part part@2.service is stopped"),
         ],
     ),
     (

@@ -581,9 +581,18 @@ fn unit_type(unit: &str) -> &str {
 }
 
 impl Verification for Service {
-    /// Asks an init script about its daemon, because systemd does not notice when such a daemon ends.
+    /// Finds a unit that stays active without its daemon: one with stopped parts, or one of an init script.
     fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
         let unit = self.unit();
+        if let Some(details) = system.unit_details(&unit)?.filter(|it| !it.stopped_parts.is_empty()) {
+            let describe = |part: &String| {
+                format!(
+                    "systemd calls it active, but its part {part} is stopped; declare `service({part:?}).running()`"
+                )
+            };
+            return Ok(details.stopped_parts.iter().map(describe).collect());
+        }
+
         let script = format!("/etc/init.d/{}", unit.trim_end_matches(".service"));
         if system.is_simulated() || !exists(system, &script)? || !exists(system, format!("{GENERATED_UNITS}/{unit}"))? {
             return Ok(Vec::new());

@@ -96,11 +96,13 @@ impl Systemd {
         let is_broken = matches!(into_text(load_state).as_str(), "error" | "bad-setting");
         let is_one_shot = into_text(service_type) == "oneshot";
         let has_parts = is_one_shot && remains == Value::Flag(true) || name.rsplit('.').next() == Some("target");
+        let [failed_parts, stopped_parts] = match has_parts {
+            true => self.find_inactive_parts(&name)?,
+            false => Default::default(),
+        };
         Ok(UnitDetails {
-            failed_parts: match has_parts {
-                true => self.find_failed_parts(&name)?,
-                false => Vec::new(),
-            },
+            failed_parts,
+            stopped_parts,
             load_error: is_broken.then(|| explain_load_error(&name, &into_texts(load_error))),
             is_one_shot: is_one_shot && remains != Value::Flag(true),
             can_start: can_start != Value::Flag(false),
@@ -139,16 +141,25 @@ impl Systemd {
         })
     }
 
-    fn find_failed_parts(&self, unit: &str) -> Result<Vec<String>> {
-        let mut failed = Vec::new();
-        for (part, _) in self.parts_of(unit)?.into_iter().filter(|(_, is_wanted)| *is_wanted) {
-            let names = ["ActiveState", "SubState"].map(|name| (UNIT_INTERFACE, name));
-            let [active, sub_state] = self.optional_properties(&part, names)?.map(into_text);
-            if active == "failed" || sub_state.starts_with(AUTO_RESTART_STATE) {
+    /// Returns the failed parts, and the stopped ones if no other part does the work.
+    fn find_inactive_parts(&self, unit: &str) -> Result<[Vec<String>; 2]> {
+        let (mut failed, mut stopped, mut is_working) = (Vec::new(), Vec::new(), false);
+        for (part, is_wanted) in self.parts_of(unit)? {
+            let names = [
+                (UNIT_INTERFACE, "ActiveState"),
+                (UNIT_INTERFACE, "SubState"),
+                (SERVICE_INTERFACE, "Type"),
+            ];
+            let [active, sub_state, service_type] = self.optional_properties(&part, names)?.map(into_text);
+
+            is_working |= active != "inactive";
+            if is_wanted && (active == "failed" || sub_state.starts_with(AUTO_RESTART_STATE)) {
                 failed.push(part);
+            } else if is_wanted && service_type != "oneshot" {
+                stopped.push(part);
             }
         }
-        Ok(failed)
+        Ok([failed, if is_working { Vec::new() } else { stopped }])
     }
 }
 
