@@ -96,9 +96,11 @@ pub(in crate::cli) fn apply(
     } = arguments;
     run_origin::prefetch_commit();
     let saved = arguments.plan.as_deref().map(|file| {
-        let hosts = cluster.hosts();
-        let is_host = hosts.iter().any(|host| file.as_os_str() == host.name().as_str());
-        load(file).map_err(|error| match is_host {
+        let selects_hosts = || {
+            let selection = selection::parse_selection(&file.to_string_lossy());
+            selection.is_ok_and(|selection| selection.select_with_pools(&cluster).is_ok())
+        };
+        load(file).map_err(|error| match selects_hosts() {
             true => error.with_hint(format!(
                 "select the host with `--limit {}`; the argument of `apply` is a plan file",
                 file.display()
