@@ -86,6 +86,19 @@ fn matcher_names_each_difference() {
 }
 
 #[test]
+fn failed_matcher_names_the_amendment() {
+    let standby = host("a")
+        .role(Server)
+        .amend(service("cache"), |it| it.disabled().stopped(), "standby");
+    let test = test_hosts(Cluster::new("lab").hosts(standby).build());
+
+    assert_fails(
+        || _ = test.host("a").assert(service("cache").running()),
+        "standby  at tests/it/",
+    );
+}
+
+#[test]
 fn default_name_matches_on_each_family() {
     let web = part("web", |cx| {
         let program = cx.add(package("apache2").named_on(Family::RedHat, "httpd"));

@@ -204,9 +204,14 @@ impl<'t> TestedHost<'t> {
 
     fn place_of(&self, id: &ResourceId) -> String {
         let declaration = self.host.provenance.declared.get(id);
-        declaration
-            .map(|it| format!("\n  declared at {}", it.at))
-            .unwrap_or_default()
+        let adjustments = self.compiled.adjustments(self.host.name()).iter();
+        let amendments = adjustments.filter(|it| it.resource == *id && it.is_amendment());
+
+        let declared = declaration.map(|it| format!("\n  declared at {}", it.at));
+        declared
+            .into_iter()
+            .chain(amendments.map(|it| format!("\n  {it}  at {}", it.at)))
+            .collect()
     }
 
     fn find_mismatches(&self, id: &ResourceId, expected: &Parts, options: &Options) -> Vec<String> {
