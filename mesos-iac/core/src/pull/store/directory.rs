@@ -33,36 +33,53 @@ impl Store for Directory {
         read().map_err(|error| self.error("read", name, &error))?
     }
 
-    fn put(&self, name: &str, content: &[u8]) -> Result<(), StoreError> {
+    fn put(&self, name: &str, mut content: &[u8]) -> Result<(), StoreError> {
         check_name(name)?;
-        let write = || {
-            let (parent, last) = self.open_parent(name, true)?;
-            replace(&parent, last, &mut &*content, true)
-        };
-        // Without `RENAME_NOREPLACE`, as on NFS, another writer can replace a new directory while it is empty.
-        let is_replaced = |result: &io::Result<()>| result.as_ref().is_err_and(|it| it.kind() == ErrorKind::NotFound);
-        let mut attempts = std::iter::repeat_with(write).take(MAX_WRITE_ATTEMPTS);
-        let written = attempts
-            .find(|result| !is_replaced(result))
-            .unwrap_or_else(|| Err(ErrorKind::NotFound.into()));
+        let written = self.start_write(name).and_then(|new| new.finish(&mut content, true));
         written.map_err(|error| self.error("write", name, &error))
     }
 }
 
 /// Learns the time of the file system from a new file. A file server dates it by its own clock.
 pub(crate) fn read_directory_time(root: &Path) -> io::Result<()> {
-    let name = format!("reports/{}", temporary_name()?);
-    let (parent, last) = Directory(root.to_owned()).open_parent(&name, true)?;
-    let file = open_in(&parent, last, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let NewObject {
+        parent,
+        temporary,
+        file,
+        ..
+    } = Directory(root.to_owned()).start_write("reports/time")?;
     let time = file.metadata().map(|file| file.mtime());
     // NFS renames a deleted file that is still open.
     drop(file);
-    unlinkat(&parent, last, AtFlags::empty())?;
+    unlinkat(&parent, &temporary, AtFlags::empty())?;
     super::clock::note(time?.try_into().unwrap_or(0));
     Ok(())
 }
 
 impl Directory {
+    /// Creates the directories and the temporary file of an object.
+    pub(super) fn start_write<'n>(&self, name: &'n str) -> io::Result<NewObject<'n>> {
+        let start = || -> io::Result<_> {
+            let ((parent, name), temporary) = (self.open_parent(name, true)?, temporary_name()?);
+            let file = open_in(&parent, &temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+            Ok(NewObject {
+                parent,
+                name,
+                temporary,
+                file,
+            })
+        };
+
+        // Without `RENAME_NOREPLACE`, as on NFS, another writer can replace a new directory while it is empty.
+        for _ in 1..MAX_WRITE_ATTEMPTS {
+            match start() {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                result => return result,
+            }
+        }
+        start()
+    }
+
     /// Returns the directory of an object, and the last part of its name.
     pub(super) fn open_parent<'n>(&self, name: &'n str, is_write: bool) -> io::Result<(File, &'n str)> {
         if is_write && self.is_absent() {
@@ -150,22 +167,41 @@ pub(super) fn create_directory(parent: &File, name: &str) -> io::Result<File> {
     open_in(parent, name, OFlags::DIRECTORY)
 }
 
-/// Replaces a file atomically.
-pub(super) fn replace(parent: &File, name: &str, content: &mut dyn Read, is_durable: bool) -> io::Result<()> {
-    let temporary = temporary_name()?;
-    let mut file = open_in(parent, &temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
-    let mut write = || {
-        io::copy(content, &mut file)?;
-        inherit(&file, parent, 0o644)?;
-        if is_durable {
-            os::flush(&file)?;
-        }
-        renameat(parent, &temporary, parent, name)?;
-        if is_durable { flush_directory(parent) } else { Ok(()) }
-    };
-    write().inspect_err(|_| {
-        unlinkat(parent, &temporary, AtFlags::empty()).ok();
-    })
+/// An object that has only its empty temporary file.
+pub(super) struct NewObject<'n> {
+    parent: File,
+    name: &'n str,
+    temporary: String,
+    file: File,
+}
+
+impl NewObject<'_> {
+    pub(super) fn replaces_another(&self) -> bool {
+        stat_in(&self.parent, self.name).is_ok()
+    }
+
+    /// Writes the content, and replaces the object atomically.
+    pub(super) fn finish(mut self, content: &mut dyn Read, is_durable: bool) -> io::Result<()> {
+        let Self {
+            parent,
+            name,
+            temporary,
+            file,
+        } = &mut self;
+        let (parent, temporary) = (&*parent, temporary.as_str());
+        let mut write = || {
+            io::copy(content, file)?;
+            inherit(file, parent, 0o644)?;
+            if is_durable {
+                os::flush(&*file)?;
+            }
+            renameat(parent, temporary, parent, *name)?;
+            if is_durable { flush_directory(parent) } else { Ok(()) }
+        };
+        write().inspect_err(|_| {
+            unlinkat(parent, temporary, AtFlags::empty()).ok();
+        })
+    }
 }
 
 fn flush_directory(directory: &File) -> io::Result<()> {

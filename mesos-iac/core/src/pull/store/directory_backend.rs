@@ -1,6 +1,6 @@
 //! The requests of operators to a store in a directory.
 
-use super::directory::{Directory, create_directory, inherit, open_in, replace, stat_in};
+use super::directory::{Directory, create_directory, inherit, open_in, stat_in};
 use super::{Backend, Body, Entry, Store as _, StoreError, Tag, Visitor, WriteMode, is_plain_name};
 use crate::file_lock::FileLock;
 use crate::os;
@@ -96,14 +96,14 @@ impl Backend for DirectoryBackend {
             WriteMode::Durable | WriteMode::Deferred => None,
         };
         let write = || {
-            let (parent, last) = self.directory.open_parent(name, true)?;
+            let new = self.directory.start_write(name)?;
             // The current head may name an existing object, so a power failure must not empty it.
             let is_durable = !matches!(mode, WriteMode::Deferred)
-                || stat_in(&parent, last).is_ok()
+                || new.replaces_another()
                 || self.new_objects.fetch_add(1, SeqCst) < MAX_SINGLE_FLUSHES;
             match body {
-                Body::Bytes(bytes) => replace(&parent, last, &mut &*bytes, is_durable).map(|()| tag_of(bytes)),
-                Body::File(mut file) => replace(&parent, last, &mut file, is_durable).map(|()| Tag::default()),
+                Body::Bytes(bytes) => new.finish(&mut &*bytes, is_durable).map(|()| tag_of(bytes)),
+                Body::File(mut file) => new.finish(&mut file, is_durable).map(|()| Tag::default()),
             }
         };
         write().map_err(|error| self.directory.error("write", name, &error))
