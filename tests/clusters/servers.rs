@@ -53,6 +53,15 @@ struct Helpful;
 #[resource(safeguard("fragment-restart").restores_files().before(nginx))]
 struct Fragment(&'static str, &'static str);
 
+/// A tree that nginx watches, and a watched file with an owner of its own.
+#[derive(Role, Clone)]
+#[role(name = "fragment-data")]
+#[resource(user("mapper"))]
+#[resource(map = file("/srv/map").content("a").owner("mapper").mode(0o4755))]
+#[resource(tree = copy("/srv/snippets").from("/etc/nginx/snippets"))]
+#[resource(service("nginx").restart_on((map, tree)))]
+struct FragmentData;
+
 fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_default()
 }
@@ -96,6 +105,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "fail2ban" => cluster.role(Fail2ban),
         "firewall" => cluster.role(Firewall),
         "fragment" => cluster.role(Fragment("old", "server { server_name a.test; return 200 old; }")),
+        "fragment-data" => cluster.role(FragmentData),
         "fragment-moved" => cluster.role(Fragment("new", "server { server_name a.test; return 200 new; }")),
         "fragment-typo" => cluster.role(Fragment("new", "sever {}")),
         "helpful" => cluster.role(Helpful),

@@ -179,6 +179,11 @@ fn failed_restart_restores_pruned_files(host: &Host<'_>) {
     failed.assert_output_contains("runs with its previous settings");
     assert_eq!(get(host, "a.test", "/"), "old");
 
+    host.roles("fragment fragment-data").converge();
+    let failed = host.roles("fragment-typo").run(&["apply", "--prune"], 4);
+    failed.assert_output_contains("but not the pruned user[mapper]");
+    host.sh("diff -r /etc/nginx/snippets /srv/snippets && stat -c '%U %a' /srv/map | grep -x 'root 755'");
+
     host.roles("fragment-moved").run(&["apply", "--prune"], 0);
     assert_eq!(get(host, "a.test", "/"), "new");
     host.sh("[ ! -e /etc/nginx/conf.d/old ] && [ ! -e /var/lib/mesos-iac/fallbacks-1.json ]");

@@ -7,12 +7,15 @@ use super::prune::objects_owned_by;
 use super::undo::{UndoOptions, undo_in_order, undo_steps};
 use crate::collect::CollectTree as _;
 use crate::kinds::Service;
-use crate::model::{Check, Diff, Effect, Entry, LedgerRecord, Orphan, Ownership, RefreshAction, Resource};
+use crate::model::{Check, Diff, Effect, Entry, LedgerRecord, Orphan, Ownership, RefreshAction, Resource, System};
 use crate::plan::call_kind_catching_panics;
 use crate::state::history::{Action, LogEntry, RecordedChange};
-use crate::state::{Fallback, UndoStep};
-use crate::words::{ResourceId, join_list};
+use crate::state::{Fallback, PathBefore, UndoStep};
+use crate::words::{AbsPath, ResourceId, join_list};
 use std::collections::BTreeSet;
+
+/// Limit for the saved content of an orphan, in base64. A pruned download can be far larger than any settings.
+const MAX_ORPHAN_BYTES: usize = 16 << 20;
 
 /// The saved files of all services.
 #[derive(Default)]
@@ -20,14 +23,20 @@ pub(super) struct Fallbacks {
     saved: Vec<Fallback>,
     /// Services that have read their new files in this run.
     refreshed: BTreeSet<ResourceId>,
+    /// Orphans that this run has removed, and not restored.
+    pruned: Vec<ResourceId>,
 }
 
 impl Fallbacks {
     pub(super) fn load(directory: Option<&std::path::Path>) -> Self {
         Self {
             saved: directory.map(Fallback::read_all).unwrap_or_default(),
-            refreshed: BTreeSet::new(),
+            ..Self::default()
         }
+    }
+
+    pub(super) fn can_restore(&self, id: &ResourceId) -> bool {
+        self.saved.iter().any(|one| one.trigger == *id)
     }
 
     pub(super) fn record_refresh(&mut self, service: &ResourceId) {
@@ -39,7 +48,13 @@ impl Run<'_, '_> {
     /// Saves the files of a change for each running service that it triggers and that a safeguard protects.
     pub(super) fn save_fallbacks(&mut self, change: &Change<'_>) -> Result<(), String> {
         let Entry { id, resource, .. } = change.entry;
-        self.save_files(self.protected_services(id), id, &**resource, &change.diff)
+        let services = self.protected_services(id);
+        if services.is_empty() {
+            return Ok(());
+        }
+
+        let steps = undo_steps(self.system, &**resource, Some(&change.diff)).map_err(|error| error.to_string())?;
+        self.save_steps(services, id, steps)
     }
 
     /// Saves the files of an orphan in the same way. Services restart after the removals, so a failure comes too late
@@ -71,11 +86,22 @@ impl Run<'_, '_> {
             return Ok(());
         }
 
-        match call_kind_catching_panics("check", || inverse.behavior().check(self.system)) {
-            Ok(Check::Change(diff)) => self.save_files(services, &orphan.id, &*inverse, &diff),
-            // The removal repeats the check, and reports its error.
-            Ok(Check::NoChange) | Err(_) => Ok(()),
+        self.save_steps(
+            services,
+            &orphan.id,
+            undo_steps_of_removal(self.system, &*inverse).unwrap_or_default(),
+        )
+    }
+
+    /// Records the result of a removal. An orphan that stays needs no saved files.
+    pub(super) fn record_removal(&mut self, orphan: &ResourceId, is_removed: bool) -> Result<(), String> {
+        if is_removed {
+            self.fallbacks.pruned.push(orphan.clone());
+        } else if self.fallbacks.can_restore(orphan) {
+            self.fallbacks.saved.retain(|one| one.trigger != *orphan);
+            self.write_fallbacks()?;
         }
+        Ok(())
     }
 
     fn protected_services(&self, trigger: &ResourceId) -> Vec<ResourceId> {
@@ -90,27 +116,22 @@ impl Run<'_, '_> {
         services
     }
 
-    fn save_files(
+    fn save_steps(
         &mut self,
         services: Vec<ResourceId>,
         trigger: &ResourceId,
-        resource: &dyn Resource,
-        diff: &Diff,
+        mut steps: Vec<UndoStep>,
     ) -> Result<(), String> {
+        steps.retain(|step| path_of(step).is_some());
+
         for service in services {
             let is_saved = |one: &Fallback| one.service == service && one.trigger == *trigger;
-            if self.fallbacks.saved.iter().any(is_saved) {
-                continue;
-            }
-
-            let mut steps = undo_steps(self.system, resource, Some(diff)).map_err(|error| error.to_string())?;
-            steps.retain(|step| matches!(step, UndoStep::Path { .. }));
-            if !steps.is_empty() {
+            if !steps.is_empty() && !self.fallbacks.saved.iter().any(is_saved) {
                 self.fallbacks.saved.push(Fallback {
                     service,
                     trigger: trigger.clone(),
                     managed: self.store.ledger().owned.get(trigger).cloned(),
-                    steps,
+                    steps: steps.clone(),
                 });
                 self.write_fallbacks()?;
             }
@@ -139,6 +160,7 @@ impl Run<'_, '_> {
         }
         self.set_phase(&format!("restoring the files of {}", entry.id));
         let mut steps: Vec<UndoStep> = own.iter().flat_map(|one| one.steps.clone()).collect();
+        steps.iter_mut().for_each(|step| omit_missing_owners(step, self.system));
         if let Some(action) = action {
             let name = service.unit();
             steps.push(UndoStep::Unit {
@@ -161,6 +183,10 @@ impl Run<'_, '_> {
             false => Err(rollback.failed.join("\n")),
         };
         match result {
+            Ok(()) if !self.fallbacks.pruned.is_empty() => {
+                let pruned = join_list(&self.fallbacks.pruned);
+                format!("{failure}\nrestored {triggers}, but not the pruned {pruned}, which the service may need")
+            }
             Ok(()) => format!("{failure}\nrestored {triggers}, so the service runs with its previous settings"),
             Err(error) => format!("{failure}\ncannot restart the service with the previous {triggers}: {error}"),
         }
@@ -171,6 +197,7 @@ impl Run<'_, '_> {
         self.system.sync().map_err(|error| error.to_string())?;
         self.is_complete = self.is_complete.map(|_| false);
         for one in &restored {
+            self.fallbacks.pruned.retain(|id| *id != one.trigger);
             let trigger = self.values.catalog.entry(&one.trigger);
             self.failed.extend(trigger.map(|trigger| (&trigger.id, &trigger.id)));
             let change = RecordedChange::new(Action::Reverted, &one.trigger).with_paths(trigger, &Diff::new());
@@ -190,7 +217,7 @@ impl Run<'_, '_> {
 
     /// Deletes the saved files of the services that work with their current files.
     pub(super) fn discard_fallbacks(&mut self) {
-        let Fallbacks { saved, refreshed } = &mut self.fallbacks;
+        let Fallbacks { saved, refreshed, .. } = &mut self.fallbacks;
         let (count, pending) = (saved.len(), &self.store.ledger().owed);
         saved.retain(|one| {
             let is_open = pending.contains_key(&one.service) || self.failed.contains_key(&one.service);
@@ -201,5 +228,51 @@ impl Run<'_, '_> {
         {
             self.emit(Event::Noted(error));
         }
+    }
+}
+
+const fn path_of(step: &UndoStep) -> Option<&AbsPath> {
+    match step {
+        UndoStep::Path { path, .. } => Some(path),
+        _ => None,
+    }
+}
+
+/// Returns `None` if the orphan is gone, unreadable or too large. That must not prevent its removal.
+fn undo_steps_of_removal(system: &dyn System, inverse: &dyn Resource) -> Option<Vec<UndoStep>> {
+    let Ok(Check::Change(diff)) = call_kind_catching_panics("check", || inverse.behavior().check(system)) else {
+        return None;
+    };
+    let mut steps = undo_steps(system, inverse, Some(&diff)).ok()?;
+    // Steps are undone from the last one, and a directory must exist before its entries.
+    steps.sort_by(|one, other| path_of(other).cmp(&path_of(one)));
+
+    let sizes = steps.iter().map(|step| match step {
+        UndoStep::Path {
+            before: PathBefore::File { base64, .. },
+            ..
+        } => base64.len(),
+        _ => 0,
+    });
+    (sizes.sum::<usize>() <= MAX_ORPHAN_BYTES).then_some(steps)
+}
+
+/// Lets a path be restored although its owner or group was pruned with it.
+fn omit_missing_owners(step: &mut UndoStep, system: &dyn System) {
+    if let UndoStep::Path { before, .. } = step
+        && let PathBefore::File { attributes, .. } | PathBefore::Directory(attributes) = before
+    {
+        let is_name = |text: &str| text.parse::<u32>().is_err();
+        let owner = attributes
+            .owner
+            .take_if(|name| is_name(name) && matches!(system.user(name), Ok(None)));
+        let group = attributes
+            .group
+            .take_if(|name| is_name(name) && matches!(system.group(name), Ok(None)));
+
+        // The path now belongs to root, so it must lose its set-ID bits.
+        attributes.mode = attributes
+            .mode
+            .map(|mode| mode.without_set_ids(owner.is_some(), group.is_some()));
     }
 }

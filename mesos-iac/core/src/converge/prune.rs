@@ -456,6 +456,7 @@ impl Run<'_, '_> {
         } else {
             self.cancel_refreshes(id, &pending);
         }
+        self.record_removal(id, matches!(outcome, OrphanOutcome::Removed(_)))?;
         Ok(outcome)
     }
 
@@ -476,7 +477,11 @@ impl Run<'_, '_> {
         if self.exchange.extras().is_supporting {
             return;
         }
-        let relations = self.store.relations().updated(self.values.catalog, self.store.ledger());
+        let may_return = |id: &ResourceId| self.fallbacks.can_restore(id);
+        let relations = self
+            .store
+            .relations()
+            .updated(self.values.catalog, self.store.ledger(), &may_return);
         if let Err(error) = self.store.set_relations(relations) {
             self.emit(Event::Noted(format!(
                 "{error}; a later `--prune` may omit restarts and reloads"

@@ -34,8 +34,9 @@ pub(crate) fn is_served(effects: &Effects) -> bool {
 }
 
 impl Relations {
-    /// Returns the relations of `catalog`, with those of the undeclared resources that are still on the host.
-    pub(crate) fn updated(&self, catalog: &Catalog, ledger: &Ledger) -> Self {
+    /// Returns the relations of `catalog`, with those of the undeclared resources that are still on the host, or
+    /// that a failed restart may restore.
+    pub(crate) fn updated(&self, catalog: &Catalog, ledger: &Ledger, may_return: &dyn Fn(&ResourceId) -> bool) -> Self {
         let mut all = BTreeMap::<ResourceId, Related>::new();
         let keeping = catalog
             .all::<Safeguard>()
@@ -70,7 +71,7 @@ impl Relations {
         let remaining = self
             .0
             .iter()
-            .filter(|(id, related)| !declared.contains(id) && (related.is_left || is_managed(id)));
+            .filter(|(id, related)| !declared.contains(id) && (related.is_left || is_managed(id) || may_return(id)));
         let mut remaining: BTreeSet<&ResourceId> = remaining.map(|(id, _)| id).collect_tree();
         // A resource keeps its edges to orphans, because it can leave the catalog later than they did.
         let leads_to_orphan = |id: &&ResourceId| {
