@@ -68,9 +68,7 @@ pub fn assert_cluster_matches(name: &str, cluster: &Cluster, place: &AssertionPl
 /// Compares a text with its snapshot. The hint of `insta` needs a program that the user may lack.
 pub(super) fn compare_snapshot(name: &str, text: &str, place: &AssertionPlace) {
     if let Err(panic) = std::panic::catch_unwind(|| (place.compare)(name, text)) {
-        print_note(&format!(
-            "hint: to accept the snapshot `{name}`, run `INSTA_UPDATE=always cargo test --workspace`"
-        ));
+        print_note("hint: to accept all changed snapshots, run `INSTA_UPDATE=always cargo test --workspace`");
         std::panic::resume_unwind(panic);
     }
 }

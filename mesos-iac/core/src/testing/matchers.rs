@@ -357,7 +357,7 @@ fn compare_resources(matcher: &Parts, id: &ResourceId, actual: &dyn Resource, op
     while let Some((name, expected, actual)) = open.pop() {
         match expected {
             Value::Null => {}
-            Value::String(key) if *key == matcher.id.key && *actual == id.key => {}
+            Value::String(key) if matches!(name, "name" | "path") && *key == matcher.id.key && *actual == id.key => {}
             _ if expected == actual || is_built_in && is_unset(name, expected) => {}
             Value::Object(fields)
                 if actual.is_object() && (is_built_in || !fields.is_empty()) && !fields.contains_key(SECRET_FIELD) =>

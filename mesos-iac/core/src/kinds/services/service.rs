@@ -587,7 +587,7 @@ impl Verification for Service {
         if let Some(details) = system.unit_details(&unit)?.filter(|it| !it.stopped_parts.is_empty()) {
             let describe = |part: &String| {
                 format!(
-                    "systemd calls it active, but its part {part} is stopped; declare `service({part:?}).running()`"
+                    "systemd calls it active, but its part {part} is stopped; to start it, declare `service({part:?}).running()`"
                 )
             };
             return Ok(details.stopped_parts.iter().map(describe).collect());
