@@ -131,6 +131,50 @@ fn assembled_file_reflects_fragment_changes() {
 }
 
 #[test]
+fn fragments_change_their_file_without_drift() {
+    use mesos_iac::report::{Paint, write_plans};
+
+    let cluster = |names: &'static str| {
+        let role = crate::model::composition::part("fragments", move |cx| {
+            cx.add(directory("/etc/d").exclusive());
+            for name in names.split(' ') {
+                cx.add(file(format!("/etc/d/{name}")).content(name));
+            }
+            cx.add(assembled_file("/etc/all").from("/etc/d"))
+        });
+        Cluster::new("lab").hosts(host("one").role(role)).build().unwrap()
+    };
+    let mut fake = mesos_iac::testing::FakeCluster::new(&cluster("a")).unwrap();
+    assert!(fake.apply().failures().is_empty());
+
+    let added = format!("{:?}", fake.redefine(&cluster("a b")).unwrap().apply());
+    assert!(
+        added.contains("Some(Definition)") && !added.contains("Drift"),
+        "{added}"
+    );
+
+    let (planned, mut text) = (fake.redefine(&cluster("b")).unwrap().plan(), Vec::new());
+    let plans = [("one".parse().unwrap(), planned.plan("one").unwrap().clone())];
+    write_plans(&mut text, Paint::plain(), &plans, false).unwrap();
+    assert!(
+        String::from_utf8(text)
+            .unwrap()
+            .contains("directory[/etc/d] is exclusive, so `apply` removes it")
+    );
+
+    let removed = format!("{:?}", fake.apply());
+    assert!(
+        removed.contains("has deleted it") && !removed.contains("Drift"),
+        "{removed}"
+    );
+
+    fake.prepare("one", |system| {
+        system.with_file(&AbsPath::new("/etc/all").unwrap(), "edited")
+    });
+    assert!(format!("{:?}", fake.apply()).contains("Some(Drift)"));
+}
+
+#[test]
 fn pruning_keeps_file_that_is_now_partly_managed() {
     let whole = catalog(recipe!(file("/known").content("old\n")));
     for edit in [

@@ -460,7 +460,12 @@ impl Run<'_, '_> {
         Ok(outcome)
     }
 
-    fn finish_orphan(&mut self, orphan: &Orphan, outcome: OrphanOutcome) {
+    fn finish_orphan(&mut self, orphan: &Orphan, mut outcome: OrphanOutcome) {
+        if let OrphanOutcome::Kept(reason) | OrphanOutcome::Released(reason) = &mut outcome
+            && let Some(sweep) = self.side_effects.describe_sweep(&orphan.id)
+        {
+            *reason = sweep;
+        }
         if matches!(outcome, OrphanOutcome::Removed(_) | OrphanOutcome::Released(_)) {
             self.has_changes = true;
             self.record_in_journal(vec![LedgerRecord::Forgotten { id: orphan.id.clone() }]);

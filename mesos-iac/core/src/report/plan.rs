@@ -4,11 +4,13 @@ use super::paint::Paint;
 use super::results::list_messages;
 use super::state::describe_prune_effect;
 use crate::fleet::verdict::Verdicts;
+use crate::kinds::swept_paths;
 use crate::model::{ChangeCause, PackageChange};
 use crate::plan::{
     Because, Certainty, Doubt, Plan, Planned, PlannedRefresh, PlannedResource, PlannedTransaction, change_text,
 };
 use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 /// A planned change of one resource, formatted for output. A change that is the same on several hosts is printed only
@@ -160,9 +162,24 @@ fn transaction_lines(transaction: &PlannedTransaction) -> Vec<String> {
 /// Returns each orphan with the effect of pruning, and its hosts.
 pub(super) fn group_orphans(plans: &[(HostName, Plan)]) -> Vec<((&ResourceId, String), Vec<&HostName>)> {
     group_hosts(plans.iter().flat_map(|(host, plan)| {
-        plan.orphans
-            .iter()
-            .map(move |orphan| (host, (&orphan.id, describe_prune_effect(orphan))))
+        let mut sweepers = BTreeMap::new();
+        for resource in plan.resources.iter().filter(|_| !plan.orphans.is_empty()) {
+            if let Planned::WouldChange(diff) = &resource.planned {
+                sweepers.extend(
+                    swept_paths(&resource.id, diff)
+                        .iter()
+                        .map(|path| (path.to_string(), &resource.id)),
+                );
+            }
+        }
+
+        plan.orphans.iter().map(move |orphan| {
+            let effect = sweepers.get(&orphan.id.key).map_or_else(
+                || describe_prune_effect(orphan),
+                |directory| format!("{directory} is exclusive, so `apply` removes it even without `--prune`"),
+            );
+            (host, (&orphan.id, effect))
+        })
     }))
 }
 

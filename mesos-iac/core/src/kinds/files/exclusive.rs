@@ -157,6 +157,16 @@ pub(super) fn removed_paths(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     names.filter_map(|name| directory.join(name).ok()).collect()
 }
 
+/// Returns the undeclared paths that a change of an exclusive directory or tree deletes.
+pub(crate) fn swept_paths(id: &ResourceId, diff: &Diff) -> Vec<AbsPath> {
+    let directory = AbsPath::new(&id.key)
+        .ok()
+        .filter(|_| crate::model::registry::is_built_in(id));
+    directory
+        .map(|directory| removed_paths(&directory, diff))
+        .unwrap_or_default()
+}
+
 /// Removes the entries that `diff` lists. Entries that were created after the check are kept.
 pub(super) fn remove_listed_entries(directory: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
     for path in removed_paths(directory, diff) {

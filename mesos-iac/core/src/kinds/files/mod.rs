@@ -25,6 +25,7 @@ pub use assembled_file::{AssembledFile, AssembledFileBuilder, assembled_file};
 pub(crate) use backups::start_new_backups;
 pub use copy::{CopiedPath, CopyBuilder, copy};
 pub use directory::{Directory, DirectoryBuilder, directory};
+pub(crate) use exclusive::swept_paths;
 pub use file::{File, FileBuilder, file};
 pub use file_attributes::{FileAttributes, FileAttributesBuilder, file_attributes};
 pub use file_capabilities::{FileCapabilities, FileCapabilitiesBuilder, file_capabilities};
