@@ -57,7 +57,7 @@ struct Fragment(&'static str, &'static str);
 #[derive(Role, Clone)]
 #[role(name = "fragment-data")]
 #[resource(user("mapper"))]
-#[resource(map = file("/srv/map").content("a").owner("mapper").mode(0o4755))]
+#[resource(map = file("/srv/map").content("a").owner("mapper").mode("4755"))]
 #[resource(tree = copy("/srv/snippets").from("/etc/nginx/snippets"))]
 #[resource(service("nginx").restart_on((map, tree)))]
 struct FragmentData;
