@@ -176,6 +176,7 @@ pub(super) struct NewObject<'n> {
 }
 
 impl NewObject<'_> {
+    #[cfg(feature = "controller")]
     pub(super) fn replaces_another(&self) -> bool {
         stat_in(&self.parent, self.name).is_ok()
     }
