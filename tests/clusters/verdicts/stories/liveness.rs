@@ -45,8 +45,12 @@ pub(super) const STORIES: &[Story] = &[
             Run("plan", 0, "part@2.service failed: yes → no"),
             Apply,
             Sh("systemctl is-active part@2 && systemctl stop part@1 part@2"),
-            Run("plan", 0, "its part part@1.service is stopped"),
-            Run("apply", 0, "its part part@2.service is stopped"),
+            Run("plan", 0, "part@1.service stopped: yes → no"),
+            Apply,
+            Sh(r"systemctl is-active part@1 && systemctl is-active part@2 && cd /etc/systemd/system &&
+                printf '[Unit]\nConditionPathExists=/missing\n' >>part@.service &&
+                systemctl daemon-reload && systemctl restart pool.target part@1 part@2"),
+            Step::Unchanged,
         ],
     ),
     (

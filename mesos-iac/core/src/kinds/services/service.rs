@@ -393,9 +393,17 @@ impl CurrentUnit<'_> {
 
     fn compare_running(&self, diff: &mut Diff) -> Result<()> {
         if self.state.is_running() {
-            let parts = self.details.iter().flat_map(|details| &details.failed_parts);
-            for part in parts.filter(|part| !self.is_managed(&Effect::Unit((*part).clone()))) {
-                diff.push(&format!("{part}{FAILED_SUFFIX}"), true, false);
+            let Some(details) = &self.details else { return Ok(()) };
+            for (parts, suffix) in [
+                (&details.failed_parts, FAILED_SUFFIX),
+                (&details.stopped_parts, STOPPED_SUFFIX),
+            ] {
+                for part in parts
+                    .iter()
+                    .filter(|part| !self.is_managed(&Effect::Unit((*part).clone())))
+                {
+                    diff.push(&format!("{part}{suffix}"), true, false);
+                }
             }
             return Ok(());
         }
@@ -483,6 +491,7 @@ const LINK_PREFIX: &str = "link ";
 const ENABLED_SUFFIX: &str = " enabled";
 const RUNNING_SUFFIX: &str = " running";
 const FAILED_SUFFIX: &str = " failed";
+const STOPPED_SUFFIX: &str = " stopped";
 
 /// Returns an error if the unit is not active after an action that systemd reported as successful.
 fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
@@ -581,18 +590,9 @@ fn unit_type(unit: &str) -> &str {
 }
 
 impl Verification for Service {
-    /// Finds a unit that stays active without its daemon: one with stopped parts, or one of an init script.
+    /// Asks an init script about its daemon, because systemd does not notice when such a daemon ends.
     fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
         let unit = self.unit();
-        if let Some(details) = system.unit_details(&unit)?.filter(|it| !it.stopped_parts.is_empty()) {
-            let describe = |part: &String| {
-                format!(
-                    "systemd calls it active, but its part {part} is stopped; to start it, declare `service({part:?}).running()`"
-                )
-            };
-            return Ok(details.stopped_parts.iter().map(describe).collect());
-        }
-
         let script = format!("/etc/init.d/{}", unit.trim_end_matches(".service"));
         if system.is_simulated() || !exists(system, &script)? || !exists(system, format!("{GENERATED_UNITS}/{unit}"))? {
             return Ok(Vec::new());
@@ -654,7 +654,10 @@ impl Converge for Service {
                 system.control_unit(trigger, UnitAction::Disable)?;
             } else if let Some(trigger) = property.strip_suffix(RUNNING_SUFFIX) {
                 system.control_unit(trigger, UnitAction::Stop)?;
-            } else if let Some(part) = property.strip_suffix(FAILED_SUFFIX) {
+            } else if let Some(part) = property
+                .strip_suffix(FAILED_SUFFIX)
+                .or_else(|| property.strip_suffix(STOPPED_SUFFIX))
+            {
                 self.control_unit(system, part, UnitAction::Start)?;
             }
         }

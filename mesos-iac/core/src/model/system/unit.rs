@@ -75,7 +75,7 @@ pub struct UnitDetails {
     pub closed_ports: Vec<u16>,
     /// The failed services among those that do the work of a target, or of a service without a process.
     pub(crate) failed_parts: Vec<String>,
-    /// All these services, if each is stopped. Otherwise empty.
+    /// The daemons among these services, if all services are stopped. Otherwise empty.
     pub(crate) stopped_parts: Vec<String>,
     /// The `Condition…=` settings of the unit.
     pub(crate) conditions: Vec<String>,

@@ -145,21 +145,36 @@ impl Systemd {
     fn find_inactive_parts(&self, unit: &str) -> Result<[Vec<String>; 2]> {
         let (mut failed, mut stopped, mut is_working) = (Vec::new(), Vec::new(), false);
         for (part, is_wanted) in self.parts_of(unit)? {
-            let names = [
-                (UNIT_INTERFACE, "ActiveState"),
-                (UNIT_INTERFACE, "SubState"),
-                (SERVICE_INTERFACE, "Type"),
-            ];
-            let [active, sub_state, service_type] = self.optional_properties(&part, names)?.map(into_text);
+            let names = ["ActiveState", "SubState"].map(|name| (UNIT_INTERFACE, name));
+            let [active, sub_state] = self.optional_properties(&part, names)?.map(into_text);
 
             is_working |= active != "inactive";
             if is_wanted && (active == "failed" || sub_state.starts_with(AUTO_RESTART_STATE)) {
                 failed.push(part);
-            } else if is_wanted && service_type != "oneshot" {
+            } else if is_wanted && !is_working && self.is_meant_to_run(&part)? {
                 stopped.push(part);
             }
         }
         Ok([failed, if is_working { Vec::new() } else { stopped }])
+    }
+
+    /// Returns whether a part is a daemon, and neither a condition nor a socket explains that it is stopped.
+    fn is_meant_to_run(&self, part: &str) -> Result<bool> {
+        let names = [
+            (SERVICE_INTERFACE, "Type"),
+            (SERVICE_INTERFACE, "Result"),
+            (UNIT_INTERFACE, "CanStart"),
+            (UNIT_INTERFACE, "ConditionResult"),
+            (UNIT_INTERFACE, "TriggeredBy"),
+        ];
+        let [service_type, result, can_start, condition, triggers] = self.optional_properties(part, names)?;
+
+        // `ConditionResult` is also false for a unit that has not started since the boot.
+        Ok(into_text(service_type) != "oneshot"
+            && into_text(result) == "success"
+            && can_start == Value::Flag(true)
+            && condition == Value::Flag(true)
+            && into_texts(triggers).is_empty())
     }
 }
 
