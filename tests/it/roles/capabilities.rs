@@ -1,5 +1,5 @@
 //! Tests the table in `capabilities.md`. Every row must either name existing files and tests, or state what is not
-//! supported.
+//! supported. Every row must also say how its tests show the feature.
 
 use crate::support::repository;
 use std::collections::BTreeSet;
@@ -38,15 +38,18 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("tests/it"), &mut tests);
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
-    // The table may also name tests from `tests/hosts`. Those test functions take a `&Bed`, so `is_a_test` accepts
-    // more signatures.
+    read_sources(&repository().join("tests/tools"), &mut tests);
+    // The table may also name tests from `tests/hosts`. Those test functions take a `&Bed` or a `&Host`, so `is_a_test`
+    // accepts more signatures.
     read_sources(&repository().join("tests/hosts"), &mut tests);
     let is_a_test = |name: &str| {
         ["()", "(bed: &Bed) {", "(bed: &Bed) -> String"]
             .iter()
+            .chain(&["(host: &Host<'_>) {", "(first: &Host<'_>) {"])
             .any(|form| tests.contains(&format!("fn {name}{form}")))
     };
     let (mut seen, mut supported, mut unsupported, mut partly) = (BTreeSet::new(), 0, Vec::new(), Vec::new());
+    let (mut real, mut fake, mut in_part) = (0, 0, 0);
     for line in table
         .lines()
         .filter(|line| line.starts_with('|') && line.contains(|c: char| c.is_ascii_digit()))
@@ -54,6 +57,15 @@ fn every_supported_feature_names_its_tests() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let (row, place, test) = (cells[1], cells[3], cells[4]);
         assert!(seen.insert(row.to_owned()), "duplicate row {row}");
+
+        let shown = cells[5];
+        match shown.split_once(": ").unwrap_or((shown, "")) {
+            ("real", _) => real += 1,
+            ("fake", _) => fake += 1,
+            ("in part", gap) if !gap.is_empty() => in_part += 1,
+            _ => panic!("row {row}: invalid cell {shown:?}: expected `real`, `fake` or `in part: WHAT IS NOT SHOWN`"),
+        }
+
         let names: Vec<&str> = test
             .split(", ")
             .map(|name| name.trim_matches('`'))
@@ -105,4 +117,5 @@ fn every_supported_feature_names_its_tests() {
         partly.len(),
         unsupported.len()
     );
+    println!("capabilities shown: {real} real, {fake} fake, {in_part} in part");
 }
