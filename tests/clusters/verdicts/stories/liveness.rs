@@ -51,6 +51,11 @@ pub(super) const STORIES: &[Story] = &[
                 printf '[Unit]\nConditionPathExists=/missing\n' >>part@.service &&
                 systemctl daemon-reload && systemctl restart pool.target part@1 part@2"),
             Step::Unchanged,
+            Sh(r"cd /etc/systemd/system; echo Wants=late.service >>pool.target
+                printf '[Unit]\nPartOf=pool.target\n[Service]\nExecStart=/bin/sleep infinity\n' >late.service
+                systemctl daemon-reload"),
+            Apply,
+            Sh("systemctl is-active late"),
         ],
     ),
     (

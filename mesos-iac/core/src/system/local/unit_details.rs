@@ -165,15 +165,17 @@ impl Systemd {
             (SERVICE_INTERFACE, "Result"),
             (UNIT_INTERFACE, "CanStart"),
             (UNIT_INTERFACE, "ConditionResult"),
+            (UNIT_INTERFACE, "ConditionTimestamp"),
             (UNIT_INTERFACE, "TriggeredBy"),
         ];
-        let [service_type, result, can_start, condition, triggers] = self.optional_properties(part, names)?;
+        let [service_type, result, can_start, condition, checked_at, triggers] =
+            self.optional_properties(part, names)?;
 
         // `ConditionResult` is also false for a unit that has not started since the boot.
         Ok(into_text(service_type) != "oneshot"
             && into_text(result) == "success"
             && can_start == Value::Flag(true)
-            && condition == Value::Flag(true)
+            && (condition == Value::Flag(true) || checked_at == Value::LongNumber(0))
             && into_texts(triggers).is_empty())
     }
 }
