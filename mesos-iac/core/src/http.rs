@@ -88,18 +88,7 @@ impl Deadline {
 /// # Errors
 /// The server does not respond before the deadline, or its response is invalid, incomplete or too large.
 pub fn send(request: &Request<'_>, deadline: &Deadline) -> Result<Response> {
-    let stream = TcpStream::connect_timeout(&request.address, deadline.remaining()?)
-        .map_err(|error| deadline.describe_error(&format!("connect to {}", request.address), &error))?;
-    let mut connection = Connection {
-        stream,
-        deadline,
-        buffer: Vec::new(),
-        position: 0,
-    };
-    connection.send(&request.to_bytes())?;
-    if !connection.fill_buffer()? {
-        return Err("disconnected without a response".into());
-    }
+    let mut connection = Connection::open(request, deadline)?;
     loop {
         let head = connection.read_head()?;
         if (100..200).contains(&head.status) {
@@ -111,6 +100,18 @@ pub fn send(request: &Request<'_>, deadline: &Deadline) -> Result<Response> {
             location: head.header("Location").map(str::to_owned),
             body,
         });
+    }
+}
+
+/// Sends a request whose response has no end, and returns the connection after the head. The start of the body may be lost.
+///
+/// # Errors
+/// The server does not respond with status 200 before the deadline.
+pub fn open_stream(request: &Request<'_>, deadline: &Deadline) -> Result<TcpStream> {
+    let mut connection = Connection::open(request, deadline)?;
+    match connection.read_head()?.status {
+        200 => Ok(connection.stream),
+        status => Err(format!("status {status}")),
     }
 }
 
@@ -272,7 +273,25 @@ fn check_timeout(set: std::io::Result<()>) -> Result<()> {
     }
 }
 
-impl Connection<'_> {
+impl<'d> Connection<'d> {
+    /// Sends a request, and waits for the first bytes of the response.
+    fn open(request: &Request<'_>, deadline: &'d Deadline) -> Result<Self> {
+        let stream = TcpStream::connect_timeout(&request.address, deadline.remaining()?)
+            .map_err(|error| deadline.describe_error(&format!("connect to {}", request.address), &error))?;
+        let mut connection = Self {
+            stream,
+            deadline,
+            buffer: Vec::new(),
+            position: 0,
+        };
+
+        connection.send(&request.to_bytes())?;
+        match connection.fill_buffer()? {
+            true => Ok(connection),
+            false => Err("disconnected without a response".into()),
+        }
+    }
+
     fn send(&mut self, mut bytes: &[u8]) -> Result<()> {
         while !bytes.is_empty() {
             check_timeout(self.stream.set_write_timeout(Some(self.deadline.remaining()?)))?;

@@ -1,6 +1,7 @@
 //! Reads the labels, service ports and tasks of apps from Marathon's JSON response.
 
 use super::config::Routing;
+use super::fitness::{Fitness, ReadinessResult, Verdicts};
 use super::haproxy::MAX_HOST_NAMES;
 use super::labels::{HostNames, is_host_name, label_value_enables_port};
 use super::not_served::NotServed;
@@ -8,7 +9,8 @@ use super::options::Options;
 use super::tasks::{Tasks, add_service_port};
 use mesos_iac_core::__private::CollectTree as _;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use serde::de::IgnoredAny;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Response of Marathon to `GET /v2/apps?embed=apps.tasks`. Contains only the fields that the bridge reads.
 #[derive(Deserialize)]
@@ -28,6 +30,10 @@ struct App {
     ports: Option<Vec<i64>>,
     /// Tasks of the app. Missing if the server's version of Marathon does not support the query parameter `embed`.
     tasks: Option<Vec<Task>>,
+    health_checks: Option<Vec<IgnoredAny>>,
+    readiness_checks: Option<Vec<IgnoredAny>>,
+    readiness_check_results: Option<Vec<ReadinessResult>>,
+    deployments: Option<Vec<IgnoredAny>>,
 }
 
 #[derive(Deserialize)]
@@ -61,6 +67,9 @@ struct Port {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Task {
+    #[serde(default)]
+    id: String,
+    health_check_results: Option<Vec<serde_json::Value>>,
     host: Option<String>,
     ports: Option<Vec<i64>>,
     /// State of the task. Early versions of Marathon omit this field; `started_at` then shows whether the task is
@@ -83,6 +92,26 @@ impl AppsResponse {
 
     pub(super) const fn is_empty(&self) -> bool {
         self.apps.is_empty()
+    }
+
+    /// Returns whether a deployment checks the readiness of tasks.
+    pub(super) fn checks_readiness(&self) -> bool {
+        self.apps.iter().any(App::checks_readiness)
+    }
+
+    /// Removes the tasks that must not get requests. `fit_before` has the fit tasks of the last run.
+    pub(super) fn remove_unfit_tasks(&mut self, fit_before: &BTreeSet<String>) -> Verdicts {
+        let mut verdicts = Verdicts::default();
+        for app in &mut self.apps {
+            let Some(mut tasks) = app.tasks.take() else { continue };
+            let judged: Vec<_> = tasks.iter().map(|task| (&*task.id, app.judge(task))).collect();
+            verdicts.is_waiting |= app.is_deploying() && judged.iter().any(|(_, fitness)| *fitness != Fitness::Fit);
+
+            let mut is_served = verdicts.select(&judged, fit_before).into_iter();
+            tasks.retain(|_| is_served.next() == Some(true));
+            app.tasks = Some(tasks);
+        }
+        verdicts
     }
 
     /// Returns the running tasks, or `None` if Marathon's response does not include the tasks of the apps.
@@ -192,6 +221,29 @@ impl App {
     /// task list uses the same form.
     fn name(&self) -> String {
         self.id.trim_start_matches('/').replace('/', "_")
+    }
+
+    fn is_deploying(&self) -> bool {
+        self.deployments.as_ref().is_some_and(|all| !all.is_empty())
+    }
+
+    fn checks_readiness(&self) -> bool {
+        self.is_deploying() && self.readiness_checks.as_ref().is_some_and(|all| !all.is_empty())
+    }
+
+    fn judge(&self, task: &Task) -> Fitness {
+        if !task.is_running() {
+            return Fitness::Unfit;
+        }
+        let health_results = task.health_check_results.as_deref().unwrap_or_default();
+        let health = Fitness::of_health(health_results, self.health_checks.as_ref().map_or(0, Vec::len));
+
+        let readiness_results = self.readiness_check_results.as_deref().unwrap_or_default();
+        health.min(Fitness::of_readiness(
+            readiness_results,
+            &task.id,
+            self.checks_readiness(),
+        ))
     }
 
     fn label(&self, name: &str) -> Option<&str> {

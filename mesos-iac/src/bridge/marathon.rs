@@ -3,15 +3,16 @@
 use super::BridgeError;
 use super::apps::AppsResponse;
 use super::config::BridgeConfig;
+use super::fitness::Verdicts;
 use super::labels::HostNames;
 use super::options::Options;
 use super::tasks::{Tasks, parse_tasks};
 use crate::words::{AbsPath, SecretText};
 use mesos_iac_core::__private::CollectTree as _;
-use mesos_iac_core::internal::http::{Deadline, Request, Response, send};
+use mesos_iac_core::internal::http::{Deadline, Request, Response, open_stream, send};
 use mesos_iac_core::internal::visible;
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 /// Total time limit for the queries to one Marathon server.
@@ -20,11 +21,16 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a response in bytes. Ten thousand tasks take about ten megabytes.
 const MAX_RESPONSE_BYTES: u64 = 64 * 1024 * 1024;
 
+/// The events that can change the served tasks. Early releases ignore the query, and send all events.
+const EVENTS: &str = "/v2/events?plan-format=light&event_type=status_update_event&event_type=health_status_changed_event\
+    &event_type=api_post_event&event_type=app_terminated_event&event_type=deployment_success&event_type=deployment_failed";
+
 /// Tasks and host names from the response of one Marathon server.
 pub(super) struct QueryResult {
     pub(super) marathon: SocketAddr,
     pub(super) tasks: Tasks,
     pub(super) names: HostNames,
+    pub(super) verdicts: Verdicts,
 }
 
 /// Credentials for a Marathon server, read from a credentials file.
@@ -40,16 +46,36 @@ struct Login {
 /// # Errors
 /// [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon
 /// server returns its tasks.
-pub(super) fn query_until_valid_response(config: &BridgeConfig, options: &Options) -> Result<QueryResult, BridgeError> {
+pub(super) fn query_until_valid_response(
+    config: &BridgeConfig,
+    options: &Options,
+    fit_before: &BTreeSet<String>,
+) -> Result<QueryResult, BridgeError> {
     let logins = read_logins(config)?;
     let mut reasons = Vec::new();
     for &marathon in &config.marathons {
-        match query_marathon(marathon, config, options, logins.get(&marathon)) {
-            Ok((tasks, names)) => return Ok(QueryResult { marathon, tasks, names }),
+        match query_marathon(marathon, config, options, logins.get(&marathon), fit_before) {
+            Ok(result) => return Ok(result),
             Err(reason) => reasons.push(format!("{marathon}: {}", visible(&reason))),
         }
     }
     Err(BridgeError::NoAnswer { why: reasons })
+}
+
+/// Subscribes to the events of a Marathon server. A server that does not lead may refuse.
+pub(super) fn open_events(address: SocketAddr, config: &BridgeConfig) -> Result<TcpStream, String> {
+    let logins = read_logins(config).map_err(|error| error.to_string())?;
+    let request = Request {
+        address,
+        host: &address.to_string(),
+        method: "GET",
+        target: EVENTS,
+        accept: "text/event-stream",
+        credentials: logins.get(&address).map(|login| &login.name_and_password),
+        body: None,
+        max_body: 0,
+    };
+    open_stream(&request, &Deadline::after(TIMEOUT))
 }
 
 fn query_marathon(
@@ -57,7 +83,8 @@ fn query_marathon(
     config: &BridgeConfig,
     options: &Options,
     login: Option<&Login>,
-) -> Result<(Tasks, HostNames), String> {
+    fit_before: &BTreeSet<String>,
+) -> Result<QueryResult, String> {
     let deadline = Deadline::after(TIMEOUT);
     let get = |path: &str, accept: &str| -> Result<String, String> {
         let request = Request {
@@ -77,14 +104,22 @@ fn query_marathon(
             Response { status, .. } => Err(format!("{path} returned status {status}{}", login_hint(status, login))),
         }
     };
-    let json = get("/v2/apps?embed=apps.tasks", "application/json")?;
-    let apps = AppsResponse::parse(&json).map_err(|error| format!("invalid response to /v2/apps: {error}"))?;
+    let get_apps = |path| {
+        let json = get(path, "application/json")?;
+        AppsResponse::parse(&json).map_err(|error| format!("invalid response to /v2/apps: {error}"))
+    };
+    let mut apps = get_apps("/v2/apps?embed=apps.tasks")?;
+    if apps.checks_readiness() {
+        // Only releases with readiness checks know this value.
+        apps = get_apps("/v2/apps?embed=apps.tasks&embed=apps.readiness")?;
+    }
     if apps.is_empty() {
         // Accept an empty list of apps only if Marathon has a leader. Without a leader, Marathon may not have loaded
         // its apps yet.
         get("/v2/leader", "application/json")
             .map_err(|error| format!("Marathon returned no apps and has no leader: {error}"))?;
     }
+    let verdicts = apps.remove_unfit_tasks(fit_before);
     let mut tasks = match apps.running_tasks() {
         Some(tasks) => tasks,
         // Early versions of Marathon cannot embed tasks in the list of apps, so fall back to the plain-text task list.
@@ -97,7 +132,12 @@ fn query_marathon(
     apps.remove_unserved_ports(&mut tasks, options);
     let (names, skipped) = apps.host_names_for_routing(&config.routing);
     tasks.skipped.extend(skipped);
-    Ok((tasks, names))
+    Ok(QueryResult {
+        marathon: address,
+        tasks,
+        names,
+        verdicts,
+    })
 }
 
 /// Returns a hint on how to fix the credentials if `status` is 401 or 403. Returns an empty string for any other

@@ -5,6 +5,9 @@
 //! run then validates the new configuration with HAProxy, replaces the file atomically and reloads HAProxy. If a step
 //! before the replacement fails, the previous configuration stays in place.
 //!
+//! With `--follow`, the command keeps running, and repeats these steps after each event of Marathon. Only tasks that
+//! pass their health and readiness checks get requests; `docs/guide/mesos.md` has the rules.
+//!
 //! Clients select an app by the port they connect to ([`Routing::Ports`]) or by host name on a single port
 //! ([`Routing::HostNames`]).
 //!
@@ -48,6 +51,8 @@ mod apps;
 mod command;
 mod config;
 mod error;
+mod events;
+mod fitness;
 mod haproxy;
 mod labels;
 mod marathon;

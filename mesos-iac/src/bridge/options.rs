@@ -45,6 +45,9 @@ pub(crate) struct Options {
     pub(crate) groups: BTreeSet<String>,
     /// Timeouts that the definition sets. They override the defaults.
     pub(crate) timeouts: BTreeMap<Timeout, HumanDuration>,
+    /// Longest pause between two updates of a bridge that follows Marathon's events. `None` for other bridges.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) follow: Option<HumanDuration>,
 }
 
 /// Shortest and longest allowed timeout. HAProxy stores a timeout as a signed 32-bit number of milliseconds, which

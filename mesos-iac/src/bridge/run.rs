@@ -1,7 +1,10 @@
 use super::config::BridgeConfig;
 use super::haproxy::{Rendered, render_with_options};
 use super::not_served::NotServed;
-use super::state::{Lock, State, file_error, replace_atomically, temporary_path, write_new_file};
+use super::options::Options;
+use super::state::{
+    Lock, State, file_error, read_fit_tasks, replace_atomically, temporary_path, write_fit_tasks, write_new_file,
+};
 use super::{BridgeError, marathon};
 use crate::words::CommandLine;
 use mesos_iac_core::__private::CollectTree as _;
@@ -61,8 +64,18 @@ impl fmt::Display for Done {
 /// new one, as with [`BridgeError::Reload`].
 pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let (config, options) = BridgeConfig::read_with_options(config)?;
+    Ok(update(&config, &options)?.0)
+}
+
+/// Like [`run`], but also returns whether a deployment waits for a task.
+pub(super) fn update(config: &BridgeConfig, options: &Options) -> Result<(Done, bool), BridgeError> {
     let _lock = Lock::acquire(&config.state)?;
-    let report = marathon::query_until_valid_response(&config, &options)?;
+    let fit_before = read_fit_tasks(&config.state);
+    let report = marathon::query_until_valid_response(config, options, &fit_before)?;
+    if report.verdicts.fit != fit_before {
+        write_fit_tasks(&config.state, &report.verdicts.fit)?;
+    }
+
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
@@ -72,15 +85,16 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
-    let rendered = render_with_options(&config, &options, &report.tasks, &report.names, &foreign_ports);
-    let has_changed = install_and_reload(&config, &rendered, last.as_ref(), &haproxy_ports)?;
-    Ok(Done {
+    let rendered = render_with_options(config, options, &report.tasks, &report.names, &foreign_ports);
+    let has_changed = install_and_reload(config, &rendered, last.as_ref(), &haproxy_ports)?;
+    let done = Done {
         has_changed,
         by: report.marathon,
         services: rendered.services,
         servers: rendered.servers,
         skipped: rendered.skipped,
-    })
+    };
+    Ok((done, report.verdicts.is_waiting))
 }
 
 /// Installs the configuration and reloads HAProxy. Returns `false` if HAProxy has already loaded this configuration.

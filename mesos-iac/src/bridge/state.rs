@@ -2,6 +2,7 @@
 
 use super::BridgeError;
 use crate::words::AbsPath;
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_core::internal::FileLock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -54,6 +55,23 @@ impl State {
         write_new_file(&temporary, json.as_bytes(), 0o600)?;
         replace_atomically(&temporary, &path)
     }
+}
+
+/// File with the IDs of the fit tasks, one per line. Marathon forgets its verdicts in an election.
+const FIT_TASKS: &str = "fit-tasks";
+
+pub(super) fn read_fit_tasks(directory: &AbsPath) -> BTreeSet<String> {
+    let text = std::fs::read_to_string(directory.as_path().join(FIT_TASKS)).unwrap_or_default();
+    text.lines().map(str::to_owned).collect_tree()
+}
+
+pub(super) fn write_fit_tasks(directory: &AbsPath, ids: &BTreeSet<String>) -> Result<(), BridgeError> {
+    let path = directory.as_path().join(FIT_TASKS);
+    let text: String = ids.iter().flat_map(|id| [id, "\n"]).collect();
+
+    let temporary = temporary_path(&path);
+    write_new_file(&temporary, text.as_bytes(), 0o600)?;
+    replace_atomically(&temporary, &path)
 }
 
 /// A lock that keeps other runs of the bridge from starting. Dropping the value releases the lock.

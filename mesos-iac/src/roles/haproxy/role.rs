@@ -63,6 +63,7 @@ pub struct HaProxy {
     marathons: Vec<String>,
     credentials: Option<Secret<String>>,
     every: HumanDuration,
+    follows_events: bool,
     reserved_ports: BTreeSet<u16>,
     stats: Option<(String, Secret<String>)>,
     version: HaProxyVersion,
@@ -89,6 +90,7 @@ impl HaProxy {
             marathons: Vec::new(),
             credentials: None,
             every: HumanDuration(Duration::from_secs(10)),
+            follows_events: false,
             reserved_ports: BTreeSet::from([22]),
             stats: None,
             version: HaProxyVersion::new(2, 6),
@@ -156,6 +158,14 @@ impl HaProxy {
     #[must_use]
     pub const fn every(mut self, pause: Duration) -> Self {
         self.every = HumanDuration(pause);
+        self
+    }
+
+    /// Keeps the bridge running, and updates HAProxy after each event of Marathon 0.9 or later. The bridge still polls at
+    /// the interval of [`every`](Self::every).
+    #[must_use]
+    pub const fn follow_events(mut self) -> Self {
+        self.follows_events = true;
         self
     }
 
@@ -332,8 +342,12 @@ impl Declares for HaProxy {
         cx.add(directory("/usr/local/lib/mesos-iac"));
         cx.add(directory("/etc/mesos-iac"));
         self.options.check().map_err(Error::message)?;
+        let options = Options {
+            follow: self.follows_events.then_some(self.every),
+            ..self.options.clone()
+        };
         let json = bridge_config
-            .to_text(&self.options)
+            .to_text(&options)
             .map_err(|error| Error::message(error.to_string()))?;
         let bridge_config = cx.add(file(BRIDGE_CONFIG).content(json));
         let mut credentials = Vec::new();
@@ -346,7 +360,14 @@ impl Declares for HaProxy {
             credentials.push(cx.add(file));
         }
         let agent = cx.add(installed_agent(AGENT_PATH));
-        let bridge_service = cx.add(bridge_service(has_old_systemd));
+        let bridge_service = cx.add(bridge_service(has_old_systemd, self.follows_events));
+        if self.follows_events {
+            // The timer starts this service at boot, and again if it ends.
+            let bridge = service(BRIDGE_UNIT_NAME)
+                .running()
+                .after((credentials.clone(), running));
+            cx.add(bridge.restart_on((bridge_service, bridge_config, agent)));
+        }
         let bridge_timer = cx.add(bridge_timer(self.every.0));
         cx.add(
             service(format!("{BRIDGE_UNIT_NAME}.timer"))
@@ -366,8 +387,9 @@ fn is_valid_stats_user(name: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
-/// Returns the systemd unit that runs the bridge once.
-fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
+/// Returns the systemd unit that runs the bridge.
+fn bridge_service(has_old_systemd: bool, follows_events: bool) -> UnitFileBuilder {
+    let command = [AGENT_PATH, "haproxy-bridge", "--config", BRIDGE_CONFIG];
     let (memory, writable) = match has_old_systemd {
         true => ("MemoryLimit", "ReadWriteDirectories"),
         false => ("MemoryMax", "ReadWritePaths"),
@@ -375,8 +397,8 @@ fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
     unit_file(BRIDGE_UNIT_NAME)
         .unit("Description", "Update of HAProxy's configuration from Marathon")
         .unit("After", "network-online.target haproxy.service")
-        .service("Type", "oneshot")
-        .exec_start([AGENT_PATH, "haproxy-bridge", "--config", BRIDGE_CONFIG])
+        .service("Type", if follows_events { "simple" } else { "oneshot" })
+        .exec_start(command.into_iter().chain(follows_events.then_some("--follow")))
         .service("TimeoutStartSec", "120")
         // Limit the bridge's memory, so that a faulty response from Marathon cannot exhaust the memory of the host. A
         // response with ten thousand tasks needs far less than this limit.

@@ -6,7 +6,9 @@ use crate::bridge::{BridgeConfig, HostNames, Routing, label_value_enables_port, 
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::DeployedWorkload;
+use crate::roles::Version;
 use crate::roles::haproxy::BRIDGE_CONFIG;
+use crate::roles::marathon::MarathonApi;
 use mesos_iac_core::__private::CollectTree as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,12 +17,32 @@ lints! {
     MARATHONS_COMMENT = Warning "marathons-comment": "the script `haproxy-marathon-bridge` treats the words of a comment as Marathon addresses";
     CONFIG_TRUNCATED_BY_REDIRECT = Warning "config-truncated-by-redirect": "a job empties HAProxy's configuration before it writes the new one";
     SUDO_IN_CRON = Warning "sudo-in-cron": "a cron job uses `sudo`, which may need a terminal";
+    POLLING_BRIDGE = Warning "polling-bridge": "HAProxy only polls Marathon, so a release can leave an app unreachable for seconds";
     SERVICE_PORT_TWICE = Warning "service-port-twice": "two apps have the same service port, and HAProxy serves only one of them";
     HOST_NAME_TWICE = Warning "host-name-twice": "two apps request the same host name, and HAProxy serves at most one of them";
 }
 
 lint_rule!(check_bridge_commands => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
 lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
+lint_rule!(check_polling => [&POLLING_BRIDGE]);
+
+fn check_polling(cx: &LintCx<'_>) {
+    let mut marathons = cx.hosts().iter().flat_map(LintHost::endpoints::<MarathonApi>);
+    let has_apps = cx.deployments().iter().any(|one| one.scheduler == "marathon");
+    if !has_apps || !marathons.any(|api| api.version >= Version::new(0, 9, 0)) {
+        return;
+    }
+
+    for host in cx.hosts() {
+        if let Some(file) = host.file(BRIDGE_CONFIG)
+            && BridgeConfig::parse(&file.text).is_ok_and(|(_, options)| options.follow.is_none())
+        {
+            let message = "after a release of an app, HAProxy can have only ended tasks until it polls Marathon again";
+            let hint = "add `.follow_events()` to the role `HaProxy`";
+            cx.report(finding(&POLLING_BRIDGE, host, Some(file.id), message).hint(hint));
+        }
+    }
+}
 
 fn check_bridge_commands(cx: &LintCx<'_>) {
     for host in cx.hosts() {
