@@ -28,6 +28,7 @@ mod os;
 mod php;
 mod plans;
 mod pulling;
+mod releases;
 mod reuse;
 mod role_test;
 mod secret_stores;
@@ -60,6 +61,7 @@ fn selected_cluster() -> Result<Cluster> {
         "families" => families::cluster(),
         "getting_started" => getting_started::cluster(),
         "haproxy" => haproxy::cluster(),
+        "releases" => releases::cluster(),
         "history" => history::cluster(),
         "inventories" => inventories::cluster(),
         "kernel" => kernel::cluster(),

@@ -217,6 +217,16 @@ impl Bed {
         format!("--net={}", self.lab.namespace_file().display())
     }
 
+    /// Calls a function on a thread in the network of the hosts. The threads that it starts stay there.
+    pub(crate) fn in_network<T: Send>(&self, function: impl FnOnce() -> T + Send) -> T {
+        let network = std::fs::File::open(self.lab.namespace_file()).unwrap();
+        let enter = || {
+            rustix::thread::move_into_link_name_space(std::os::fd::AsFd::as_fd(&network), None).unwrap();
+            function()
+        };
+        std::thread::scope(|scope| scope.spawn(enter).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
     /// Returns a command that runs a program in the network of the test hosts. The program does not inherit the
     /// environment variables of this process.
     pub(crate) fn controller_command(&self, program: &Path) -> Command {

@@ -53,6 +53,24 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
     is_run(passed) || can_shift && (is_run(passed - SECONDS_PER_HOUR) || is_run(passed + SECONDS_PER_HOUR))
 }
 
+/// Returns whether `current` looks advanced, although the time for those runs has not come. The definition then has
+/// an earlier start than before.
+pub(super) fn is_ahead_without_runs(desired: &str, current: &str) -> bool {
+    let compare = || {
+        let (desired, current) = (Schedule::parse(desired)?, Schedule::parse(current)?);
+        let (first, next) = (Time::parse(desired.start)?, Time::parse(current.start)?);
+        if first.local == next.local || first.unix_timestamp() == next.unix_timestamp() {
+            return None;
+        }
+
+        // One more day allows for time zones, and for runs that Chronos has queued in advance.
+        let Period { months, days, seconds } = Period::parse(current.period)?;
+        let last_run = next.unix_timestamp() - (months * 31 + days + 1) * SECONDS_PER_DAY - seconds;
+        Some(last_run > super::mesos_api::unix_time().as_secs().cast_signed())
+    };
+    compare() == Some(true)
+}
+
 /// Returns whether two periods are equal, such as `PT15M` and `P0DT0H15M0S`.
 pub(super) fn is_same_period(desired: &str, current: &str) -> bool {
     let parsed = Period::parse(desired);

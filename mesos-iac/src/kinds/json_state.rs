@@ -51,7 +51,7 @@ const UNORDERED_LISTS: [&str; 6] = [
 
 /// Names of port fields. In these fields, the value 0 asks the server to choose a port. The server's response then
 /// contains the chosen port instead of 0.
-const PORT_FIELDS: [&str; 4] = ["port", "ports", "servicePort", "hostPort"];
+const PORT_FIELDS: [&str; 3] = ["port", "ports", "servicePort"];
 
 /// Adds the differences between the desired and the current object to `diff`. The argument `revealed` is a copy of the
 /// desired object in which each secret reference is replaced by its value.
@@ -100,6 +100,9 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
     // variable.
     let is_env = path.starts_with("env.") || path == "environmentVariables";
     let is_secret = desired.get(SECRET_FIELD).is_some();
+    // Marathon 1.5 omits an empty map.
+    let empty = Json::Object(serde_json::Map::new());
+    let current = current.or(REPLACED_MAPS.contains(&path).then_some(&empty));
     match (desired, current) {
         (Json::Object(desired_fields), Some(Json::Object(current_fields))) if !is_secret => {
             compare_objects(path, desired, revealed, current, diff);

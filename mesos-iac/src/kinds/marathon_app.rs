@@ -3,6 +3,7 @@ use super::http_api::{
     reveal_secrets,
 };
 use super::json_state::{compare, fill_in_current_values, format_for_diff, superseded_fields, to_pretty_json};
+use super::marathon_mark::{AppMark, items, port_mappings, reset_ports};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use crate::words::HumanDuration;
 use mesos_iac_core::__private::CollectTree as _;
@@ -74,6 +75,27 @@ pub struct MarathonApp {
     app: Option<Json>,
     /// Maximum time to wait for a deployment to finish.
     within: HumanDuration,
+    /// Optional settings of a new app in the declared release. If they are known, changes write a [`AppMark`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) defaults: Option<Json>,
+    /// Reason why the declared release of Marathon cannot store the app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) refusal: Option<String>,
+    /// Lets a change cancel the deployments that lock the app.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_forced: bool,
+}
+
+/// The change of an existing app.
+struct Update {
+    /// The declared app, with the defaults of the removed settings.
+    desired: Json,
+    /// The app in Marathon, without its mark.
+    current: Json,
+    mark: AppMark,
+    /// Fields that a partial update cannot remove.
+    removed: Vec<String>,
+    released_ports: Vec<u64>,
 }
 
 impl MarathonApp {
@@ -82,10 +104,8 @@ impl MarathonApp {
     #[must_use]
     pub fn new(id: impl Into<String>, api: HttpApi, app: Json, within: Duration) -> Self {
         Self {
-            id: id.into(),
-            api,
             app: Some(app),
-            within: HumanDuration(within),
+            ..Self::absent(id, api, within)
         }
     }
 
@@ -97,6 +117,9 @@ impl MarathonApp {
             api,
             app: None,
             within: HumanDuration(within),
+            defaults: None,
+            refusal: None,
+            is_forced: false,
         }
     }
 
@@ -123,6 +146,33 @@ impl MarathonApp {
         }
     }
 
+    fn prepare_update(&self, desired: &Json, current: &Json) -> Update {
+        let superseded = superseded_fields(&LAUNCH_FIELDS, desired, current).into_iter();
+        let mut removed: Vec<String> = superseded.map(|(name, _)| name.to_owned()).collect();
+        let (mut desired, mut current) = (desired.clone(), current.clone());
+
+        // An app without defaults may still have the mark, as after `.adopted()`. Its removal would replace the tasks.
+        let mark = AppMark::take(&mut current);
+        AppMark::take(&mut desired);
+        let mut released_ports = Vec::new();
+        if let Some(defaults) = &self.defaults {
+            let names = mark.reset(&mut desired, defaults).into_iter();
+            removed.extend(names.filter(|name| !current[name].is_null()).map(str::to_owned));
+            // Before 1.5, an app that moves to the host network keeps one port for each mapping.
+            if !uses_host_network(&current) && desired.get("networks").is_none() {
+                reset_ports(&mut desired, defaults);
+            }
+            released_ports = mark.release_service_ports(&mut desired, &current);
+        }
+        Update {
+            desired,
+            current,
+            mark,
+            removed,
+            released_ports,
+        }
+    }
+
     fn diff(&self, system: &dyn ReadSystem, current: Option<&Json>) -> Result<Diff> {
         let mut diff = Diff::new();
         match (&self.app, current) {
@@ -134,6 +184,13 @@ impl MarathonApp {
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
             (Some(desired), Some(current)) => {
+                let Update {
+                    desired,
+                    current,
+                    removed,
+                    released_ports,
+                    ..
+                } = &self.prepare_update(desired, current);
                 let revealed = fill_in_current_values(reveal_secrets(desired, system)?, current);
                 compare(
                     &fill_in_current_values(desired.clone(), current),
@@ -141,16 +198,18 @@ impl MarathonApp {
                     current,
                     &mut diff,
                 );
-                let superseded = superseded_fields(&LAUNCH_FIELDS, desired, current);
-                for (name, value) in &superseded {
-                    diff.push(name, format_for_diff(value), Shown::Absent);
+                compare_unset_ports(desired, current, &mut diff);
+                for port in released_ports {
+                    diff.push("service port", port.to_string(), "chosen by Marathon");
+                }
+                for name in removed {
+                    diff.push(name, format_for_diff(&current[name]), Shown::Absent);
                 }
                 let residency = current.get(RESIDENCY_FIELD).filter(|residency| residency.is_object());
-                if let Some(residency) = residency.filter(|_| !superseded.is_empty() && !should_keep_residency(desired))
-                {
+                if let Some(residency) = residency.filter(|_| !removed.is_empty() && !should_keep_residency(desired)) {
                     diff.push(RESIDENCY_FIELD, format_for_diff(residency), Shown::Absent);
                 }
-                if let Some((name, _)) = superseded.first()
+                if let Some(name) = removed.first()
                     && !self.supports_complete_updates(system)?
                 {
                     self.check_recreatable(name, current)?;
@@ -183,8 +242,15 @@ impl MarathonApp {
     }
 
     /// Checks that the app can safely be recreated to remove `field`. Returns an error if the app has persistent
-    /// volumes, because recreating the app would delete them.
+    /// volumes, because recreating the app would delete them, or if another value would do.
     fn check_recreatable(&self, field: &str, current: &Json) -> Result<()> {
+        if !LAUNCH_FIELDS.contains(&field) {
+            return Err(Error::message(format!(
+                "cannot remove `{field}` from app {}: Marathon before 1.4 can only change it; set a value, or remove the \
+                 app from Marathon and deploy it again",
+                self.id
+            )));
+        }
         let mut volumes = current["container"]["volumes"].as_array().into_iter().flatten();
         if !volumes.any(|volume| volume["persistent"].is_object()) {
             return Ok(());
@@ -210,17 +276,17 @@ impl MarathonApp {
             true => None,
             false => self.read_current_app(system)?,
         };
-        let mut app = reveal_secrets(desired, system)?;
-        let mut is_complete = false;
-        if let Some(current) = &current {
-            app = fill_in_current_values(app, current);
-            let removes_field = LAUNCH_FIELDS
-                .iter()
-                .any(|name| app.get(name).is_none() && diff.has(name));
-            if removes_field && let Json::Object(fields) = &app {
-                app = build_complete_update(fields, current);
-                is_complete = true;
-            }
+        let update = current.map(|current| self.prepare_update(desired, &current));
+        let is_complete = update.as_ref().is_some_and(|update| !update.removed.is_empty());
+        let mut app = match &update {
+            Some(update) => update.build_request(system)?,
+            None => reveal_secrets(desired, system)?,
+        };
+        match (&update, &self.defaults) {
+            // A new mark would turn scaling into a restart.
+            (Some(update), _) if !changes_settings(diff) => update.mark.add_to(&mut app),
+            (_, Some(defaults)) => AppMark::new(desired, defaults).add_to(&mut app),
+            _ => {}
         }
         let body = app.to_string();
 
@@ -229,12 +295,19 @@ impl MarathonApp {
             self.wait_for_deployment(system, deployment.as_deref())?;
         }
         let (action, response) = if is_new || is_recreated {
-            let response = self.api.send(system, HttpChange::Post, "/v2/apps", body.as_bytes())?;
+            let target = if self.is_forced {
+                "/v2/apps?force=true"
+            } else {
+                "/v2/apps"
+            };
+            let response = self.api.send(system, HttpChange::Post, target, body.as_bytes())?;
             ("create", response)
         } else {
-            let target = match is_complete {
-                true => format!("{target}?partialUpdate=false"),
-                false => target,
+            let target = match (is_complete, self.is_forced) {
+                (true, true) => format!("{target}?partialUpdate=false&force=true"),
+                (true, false) => format!("{target}?partialUpdate=false"),
+                (false, true) => format!("{target}?force=true"),
+                (false, false) => target,
             };
             let response = self.api.send(system, HttpChange::Put, &target, body.as_bytes())?;
             ("update", response)
@@ -282,8 +355,8 @@ impl MarathonApp {
                 };
                 let reason = describe_failure(response, system);
                 Err(Error::message(format!(
-                    "cannot {action}: locked by {deployments} ({reason}); wait until Marathon has finished, or roll \
-                     back with DELETE /v2/deployments/ID"
+                    "cannot {action}: locked by {deployments} ({reason}); wait until Marathon has finished, or replace \
+                     a stuck deployment with `deploy --force`"
                 )))
             }
             _ => Err(rejection_error(response, "Marathon", &action, system)),
@@ -304,7 +377,8 @@ impl MarathonApp {
             if Instant::now() + pause > deadline {
                 let instances = self.describe_instances(system).unwrap_or_default();
                 return Err(Error::message(format!(
-                    "deployment of app {} timed out after {}: {progress}{instances}; Marathon continues the deployment",
+                    "deployment of app {} timed out after {}: {progress}{instances}; Marathon continues the deployment; \
+                     to replace it, correct the app and run `deploy --force`",
                     self.id, self.within
                 )));
             }
@@ -369,6 +443,62 @@ impl MarathonApp {
     }
 }
 
+impl Update {
+    fn build_request(&self, system: &dyn ReadSystem) -> Result<Json> {
+        let mut app = fill_in_current_values(reveal_secrets(&self.desired, system)?, &self.current);
+        let leaves_host_network = uses_host_network(&self.current) && !uses_host_network(&app);
+        let Json::Object(fields) = &mut app else { return Ok(app) };
+
+        if !self.removed.is_empty() {
+            let mut kept = self.current.clone();
+            self.removed.iter().for_each(|name| kept[name] = Json::Null);
+            return Ok(build_complete_update(fields, &kept));
+        }
+        // A partial update erases these fields.
+        for name in ["executorResources", "resourceLimits"] {
+            if let Some(value) = self.current.get(name) {
+                fields.entry(name).or_insert_with(|| value.clone());
+            }
+        }
+        // Marathon would turn the ports of the host network into further mappings.
+        if leaves_host_network && self.current.get("portDefinitions").is_some() && !fields.contains_key("ports") {
+            fields.entry("portDefinitions").or_insert(Json::Array(Vec::new()));
+        }
+        Ok(app)
+    }
+}
+
+fn network_mode(app: &Json) -> &str {
+    let mode = app["networks"][0]["mode"].as_str();
+    let default = if app["ipAddress"].is_object() { "USER" } else { "host" };
+    mode.or(app["container"]["docker"]["network"].as_str())
+        .unwrap_or(default)
+}
+
+fn uses_host_network(app: &Json) -> bool {
+    network_mode(app).eq_ignore_ascii_case("host")
+}
+
+/// Compares the two port fields in which 0 differs from a missing value.
+fn compare_unset_ports(desired: &Json, current: &Json, diff: &mut Diff) {
+    let is_published = |mapping: &Json| !mapping["hostPort"].is_null();
+    if matches!(network_mode(desired), "container" | "USER") {
+        for (new, old) in port_mappings(desired).iter().zip(port_mappings(current)) {
+            if is_published(new) != is_published(old) {
+                let name = format!("port {} on the host", new["containerPort"]);
+                diff.push(&name, is_published(old), is_published(new));
+            }
+        }
+    }
+
+    let lacks_port =
+        |check: &Json| check["protocol"] != "COMMAND" && check["port"].is_null() && check["portIndex"].is_null();
+    let [is_desired, is_current] = [desired, current].map(|app| items(&app["healthChecks"]).iter().any(lacks_port));
+    if is_current && !is_desired && desired.get("healthChecks").is_some() && !diff.has("healthChecks") {
+        diff.push("healthChecks.portIndex", Shown::Absent, "0");
+    }
+}
+
 /// Name of the JSON field in which Marathon configures resident apps. A resident app is an app with persistent volumes.
 const RESIDENCY_FIELD: &str = "residency";
 
@@ -381,9 +511,12 @@ fn should_keep_residency(desired: &Json) -> bool {
 
 /// Returns whether the changes make Marathon replace running tasks.
 fn replaces_tasks(diff: &Diff, current: &Json) -> bool {
-    let has_tasks = current["instances"].as_u64() != Some(0);
+    current["instances"].as_u64() != Some(0) && changes_settings(diff)
+}
+
+fn changes_settings(diff: &Diff) -> bool {
     let mut changes = diff.changes.iter();
-    has_tasks && changes.any(|change| !PROPERTIES_WITHOUT_RESTART.contains(&change.property.as_str()))
+    changes.any(|change| !PROPERTIES_WITHOUT_RESTART.contains(&change.property.as_str()))
 }
 
 /// Returns the request body for a complete update, in which Marathon resets every omitted field. The body has the
@@ -405,10 +538,7 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
         .map(|(name, value)| (name.clone(), value.clone()))
         .collect();
     app.extend(desired.clone());
-    let docker = desired.get("container").and_then(|container| container.get("docker"));
-    let network = app.get("networks").and_then(|networks| networks[0]["mode"].as_str());
-    let network = network.or_else(|| docker?.get("network")?.as_str()).unwrap_or("host");
-    let uses_host_network = network.eq_ignore_ascii_case("host");
+    let uses_host_network = uses_host_network(&Json::Object(app.clone()));
     for (name, old_name) in RENAMED_FIELDS {
         let is_desired = desired.contains_key(name) || desired.contains_key(old_name);
         // Port definitions are only valid for apps that use the host network.
@@ -435,6 +565,9 @@ fn summarize_app(app: &Json) -> Shown {
 
 impl Converge for MarathonApp {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
+        if let Some(reason) = &self.refusal {
+            return Err(Error::message(format!("cannot deploy app {}: {reason}", self.id)));
+        }
         let current = self.read_current_app(system)?;
         Ok(self.diff(system, current.as_ref())?.into())
     }

@@ -3,11 +3,14 @@
 //! script.
 
 use super::common::{RestartTriggers, check_path_needs_no_quoting, declare_upstart_job, uses_rpm};
+use super::flags::{Flags, Program};
 use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
-use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
+use crate::model::{Content, Cx, Declare as _, Endpoint, Error, ExposeCx, HostView, Result, by_family, resource};
+use crate::words::Secret;
+use std::net::SocketAddr;
 
 /// Marker that the Marathon and Chronos roles publish for their host. These roles either install Java or declare that
 /// the host already has it, so the lint `missing-jre` skips hosts with this marker.
@@ -52,6 +55,30 @@ impl InstallSettings {
     /// Returns whether the role generates the systemd unit. Packages contain a unit, but archives do not.
     pub(super) const fn generates_unit(&self) -> bool {
         self.archive.is_some()
+    }
+}
+
+/// The login of a scheduler's API, from its flag `http_credentials`.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ApiLogin(SocketAddr, Secret);
+
+impl Endpoint for ApiLogin {}
+
+impl ApiLogin {
+    pub(super) fn expose<P: Program>(cx: &mut ExposeCx<'_>, address: SocketAddr, flags: &Flags<P>) {
+        if let Some(source) = flags
+            .value_as_content("http_credentials")
+            .as_ref()
+            .and_then(Content::as_secret)
+        {
+            cx.expose(Self(address, Secret::from_source(source.clone())));
+        }
+    }
+
+    pub(crate) fn find(logins: &[(HostView<'_>, Self)], address: SocketAddr) -> Option<Secret> {
+        logins
+            .iter()
+            .find_map(|(_, login)| (login.0 == address).then(|| login.1.clone()))
     }
 }
 

@@ -10,7 +10,7 @@ pub mod chronos;
 mod common;
 pub mod docker;
 pub mod flags;
-mod framework;
+pub(crate) mod framework;
 pub mod haproxy;
 mod java;
 pub mod lints;

@@ -81,8 +81,8 @@ pub(super) struct FrameworkUpdateSettings<'a, P> {
     /// ZooKeeper path of the framework's state. Instances with the same path elect one leader and are updated as one
     /// group.
     pub(super) state_path: &'a str,
-    /// Path of the HTTP endpoint that returns the current leader, such as `/v2/leader`.
-    pub(super) leader_path: &'a str,
+    /// Path of the HTTP endpoint that returns the current leader, such as `/v2/leader`, if the release has one.
+    pub(super) leader_path: Option<&'a str>,
 }
 
 impl<P: Program> FrameworkUpdateSettings<'_, P> {
@@ -102,12 +102,13 @@ impl<P: Program> FrameworkUpdateSettings<'_, P> {
             port,
             flags.value_as_content("http_credentials"),
         );
+        let hostname = flags.value_as_text("hostname").unwrap_or(cx.addr()?);
         let checks = DaemonChecks {
             name: self.name,
             health: PassCondition::Ping,
-            leader: Some(PassCondition::LeadingFramework {
-                path: self.leader_path.to_owned(),
-                address: format!("{}:{port}", flags.value_as_text("hostname").unwrap_or(cx.addr()?)),
+            leader: self.leader_path.map(|path| PassCondition::LeadingFramework {
+                path: path.to_owned(),
+                address: format!("{hostname}:{port}"),
             }),
         };
         Ok(checks

@@ -228,6 +228,12 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(bed: &Bed) -> String {
     let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
     for slave in &ANSIBLE_HOSTS[3..] {
         stage.run_on(slave, DISABLE_DOCKER_FORWARDING);
+        // Debian's Docker 20.10 replaces the package of Ubuntu that the example pins.
+        stage.run_on(
+            slave,
+            "apt-get install -y docker.io && \
+             sed -i '/^Package: docker.io$/,/^$/ s/^Version: .*/Version: 20.10.21-0ubuntu1~20.04.2/' /var/lib/dpkg/status",
+        );
         stage.run_on(
             slave,
             r"rm /etc/os-release && printf 'ID=ubuntu\nVERSION_ID=20.04\n' >/etc/os-release",

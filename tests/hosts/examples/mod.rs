@@ -2,13 +2,15 @@
 
 pub(crate) mod clusters;
 #[expect(dead_code, reason = "only the tests in `it` simulate failures")]
-#[path = "../../it/workloads/fake_marathon.rs"]
+#[path = "../../it/workloads/fake_marathon/mod.rs"]
 mod fake_marathon;
+mod fake_releases;
 pub(crate) mod haproxy;
 mod hosts;
 #[path = "../../it/bridge/marathon.rs"]
 mod marathon;
 mod mesos_updates;
+mod releases;
 pub(crate) mod stage;
 mod yum;
 
@@ -54,6 +56,11 @@ pub(crate) fn groups() -> Vec<Group> {
         measured_group!(&stage(&clusters::APPLIANCE_HOSTS), clusters: stacki_appliances_converge),
         measured_group!(&with_java(&STAGE_HOSTS[..1]), yum: dnf_installs_from_declared_repository),
         measured_group!(&with_java(&STAGE_HOSTS[8..]), haproxy: haproxy_serves_apps_while_marathon_is_down).timed(),
+        measured_group!(&releases::HOSTS, releases:
+            deploy_replaces_stuck_app_and_prunes_the_last,
+            haproxy_serves_only_fit_tasks,
+        )
+        .timed(),
     ];
     groups.into_iter().map(Group::needs_agent).collect()
 }

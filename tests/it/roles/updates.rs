@@ -233,7 +233,7 @@ fn chronos_leader_is_updated_last() {
     let (listener, port) = listen();
     serve(listener, move |head, _| match head.split(' ').nth(1) {
         Some("/ping") => (200, "pong".to_owned()),
-        Some("/leader") => (200, format!(r#"{{"leader":"10.0.4.1:{port}"}}"#)),
+        Some("/v1/scheduler/leader") => (200, format!(r#"{{"leader":"10.0.4.1:{port}"}}"#)),
         _ => (404, String::new()),
     });
     let cluster = |edition: &str| {

@@ -38,7 +38,7 @@ fn scaling_keeps_the_options_of_fetched_files() {
     let marathon = FakeMarathon::start();
     let web = || app("/web").cmd("./web").fetch("http://x/web");
     deploy_twice(&marathon, &web().instances(2));
-    let fetch = json!([{ "uri": "http://x/web", "executable": true, "extract": true }]);
+    let fetch = json!([{ "uri": "http://x/web", "executable": true, "extract": true, "cache": false }]);
     set_fields_by_hand(&marathon, json!({ "fetch": fetch }));
     let scaled = web().instances(3);
     assert_eq!(planned_changes(&marathon, &scaled), ["instances: 2 → 3"]);
@@ -63,11 +63,11 @@ fn plan_shows_removed_port_names_and_labels() {
 
 #[test]
 fn replacing_an_app_keeps_unsupported_fields() {
-    let marathon = FakeMarathon::start();
+    let marathon = FakeMarathon::start_with_version((1, 10));
     deploy_twice(&marathon, &app("/web").cmd("./web"));
     let manual_fields = json!({
         "resourceLimits": { "cpus": 2 }, "check": { "exec": { "command": { "shell": "true" } } },
-        "unreachableStrategy": "disabled", "aFieldOfTomorrow": [1],
+        "unreachableStrategy": "disabled",
     });
     set_fields_by_hand(&marathon, manual_fields.clone());
     set_fields_by_hand(

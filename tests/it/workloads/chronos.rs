@@ -1,129 +1,34 @@
-//! Tests the validation and deployment of Chronos jobs. Deployments go to a fake server that implements the documented
-//! API.
+//! Tests the validation of Chronos jobs, and their deployment to a fake server.
 
+use super::fake_chronos::{FakeChronos, Release};
 use crate::support::assert_snapshot;
 use mesos_iac::SecretSource;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
+use mesos_iac::roles::chronos::Chronos;
 use mesos_iac::roles::chronos::ChronosApi;
+use mesos_iac::roles::flags::chronos::HTTP_CREDENTIALS;
+use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::workloads::AgentView;
 use mesos_iac::workloads::chronos::{Job, JobConstraint, JobContainer, job};
-use serde_json::{Value as Json, json};
+use serde_json::json;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::net::SocketAddr;
 
-/// Fake Chronos server. Holds the jobs, a log of the requests that changed jobs, and the Chronos release to imitate.
-#[derive(Clone, Default)]
-struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, ChronosRelease);
-
-/// Chronos release that the fake server imitates. The release determines the API paths.
-#[derive(Clone, Copy, Default, PartialEq)]
-enum ChronosRelease {
-    Two,
-    #[default]
-    Three,
-}
-
-impl FakeChronos {
-    fn start(&self) -> SocketAddr {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap();
-        let server = self.clone();
-        std::thread::spawn(move || {
-            listener
-                .incoming()
-                .flatten()
-                .for_each(|stream| server.handle_request(stream));
-        });
-        addr
-    }
-
-    fn take_write_requests(&self) -> Vec<String> {
-        std::mem::take(&mut self.0.lock().unwrap().1)
-    }
-
-    fn job(&self, name: &str) -> Json {
-        let state = self.0.lock().unwrap();
-        state
-            .0
-            .iter()
-            .find(|job| job["name"] == name)
-            .cloned()
-            .unwrap_or_default()
-    }
-
-    fn handle_request(&self, mut stream: TcpStream) {
-        let mut reader = BufReader::new(stream.try_clone().unwrap());
-        let mut lines = Vec::new();
-        loop {
-            let mut line = String::new();
-            reader.read_line(&mut line).unwrap();
-            if line.trim().is_empty() {
-                break;
-            }
-            lines.push(line.trim().to_owned());
-        }
-        let length = lines
-            .iter()
-            .find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok())
-            .unwrap_or(0);
-        let mut body = vec![0; length];
-        reader.read_exact(&mut body).unwrap();
-        let request = lines[0].trim_end_matches(" HTTP/1.1").to_owned();
-        if request.contains(" /v1/") != (self.1 == ChronosRelease::Three) {
-            let _disconnected = write!(stream, "HTTP/1.1 404 X\r\nConnection: close\r\n\r\nNot Found");
-            return;
-        }
-        let original = request.clone();
-        let request = request.replace(" /scheduler/", " /v1/scheduler/");
-        let mut state = self.0.lock().unwrap();
-        let (jobs, log) = &mut *state;
-        let (status, body) = if request == "GET /v1/scheduler/jobs" {
-            (200, Json::from(jobs.clone()).to_string())
-        } else if let Some(name) = request.strip_prefix("DELETE /v1/scheduler/job/") {
-            jobs.retain(|job| job["name"] != name);
-            log.push(original);
-            (204, String::new())
-        } else {
-            let mut job: Json = serde_json::from_slice(&body).unwrap();
-            if job["name"] == "refused" {
-                (400, "the job can't be parsed".to_owned())
-            } else {
-                // Like the real Chronos, add a run counter and the default number of retries.
-                job["successCount"] = json!(0);
-                job["retries"] = job.get("retries").cloned().unwrap_or(json!(2));
-                if job["scheduleTimeZone"] == "Europe/Berlin" {
-                    // Like the real Chronos, add the time zone's UTC offset to the start time, and rewrite the period
-                    // in its short form.
-                    let schedule = job["schedule"].as_str().unwrap().replace("00Z/", "00.000+01:00/");
-                    job["schedule"] = json!(schedule.replace("P0DT0H15M0S", "PT15M"));
-                }
-                if job["epsilon"] == "P0DT0H15M0S" {
-                    job["epsilon"] = json!("PT15M");
-                }
-                jobs.retain(|known| known["name"] != job["name"]);
-                jobs.push(job);
-                log.push(original);
-                (204, String::new())
-            }
-        };
-        drop(state);
-        let _disconnected = write!(stream, "HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{body}");
-    }
-}
+pub(super) const RELEASES: [Release; 6] = [(2, 3, 2), (2, 3, 4), (2, 4, 0), (2, 5, 1), (3, 0, 0), NEWEST];
+const NEWEST: Release = (3, 0, 2);
 
 #[derive(Role, Clone)]
 #[role(name = "chronos-test")]
-struct ChronosApiRole(SocketAddr);
+struct ChronosApiRole(SocketAddr, Version);
 
 impl Declares for ChronosApiRole {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(ChronosApi::at(self.0, Version::new(2, 5, 0)));
+        cx.expose(ChronosApi::at(self.0, self.1));
         cx.expose(AgentView::new("agent-0").attribute("storage", "hdd"));
         Ok(())
     }
@@ -133,212 +38,191 @@ impl Declares for ChronosApiRole {
     }
 }
 
-fn cluster(addr: SocketAddr, jobs: &[Job]) -> Cluster {
+fn cluster(addr: SocketAddr, (major, minor, patch): Release, jobs: &[Job]) -> Cluster {
     Cluster::new("lab")
-        .hosts(host("c-0").role(ChronosApiRole(addr)))
+        .hosts(host("c-0").role(ChronosApiRole(addr, Version::new(major, minor, patch))))
         .workloads(jobs.to_vec())
         .build()
         .unwrap()
 }
 
-fn deploy(addr: SocketAddr, jobs: &[Job]) -> Vec<(String, Outcome)> {
-    let compiled = cluster(addr, jobs).compile().unwrap();
+/// Deploys and prunes. Returns the outcome of each job, and that of the pruning as `lab`.
+pub(super) fn deploy(chronos: &FakeChronos, jobs: &[Job]) -> BTreeMap<String, Outcome> {
+    deploy_cluster(&cluster(chronos.addr, chronos.release, jobs)).0
+}
+
+/// Like [`deploy`], but also returns the notes.
+fn deploy_cluster(cluster: &Cluster) -> (BTreeMap<String, Outcome>, String) {
+    let mut deployment = cluster.compile().unwrap().deployments.remove(0).catalogs.remove(0);
+    deployment.catalog.entries.extend(deployment.leftovers);
     let system = FakeSystem::new()
         .with_real_http()
-        .with_secret(SecretSource::Environment("CHRONOS_TOKEN".into()), "hunter2");
-    let mut outcomes = Vec::new();
-    let mut on_event = |event| {
-        if let Event::ResourceFinished { id, outcome, .. } = event {
-            outcomes.push((id.key, outcome));
-        }
+        .with_secret(SecretSource::Environment("CHRONOS_TOKEN".into()), "anna:hunter2");
+
+    let (mut outcomes, mut notes) = (BTreeMap::new(), String::new());
+    let mut on_event = |event| match event {
+        Event::ResourceFinished { id, outcome, .. } => drop(outcomes.insert(id.key, outcome)),
+        Event::Noted(note) => notes.push_str(&note),
+        _ => {}
     };
-    let catalog = &compiled.deployments[0].catalogs[0].catalog;
     converge(
-        catalog,
+        &deployment.catalog,
         &system,
         &mut Store::in_memory(),
         &ConvergeOptions::default(),
         &mut on_event,
     );
-    outcomes
+    (outcomes, notes)
 }
 
-fn nightly_jobs() -> Vec<Job> {
-    vec![
-        job("mail").after("report").command("/opt/mail"),
-        job("report")
-            .schedule("R/2026-01-01T03:00:00Z/P1D")
-            .command("/opt/report")
-            .env("MODE", "full")
-            .env_secret("TOKEN", Secret::from_env("CHRONOS_TOKEN"))
-            .container(
-                JobContainer::new("debian:12")
-                    .on_host()
-                    .read_only_volume("/srv", "/data"),
-            )
-            .constraint(JobConstraint::like("storage", "hdd|ssd")),
-    ]
+fn daily(name: &str) -> Job {
+    job(name).schedule("R/2026-01-01T03:00:00Z/P1D").command(name)
+}
+
+#[track_caller]
+fn assert_fails_with(outcome: &Outcome, text: &str) {
+    assert!(
+        matches!(outcome, Outcome::Failed(error) if error.contains(text)),
+        "{outcome:?}"
+    );
 }
 
 #[test]
-fn deploy_creates_and_updates_jobs() {
-    let chronos = FakeChronos::default();
-    let addr = chronos.start();
-    let outcomes = deploy(addr, &nightly_jobs());
-    let keys: Vec<&str> = outcomes.iter().map(|(key, _)| key.as_str()).collect();
-    assert_eq!(keys, ["report", "mail"]);
+fn update_keeps_progress_and_settings_from_elsewhere() {
+    let chronos = FakeChronos::start(NEWEST);
+    let report = || {
+        daily("report")
+            .time_zone("Europe/Berlin")
+            .env_secret("TOKEN", Secret::from_env("CHRONOS_TOKEN"))
+    };
+    deploy(&chronos, &[job("mail").after("report").command("mail"), report()]);
     assert_eq!(
         chronos.take_write_requests(),
         ["POST /v1/scheduler/iso8601", "POST /v1/scheduler/dependency"]
     );
-    let variables = json!([{ "name": "MODE", "value": "full" }, { "name": "TOKEN", "value": "hunter2" }]);
-    assert_eq!(chronos.job("report")["environmentVariables"], variables);
-    // Simulate two changes that must not count as drift: Chronos moves the start time of the schedule forward, and a
-    // user edits `retries`, which the definition does not set.
-    for job in &mut chronos.0.lock().unwrap().0 {
-        job["retries"] = json!(5);
-        if job["name"] == "report" {
-            job["schedule"] = json!("R/2026-01-03T03:00:00.000Z/P1D");
-        }
-    }
-    let outcomes = deploy(addr, &nightly_jobs());
+
+    chronos.run("report");
+    let mut before = chronos.job("report");
+    before["retries"] = json!(5);
+    chronos.insert(before.clone());
+    assert_eq!(deploy(&chronos, &[report()])["report"], Outcome::NoChange);
+
+    let outcome = &deploy(&chronos, &[report().mem(512).env("MODE", "half")])["report"];
     assert!(
-        outcomes.iter().all(|(_, outcome)| *outcome == Outcome::NoChange),
-        "{outcomes:?}"
+        matches!(outcome, Outcome::Changed(_)) && !format!("{outcome:?}").contains("hunter2"),
+        "{outcome:?}"
+    );
+    for name in ["retries", "schedule", "successCount"] {
+        assert_eq!(chronos.job("report")[name], before[name]);
+    }
+    assert_eq!(chronos.immediate_runs(), ["report"]);
+}
+
+#[test]
+fn job_of_an_earlier_release_stays_until_it_is_edited() {
+    for release in RELEASES {
+        let chronos = FakeChronos::start(release);
+        let backup = |start| {
+            let job = job("backup")
+                .schedule(format!("R/{start}T02:00:00Z/P1D"))
+                .command("backup");
+            job.mem(64).container(JobContainer::new("backup:1"))
+        };
+        // Releases up to 0.1.3 sent exactly this JSON.
+        chronos.insert(backup("2090-01-05").render().unwrap());
+        deploy(&chronos, &[backup("2090-01-05")]);
+        assert_eq!(chronos.take_write_requests(), [""; 0], "{release:?}");
+
+        deploy(&chronos, &[backup("2090-01-02")]);
+        assert_eq!(chronos.job("backup")["schedule"], "R/2090-01-02T02:00:00Z/P1D");
+
+        chronos.insert(daily("backup").render().unwrap());
+        chronos.run("backup");
+        assert_eq!(
+            deploy(&chronos, &[daily("backup")])["backup"],
+            Outcome::NoChange,
+            "{release:?}"
+        );
+        assert_eq!(chronos.immediate_runs(), [""; 0]);
+    }
+}
+
+#[test]
+fn finished_job_starts_again_only_with_a_new_schedule() {
+    let chronos = FakeChronos::start(NEWEST);
+    let once = |year| daily("once").schedule(format!("R1/{year}-01-01T03:00:00Z/P1D"));
+    deploy(&chronos, &[once(2026)]);
+    chronos.run("once");
+    assert_eq!(deploy(&chronos, &[once(2026)])["once"], Outcome::NoChange);
+
+    deploy(&chronos, &[once(2090)]);
+    assert_eq!(chronos.job("once")["disabled"], false);
+}
+
+#[test]
+fn notes_name_disabled_and_unmarked_jobs() {
+    let chronos = FakeChronos::start(NEWEST);
+    chronos.insert(daily("off").disabled().render().unwrap());
+    chronos.insert(daily("old").render().unwrap());
+
+    let (_, notes) = deploy_cluster(&cluster(chronos.addr, NEWEST, &[daily("off")]));
+    assert!(
+        notes.contains("is disabled in Chronos") && notes.contains("1 in all: old"),
+        "{notes}"
     );
     assert_eq!(chronos.take_write_requests(), [""; 0]);
-    // Change the job's memory and one environment variable. The update must not undo the two changes simulated above:
-    // the later start time and the edited `retries`.
-    let mut edited = nightly_jobs();
-    edited[1] = edited[1].clone().mem(512).env("MODE", "half");
-    let outcomes = deploy(addr, &edited);
-    let Outcome::Changed(diff) = &outcomes[0].1 else {
-        panic!("{outcomes:?}")
-    };
-    let properties: Vec<&str> = diff.changes.iter().map(|change| change.property.as_str()).collect();
-    assert_eq!(properties, ["environmentVariables", "mem"]);
-    assert!(!format!("{diff:?}").contains("hunter2"), "{diff:?}");
-    let report = chronos.job("report");
-    assert_eq!((&report["retries"], &report["mem"]), (&json!(5), &json!(512)));
-    assert_eq!(report["schedule"], "R/2026-01-03T03:00:00.000Z/P1D");
-    // Replace the schedule with a dependency on another job.
-    let mut moved = nightly_jobs();
-    moved[1] = job("report").after("dump").command("/opt/report");
-    moved.push(job("dump").schedule("R/2026-01-01T02:00:00Z/P1D").command("/opt/dump"));
-    deploy(addr, &moved);
-    let report = chronos.job("report");
-    assert_eq!((&report["parents"], report.get("schedule")), (&json!(["dump"]), None));
 }
 
 #[test]
-fn deploy_skips_unchanged_jobs_with_time_zone() {
-    for period in ["P1D", "P0DT0H15M0S"] {
-        let chronos = FakeChronos::default();
-        let addr = chronos.start();
-        let report = job("report")
-            .schedule(format!("R/2026-01-01T03:00:00Z/{period}"))
-            .time_zone("Europe/Berlin")
-            .epsilon("P0DT0H15M0S")
-            .command("/opt/report");
-        deploy(addr, std::slice::from_ref(&report));
-        assert_eq!(chronos.take_write_requests().len(), 1);
-        assert_eq!(deploy(addr, &[report])[0].1, Outcome::NoChange);
-        assert_eq!(chronos.take_write_requests(), [""; 0]);
-    }
-}
+fn prune_removes_own_jobs_and_rewrites_no_other() {
+    let chronos = FakeChronos::start(NEWEST);
+    let child = |name, parent| job(name).after(parent).command(name);
+    deploy(&chronos, &[daily("kept"), daily("a"), child("b", "a"), daily("needed")]);
+    let other = Cluster::new("other").hosts(host("c-0").role(ChronosApiRole(chronos.addr, Version::new(3, 0, 2))));
+    deploy_cluster(&other.workload(daily("theirs")).build().unwrap());
+    let mut copy = chronos.job("a");
+    copy["name"] = json!("copy");
+    chronos.insert(copy);
+    chronos.insert(child("manual", "needed").render().unwrap());
+    chronos.take_write_requests();
 
-#[test]
-fn deploy_supports_chronos_2() {
-    let chronos = FakeChronos(Arc::default(), ChronosRelease::Two);
-    let addr = chronos.start();
-    deploy(addr, &nightly_jobs());
+    assert_fails_with(
+        &deploy(&chronos, &[daily("kept")])["lab"],
+        "job needed: Chronos would rewrite the job manual",
+    );
     assert_eq!(
         chronos.take_write_requests(),
-        ["POST /scheduler/iso8601", "POST /scheduler/dependency"]
-    );
-    assert!(
-        deploy(addr, &nightly_jobs())
-            .iter()
-            .all(|(_, outcome)| *outcome == Outcome::NoChange)
+        ["DELETE /v1/scheduler/job/b", "DELETE /v1/scheduler/job/a"]
     );
 }
 
 #[test]
-fn removed_properties_are_reported_and_reset() {
-    let plain = || {
-        job("report")
-            .schedule("R/2026-01-01T03:00:00Z/P1D")
-            .command("/opt/report")
-    };
-    let image = || JobContainer::new("debian:12");
-    let in_image = |container| plain().container(container);
-    let cases = [
-        (in_image(image()), plain(), &["container"][..]),
-        (
-            in_image(image().bridge().force_pull().volume("/srv", "/data")),
-            in_image(image()),
-            &["container.forcePullImage", "container.network", "container.volumes"],
-        ),
-        // Removing the time zone also changes the schedule, from 3:00 Berlin time to 3:00 UTC.
-        (
-            plain().time_zone("Europe/Berlin"),
-            plain(),
-            &["schedule", "scheduleTimeZone"],
-        ),
-        (
-            in_image(image()),
-            job("report").schedule("R/2026-01-01T03:00:00Z/P1D").container(image()),
-            &["command"],
-        ),
-        (plain().arguments(["-v"]).retries(4), plain(), &["arguments", "shell"]),
-        (
-            plain().time_zone("UTC"),
-            job("report").after("dump").command("/opt/report"),
-            &["parents", "schedule", "scheduleTimeZone"],
-        ),
-        (
-            job("report").after("dump").command("/opt/report"),
-            plain(),
-            &["schedule", "parents"],
-        ),
-    ];
-    let dump = job("dump").schedule("R/2026-01-01T02:00:00Z/P1D").command("/opt/dump");
-    for (before, after, properties) in cases {
-        let chronos = FakeChronos::default();
-        let addr = chronos.start();
-        let outcome = |report: &Job| {
-            let outcomes = deploy(addr, &[dump.clone(), report.clone()]);
-            let mut outcomes = outcomes.into_iter().filter(|(key, _)| key == "report");
-            outcomes.next().unwrap().1
-        };
-        assert!(matches!(outcome(&before), Outcome::Changed(_)));
-        assert_eq!(outcome(&before), Outcome::NoChange, "{before:?}");
-        let Outcome::Changed(diff) = outcome(&after) else {
-            panic!("{after:?}")
-        };
-        let reported: Vec<&str> = diff.changes.iter().map(|change| change.property.as_str()).collect();
-        assert_eq!(reported, properties);
-        assert_eq!(outcome(&after), Outcome::NoChange, "{after:?}");
-        let job = chronos.job("report");
-        for property in properties
-            .iter()
-            .filter(|property| after.render().unwrap().get(**property).is_none())
-        {
-            assert!(job[*property].is_null() || property.contains('.'), "{property}: {job}");
-        }
-    }
+fn deploy_uses_the_login_of_the_flag() {
+    let chronos = FakeChronos::start(NEWEST);
+    chronos.require_login("anna:hunter2");
+    assert_fails_with(&deploy(&chronos, &[daily("a")])["a"], "status 401");
+
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
+    let mesos = mesos.zookeeper("zk://127.0.0.1:2181/mesos".parse().unwrap());
+    let role = Chronos::new(Version::new(3, 0, 2), &mesos).port(chronos.addr.port());
+    let host = host("c-0")
+        .addr("127.0.0.1")
+        .role(role.flag(HTTP_CREDENTIALS, Secret::from_env("CHRONOS_TOKEN")));
+    deploy_cluster(&Cluster::new("lab").hosts(host).workload(daily("a")).build().unwrap());
+    assert_eq!(chronos.job("a")["command"], "a");
 }
 
 #[test]
-fn rejection_error_includes_chronos_response() {
-    let chronos = FakeChronos::default();
-    let outcomes = deploy(chronos.start(), &[job("refused").schedule("R//P1D").command("x")]);
-    let Outcome::Failed(error) = &outcomes[0].1 else {
-        panic!("{outcomes:?}")
-    };
-    assert!(
-        error.contains("save job refused: Chronos returned status 400: the job can't be parsed"),
-        "{error}"
+fn dropped_setting_and_rejection_fail_the_deployment() {
+    let chronos = FakeChronos::start((2, 4, 0));
+    let (outcomes, _) = deploy_cluster(&cluster(chronos.addr, NEWEST, &[daily("a").concurrent(), daily("b.c")]));
+    assert_fails_with(
+        &outcomes["a"],
+        "still differs after Chronos accepted the change (concurrent)",
+    );
+    assert_fails_with(
+        &outcomes["b.c"],
+        "save job b.c: Chronos returned status 400: invalid name",
     );
 }
 
@@ -417,7 +301,7 @@ fn invalid_jobs_are_rejected_with_hints() {
             .command("x")
             .constraint(JobConstraint::equals("storage", "ssd")),
     ];
-    for problem in cluster(addr, &conflicting).compile().unwrap_err().iter() {
+    for problem in cluster(addr, NEWEST, &conflicting).compile().unwrap_err().iter() {
         writeln!(
             messages,
             "[{}] {}\n  hint: {}",

@@ -112,7 +112,7 @@ fn expect_deploy_error(marathon: &FakeMarathon) -> String {
 
 fn expect_deploy_error_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
     let quick = |app: App| app.deploy_within(Duration::from_millis(500));
-    let outcomes = deploy_on(system, marathon, &[quick(app("/web").cmd("x").instances(2))], false);
+    let outcomes = deploy_on(system, marathon, &[quick(app("/web").cmd("./web").instances(2))], false);
     match &outcomes[0].1 {
         Outcome::Failed(error) => error.clone(),
         other => panic!("the deployment did not fail: {other:?}"),
@@ -149,7 +149,10 @@ fn deploy_creates_apps_in_dependency_order() {
             state.apps["/web"]["tasksRunning"], 2,
             "the run did not wait for the deployment"
         );
-        assert_eq!(state.apps["/db"]["labels"], json!({ "mesos-iac.cluster": "lab" }));
+        assert_eq!(
+            state.apps["/db"]["labels"],
+            json!({ "mesos-iac.cluster": "lab", "mesos-iac.declared": "mem" })
+        );
         assert!(
             state
                 .authorization
@@ -338,7 +341,7 @@ fn errors_of_marathon_are_reported() {
     }
     let marathon = FakeMarathon::start();
     marathon.set_behavior(Behavior::RollsBack);
-    let web = app("/web").cmd("x").cpus(0.5);
+    let web = app("/web").cmd("./web").cpus(0.5);
     let outcomes = deploy(&marathon, &[web], false);
     let Outcome::Failed(error) = &outcomes[0].1 else {
         panic!("{outcomes:?}")
@@ -351,7 +354,7 @@ fn errors_of_marathon_are_reported() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     drop(listener);
-    let unreachable = deployment(addr, &[app("/web").cmd("x")]);
+    let unreachable = deployment(addr, &[app("/web").cmd("./web")]);
     let system = fake_host();
     let plan = plan(
         &unreachable.catalogs[0].catalog,
@@ -388,7 +391,7 @@ fn secret_with_nul_byte_is_not_sent() {
     let token = SecretSource::Environment("DEPLOY_TOKEN".into());
     let system = fake_host().with_secret(token, "h\0u\0");
     let web = app("/web")
-        .cmd("x")
+        .cmd("./web")
         .env_secret("TOKEN", Secret::from_env("DEPLOY_TOKEN"));
     let deployment = deployment(marathon.addr, std::slice::from_ref(&web));
     let plan = plan(
@@ -427,7 +430,7 @@ fn unresponsive_server_times_out() {
 
 #[test]
 fn plan_is_unknown_if_host_cannot_send_requests() {
-    let deployment = deployment("127.0.0.1:1".parse().unwrap(), &[app("/web").cmd("x")]);
+    let deployment = deployment("127.0.0.1:1".parse().unwrap(), &[app("/web").cmd("./web")]);
     let system = FakeSystem::new().with_secret(SecretSource::Environment("DEPLOY_CREDENTIALS".into()), "a:b");
     let plan = plan(
         &deployment.catalogs[0].catalog,
@@ -443,7 +446,7 @@ fn deploy_writes_no_state_to_the_host() {
     use mesos_iac::agent::{Mode, RunOptions};
     use mesos_iac::fleet::{FleetEvent, HostResult, Stop, run_sandboxes};
     let directory = tempfile::tempdir().unwrap();
-    let deployment = deployment("127.0.0.1:1".parse().unwrap(), &[app("/web").cmd("x")]);
+    let deployment = deployment("127.0.0.1:1".parse().unwrap(), &[app("/web").cmd("./web")]);
     let catalogs = [deployment.catalogs[0].catalog.clone()];
     let secret = SecretSource::Environment("DEPLOY_CREDENTIALS".into());
     let secrets = [(secret, mesos_iac::SecretText::new(b"a:b".to_vec()))].into();

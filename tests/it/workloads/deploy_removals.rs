@@ -119,7 +119,7 @@ fn bridge_network_can_be_removed_and_added() {
 fn removed_named_network_is_reset() {
     let with = docker("web:1").network(Network::Named("weave".into()));
     let (plan, sent, app) = deploy_before_and_after(V1_4, app_in_container(with), &app_in_container(docker("web:1")));
-    assert_eq!(plan, ["container.docker.network", "ipAddress"]);
+    assert_eq!(plan, ["container.docker.network", "portDefinitions", "ipAddress"]);
     assert_eq!(sent, ["PUT /v2/apps/web?partialUpdate=false"]);
     assert_eq!(app["ipAddress"], Json::Null);
 }
@@ -212,31 +212,30 @@ fn removed_checks_and_port_names_are_reset() {
     }
 }
 
-/// If a numeric setting of a health check, such as its interval, is removed from the definition, Marathon keeps the
-/// current value. `deploy` does not reset the setting, because the default depends on the version of Marathon.
 #[test]
-fn removed_check_interval_keeps_its_value() {
+fn setting_from_elsewhere_keeps_its_value() {
     for version in [V0_8, V1_4, V1_5] {
-        let with = |check, mem| app("/web").cmd("./web").mem(mem).health_check(check);
-        let before = with(HealthCheck::http("/").interval_seconds(7), 64);
+        let web = || app("/web").cmd("./web").health_check(HealthCheck::http("/"));
         let marathon = FakeMarathon::start_with_version(version);
-        deploy(&marathon, &[before], false);
-        assert_eq!(
-            planned_changes(&marathon, &with(HealthCheck::http("/"), 64)),
-            ["NoChange"]
-        );
-        let after = with(HealthCheck::http("/"), 128);
-        assert_eq!(planned_changes(&marathon, &after), ["mem"]);
-        deploy(&marathon, &[after], false);
-        let check = marathon.state().apps["/web"]["healthChecks"][0].clone();
-        assert_eq!(
-            check["intervalSeconds"], 7,
-            "{version:?}: an undefined number was changed"
-        );
-        // With a different path, `deploy` treats the health check as a new one and does not carry over the old
-        // interval. Marathon then uses its default of 60 seconds.
-        deploy(&marathon, &[with(HealthCheck::http("/health"), 128)], false);
-        let check = marathon.state().apps["/web"]["healthChecks"][0].clone();
-        assert_eq!(check["intervalSeconds"], 60, "{version:?}");
+        deploy(&marathon, &[web().mem(64)], false);
+        marathon.state().apps.get_mut("/web").unwrap()["healthChecks"][0]["intervalSeconds"] = json!(7);
+
+        assert_eq!(planned_changes(&marathon, &web()), ["mem"]);
+        deploy(&marathon, &[web()], false);
+        assert_eq!(marathon.state().apps["/web"]["healthChecks"][0]["intervalSeconds"], 7);
     }
+}
+
+#[test]
+fn app_of_an_earlier_release_is_scaled_without_a_mark() {
+    let (marathon, web) = (FakeMarathon::start(), || app("/web").cmd("./web").mem(64));
+    deploy(&marathon, &[web()], false);
+    let labels = json!({ "mesos-iac.cluster": "lab" });
+    marathon.state().apps.get_mut("/web").unwrap()["labels"] = labels.clone();
+
+    assert_eq!(planned_changes(&marathon, &web()), ["NoChange"]);
+    deploy(&marathon, &[web().instances(2)], false);
+    assert_eq!(marathon.state().apps["/web"]["labels"], labels);
+    deploy(&marathon, &[web().cpus(0.5)], false);
+    assert_eq!(planned_changes(&marathon, &web()), ["cpus"]);
 }

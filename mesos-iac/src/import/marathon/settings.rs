@@ -226,6 +226,7 @@ fn read_labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
         .iter()
         .filter(|label| label.name != CLUSTER_LABEL)
         .filter_map(read_name_and_value)
+        .filter(|(name, _)| *name != crate::kinds::marathon_mark::DECLARED_LABEL)
 }
 
 fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {

@@ -1,6 +1,17 @@
+use crate::model::{Level, Lint};
 use crate::roles::Source;
 use crate::roles::framework::{InstallSettings, placement_methods};
 use crate::roles::mesos::Init;
+
+/// `missing-start-script`: the unit of Chronos starts a script that its archive lacks.
+pub static MISSING_START_SCRIPT: Lint = Lint {
+    name: "missing-start-script",
+    level: Level::Warning,
+    summary: "the unit of Chronos starts a script that its archive lacks",
+    page: include_str!("../lints/pages/missing-start-script.md"),
+};
+
+crate::lint_rule!([&MISSING_START_SCRIPT]);
 
 /// Installation layout of Chronos: where it is installed and how it is started.
 ///
@@ -39,7 +50,8 @@ impl ChronosLayout {
     }
 
     /// Creates the layout for a Chronos installation in the directory `prefix`, such as an unpacked archive. The role
-    /// writes a systemd unit that starts `bin/chronos` with the flags as arguments.
+    /// writes a systemd unit that starts the [`program`](Self::program) with the flags as arguments. No release contains
+    /// such a script, so supply your own.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
             placement: InstallSettings::from_archive(prefix.into()),
@@ -53,6 +65,10 @@ impl ChronosLayout {
     pub fn program(mut self, path: impl Into<String>) -> Self {
         self.program = Some(path.into());
         self
+    }
+
+    pub(super) const fn guesses_program(&self) -> bool {
+        self.program.is_none() && self.placement.archive.is_some()
     }
 
     pub(super) fn executable_path(&self) -> String {

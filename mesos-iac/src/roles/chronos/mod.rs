@@ -1,6 +1,6 @@
 //! The role for Chronos, and the endpoint through which other roles find its API.
 
-mod layout;
+pub(super) mod layout;
 mod role;
 
 pub use layout::ChronosLayout;

@@ -1,4 +1,5 @@
 use super::ChronosLayout;
+use super::layout::MISSING_START_SCRIPT;
 use crate::model::{
     Content, Cx, Declares, Endpoint, ExposeCx, Gate, MaxDown, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
 };
@@ -7,7 +8,7 @@ use crate::roles::common::{
     RestartTriggers, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
 };
 use crate::roles::flags::{CheckedFlag, Chronos as Program, Flag, FlagText, FlagValue, Flags, chronos};
-use crate::roles::framework::{Framework, HasJava, LaunchSettings};
+use crate::roles::framework::{ApiLogin, Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::Mesos;
 use crate::roles::updates::FrameworkUpdateSettings;
 use crate::words::Secret;
@@ -132,6 +133,7 @@ impl Declares for Chronos {
         cx.expose(HasJava);
         if let Ok(address) = cx.addr()?.parse::<IpAddr>() {
             cx.expose(ChronosApi::at((address, self.port).into(), self.version));
+            ApiLogin::expose(cx, (address, self.port).into(), &self.flags);
         }
         Ok(())
     }
@@ -146,6 +148,14 @@ impl Declares for Chronos {
             port: self.port,
         };
         framework.check_settings()?;
+        if self.layout.guesses_program() {
+            let message = format!(
+                "the unit starts {}, which no release of Chronos contains",
+                framework.program
+            );
+            let hint = "declare a script that runs Chronos with its arguments, and set `.program(…)` of the layout";
+            cx.report(MISSING_START_SCRIPT.finding(message).hint(hint));
+        }
         let mut changes = RestartTriggers::default();
         framework.declare_software(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
         let flags = self.build_flags(cx, &mut changes)?;
@@ -173,7 +183,11 @@ impl Declares for Chronos {
             flags: &self.flags,
             port: self.port,
             state_path: &self.path,
-            leader_path: "/leader",
+            leader_path: match (self.version.major(), self.version.minor()) {
+                (3.., _) => Some("/v1/scheduler/leader"),
+                (2, 5..) => Some("/scheduler/leader"),
+                _ => None,
+            },
         };
         update.build_update(cx).map(Some)
     }

@@ -1,6 +1,7 @@
 //! Selects the Marathon instances that the HAProxy bridge queries for apps, and the credentials for each instance.
 
 use crate::model::{Cx, Error, HostView, Result};
+use crate::roles::framework::ApiLogin;
 use crate::roles::marathon::{Marathon, MarathonApi};
 use crate::words::{AbsPath, Secret};
 use mesos_iac_core::internal::join_list;
@@ -37,7 +38,11 @@ impl MarathonInstances {
             files: Vec::new(),
         };
         for address in &addresses {
-            if let Some(secret) = find_role_credentials(&endpoints, *address)?.or(credentials) {
+            let of_flag = ApiLogin::find(&cx.endpoints(), *address);
+            if let Some(secret) = find_role_credentials(&endpoints, *address)?
+                .or(credentials)
+                .or(of_flag.as_ref())
+            {
                 marathons.add_credentials(*address, secret)?;
             }
         }

@@ -8,7 +8,7 @@ use crate::workloads::marathon::{declared_apps, find_stuck_apps};
 lints! {
     NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
     RESERVED_APP_ID = Warning "reserved-app-id": "Marathon rejects an app, because its ID ends with a name of the API";
-    REJECTED_APP = Warning "rejected-app": "Marathon rejects a constraint or the accepted roles of an app";
+    REJECTED_APP = Warning "rejected-app": "Marathon rejects or drops a setting of an app";
 }
 
 lint_rule!(check_app_updates => [&NO_PORT_FOR_UPDATE]);
@@ -42,7 +42,11 @@ fn check_rejections(cx: &LintCx<'_>) {
                 .at("declared", app.declared_at().clone());
             cx.report(finding.hint(format!("use another name, such as `{id}/main`")));
         }
-        for (message, hint) in app.find_rejections(version) {
+        for (message, hint) in app
+            .find_rejections(version)
+            .into_iter()
+            .chain(app.find_dropped_setting(version))
+        {
             let finding = REJECTED_APP.finding(format!("app `{}`: {message}", app.id()));
             cx.report(finding.at("declared", app.declared_at().clone()).hint(hint));
         }

@@ -1,7 +1,7 @@
-//! Lints for jobs that only some releases of Chronos reject.
+//! Lints for jobs that Chronos rejects, or runs wrongly.
 
 use crate::kinds::mesos_api::unix_time;
-use crate::lint::{LintCx, LintHost};
+use crate::lint::{Lint, LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::Version;
 use crate::roles::chronos::ChronosApi;
@@ -10,9 +10,12 @@ use std::any::Any;
 
 lints! {
     OLD_JOB_START = Warning "old-job-start": "Chronos 3.0.0 rejects a job whose schedule starts more than a year ago";
+    REJECTED_JOB = Warning "rejected-job": "`deploy` refuses a job, because the release of Chronos lacks one of its settings";
+    JOB_COMMAND = Warning "job-command": "Chronos stores a job, but does not run the intended command";
 }
 
 lint_rule!(check_job_starts => [&OLD_JOB_START]);
+lint_rule!(check_jobs => [&REJECTED_JOB, &JOB_COMMAND]);
 
 const SECONDS_PER_YEAR: i64 = 365 * 24 * 3600;
 
@@ -31,6 +34,32 @@ fn check_job_starts(cx: &LintCx<'_>) {
             );
             let finding = OLD_JOB_START.finding(message).at("declared", job.declared_at().clone());
             cx.report(finding.hint("set a later start, or use Chronos 3.0.1 or later"));
+        }
+    }
+}
+
+fn check_jobs(cx: &LintCx<'_>) {
+    let apis = cx.hosts().iter().flat_map(LintHost::endpoints::<ChronosApi>);
+    let versions: Vec<Version> = apis.map(|api| api.version).collect();
+
+    for job in cx
+        .cluster()
+        .workloads()
+        .filter_map(|job| (job as &dyn Any).downcast_ref::<Job>())
+    {
+        let report = |lint: &'static Lint, reason: &str, hint: &str| {
+            let finding = lint.finding(format!("job `{}`: {reason}", job.name()));
+            cx.report(finding.at("declared", job.declared_at().clone()).hint(hint));
+        };
+        if let Some((reason, hint)) = versions.iter().find_map(|version| job.find_refusal(*version)) {
+            report(&REJECTED_JOB, &reason, &hint);
+        }
+        if let Some(reason) = job.find_command_fault() {
+            report(
+                &JOB_COMMAND,
+                reason,
+                "put the program and its arguments into `.command(…)`",
+            );
         }
     }
 }

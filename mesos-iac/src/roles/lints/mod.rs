@@ -90,6 +90,7 @@ pub use zookeeper::*;
 pub use zookeeper_values::*;
 
 // These lints are defined next to the roles that report them.
+pub use crate::roles::chronos::layout::MISSING_START_SCRIPT;
 pub use crate::roles::mesos::lints::{IGNORED_UNIT_SETTING, UNCOUNTED_MASTERS, UNDRAINED_AGENT};
 pub use crate::roles::pins::{PIN_WITHOUT_PACKAGES, UNPINNED_VERSION, VERSION_DIFFERS};
 

@@ -46,6 +46,7 @@ impl MarathonLayout {
 
     pub(super) fn executable_path(&self, version: Version) -> String {
         match &self.placement.archive {
+            Some(prefix) if version < Version::new(1, 5, 0) => format!("{prefix}/bin/start"),
             Some(prefix) => format!("{prefix}/bin/marathon"),
             None if version < Version::new(0, 8, 0) => "/usr/local/bin/marathon".to_owned(),
             None => "/usr/bin/marathon".to_owned(),

@@ -7,7 +7,7 @@ use crate::roles::common::{
     render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, Flag, FlagValue, Flags, Marathon as Program, marathon};
-use crate::roles::framework::{Framework, HasJava, LaunchSettings};
+use crate::roles::framework::{ApiLogin, Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::{Mesos, invalid_value};
 use crate::roles::updates::FrameworkUpdateSettings;
 use crate::words::Secret;
@@ -177,6 +177,7 @@ impl Declares for Marathon {
             if let Some(credentials) = &self.credentials {
                 api = api.credentials(credentials.clone());
             }
+            ApiLogin::expose(cx, api.addr, &self.flags);
             cx.expose(api);
         }
         Ok(())
@@ -218,7 +219,7 @@ impl Declares for Marathon {
             flags: &self.flags.clone().with_defaults(self.http_credentials_flag()),
             port: self.port,
             state_path: &self.path,
-            leader_path: "/v2/leader",
+            leader_path: Some("/v2/leader"),
         };
         update.build_update(cx).map(Some)
     }

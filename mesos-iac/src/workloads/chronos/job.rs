@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// When the job already exists in Chronos, deploying it completely replaces these settings: schedule, time zone,
 /// dependencies, command, container, environment, constraints and files to fetch. For example, an environment variable
 /// that is not in the definition is removed. All other settings keep their current values unless the definition sets
-/// them.
+/// them. A setting that leaves the definition gets its default again; `docs/guide/mesos.md` lists the exceptions.
 #[derive(Debug, Clone)]
 #[must_use = "a job has no effect until it is added to a cluster with `.workload(…)`"]
 pub struct Job {
@@ -163,7 +163,8 @@ impl Job {
         self
     }
 
-    /// Sets the arguments of the command. A command with arguments runs without a shell.
+    /// Sets the arguments of the command. A command with arguments runs without a shell, and Chronos passes them wrongly:
+    /// see the lint `job-command`. Put them into [`command`](Self::command) instead.
     pub fn arguments<T: Into<String>>(mut self, arguments: impl IntoIterator<Item = T>) -> Self {
         self.arguments = arguments.into_iter().map(Into::into).collect();
         self
@@ -212,7 +213,7 @@ impl Job {
     }
 
     /// Sets the maximum delay of a run, such as `PT15M`. If Chronos cannot start a run within this time, it skips the
-    /// run.
+    /// run. Chronos 3 lacks this setting.
     pub fn epsilon(mut self, period: impl Into<String>) -> Self {
         self.epsilon = Some(period.into());
         self
@@ -230,7 +231,7 @@ impl Job {
         self
     }
 
-    /// Allows a run to start before the previous one has finished.
+    /// Allows a run to start before the previous one has finished. Needs Chronos 3.
     pub const fn concurrent(mut self) -> Self {
         self.concurrent = Some(true);
         self

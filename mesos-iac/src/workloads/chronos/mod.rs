@@ -16,6 +16,7 @@
 mod checks;
 mod constraint;
 mod job;
+mod release;
 mod schedule;
 mod scheduler;
 

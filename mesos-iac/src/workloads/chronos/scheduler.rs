@@ -1,10 +1,12 @@
 //! Compiles all Chronos jobs of a cluster into resources on the hosts that run Chronos.
 
 use super::job::Job;
+use crate::kinds::chronos_leftovers::ChronosLeftovers;
 use crate::kinds::{ChronosJob, HttpApi};
 use crate::model::{
     Code, DeployedWorkload, Problem, Problems, Scheduled, ScheduledHost, Scheduler, Workload, WorkloadCx,
 };
+use crate::roles::framework::ApiLogin;
 use crate::roles::{self, chronos::ChronosApi};
 use crate::words::Location;
 use crate::workloads::agent::{AgentView, DeclaredAgents};
@@ -13,11 +15,15 @@ use crate::workloads::compile::{
 };
 use crate::workloads::marathon::Constraint;
 use crate::workloads::offers::{Containerizer, Demand};
+use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::internal::PrunedScheduler;
 use std::any::Any;
 
 struct ChronosScheduler;
 
 static CHRONOS: ChronosScheduler = ChronosScheduler;
+
+mesos_iac_core::__private::inventory::submit! { PrunedScheduler(&CHRONOS) }
 
 impl Workload for Job {
     fn scheduler(&self) -> &'static dyn Scheduler {
@@ -41,7 +47,7 @@ impl Scheduler for ChronosScheduler {
             .filter_map(|workload| (*workload as &dyn Any).downcast_ref())
             .collect();
         let endpoints = cx.endpoints::<ChronosApi>();
-        if endpoints.is_empty() && !cx.lacks_endpoints_of::<roles::chronos::Chronos>() {
+        if endpoints.is_empty() && !workloads.is_empty() && !cx.lacks_endpoints_of::<roles::chronos::Chronos>() {
             let message = "the cluster has jobs, but no host provides the API of Chronos";
             let problem = jobs
                 .iter()
@@ -67,13 +73,20 @@ impl Scheduler for ChronosScheduler {
 
         let mut scheduled = Scheduled::default();
         for (host, api) in endpoints {
-            let http = HttpApi::new(api.addr);
+            let http = HttpApi {
+                address: api.addr,
+                credentials: ApiLogin::find(&cx.endpoints(), api.addr),
+            };
             let mut entries = Vec::new();
             let mut deployed = Vec::new();
             for index in &order {
                 let job = jobs[*index];
-                let json = job.to_json();
-                let resource = ChronosJob::new(&*job.name, http.clone(), json.clone());
+                let json = job.to_json_for(api.version);
+                let mut resource = ChronosJob::new(&*job.name, http.clone(), json.clone());
+                resource.cluster = Some(cx.cluster_name().to_owned());
+                resource.refusal = job
+                    .find_refusal(api.version)
+                    .map(|(reason, hint)| format!("{reason}; {hint}"));
                 let entry = catalog_entry(resource, "core.chronos-job", job.parents.iter().map(String::as_str))?;
                 deployed.push(DeployedWorkload {
                     id: entry.id.clone(),
@@ -84,12 +97,15 @@ impl Scheduler for ChronosScheduler {
                 });
                 entries.push(entry);
             }
+            let leftovers = ChronosLeftovers {
+                cluster: cx.cluster_name().to_owned(),
+                api: http,
+                keep: jobs.iter().map(|job| job.name.clone()).collect_tree(),
+            };
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
-                // Jobs that were removed from the definition cannot be pruned. Chronos has no labels, so mesos-iac
-                // cannot mark the jobs that it manages.
-                leftovers: None,
+                leftovers: Some(catalog_entry(leftovers, "", std::iter::empty())?),
             });
             if scheduled.workloads.is_empty() {
                 scheduled.workloads = deployed;

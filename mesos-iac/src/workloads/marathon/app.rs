@@ -14,7 +14,8 @@ use std::time::Duration;
 /// network, environment, labels, constraints, checks, dependencies and files to fetch. For example, a label that is not
 /// in the definition is removed. If [`port`](App::port) is used, the ports are also replaced, including their names and
 /// labels. All other settings keep their current values unless the definition sets them. The preserved settings include
-/// service ports, the timings and limits of checks, and the options of files to fetch.
+/// service ports, the timings and limits of checks, and the options of files to fetch. A setting that leaves the
+/// definition gets its default again; `docs/guide/mesos.md` lists the exceptions.
 ///
 /// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
 /// plan shows when tasks will be replaced.

@@ -16,6 +16,7 @@ mod placement;
 mod port;
 mod render;
 mod scheduler;
+mod stored;
 mod upgrade;
 mod version;
 

@@ -29,6 +29,16 @@ impl App {
         json
     }
 
+    fn health_check_to_json(&self, check: &super::HealthCheck, version: Version) -> Json {
+        let mut json = check.to_json();
+        // Since 1.5, Marathon adds the index to a new app only if that app names its ports.
+        let lacks_port = check.command.is_none() && check.port.is_none() && check.port_index.is_none();
+        if lacks_port && version.has_networks_field() && self.has_default_port() {
+            json["portIndex"] = 0.into();
+        }
+        json
+    }
+
     pub(super) fn to_unpatched_json(&self, version: Version) -> Json {
         let mut object = ObjectBuilder::new();
         object
@@ -104,7 +114,7 @@ impl App {
             "healthChecks",
             self.health_checks
                 .iter()
-                .map(super::HealthCheck::to_json)
+                .map(|check| self.health_check_to_json(check, version))
                 .collect::<Vec<_>>(),
         );
         if version.has(Feature::READINESS_CHECKS) || !self.readiness_checks.is_empty() {
@@ -119,9 +129,10 @@ impl App {
         if self.min_health_capacity.is_some() || self.max_over_capacity.is_some() {
             let mut upgrade = ObjectBuilder::new();
             // Set both capacities even if the app declares only one, because Marathon 1.5 and later require both.
+            let default = if self.has_persistent_volume() { 0.0 } else { 1.0 };
             let max_over_capacity = self
                 .max_over_capacity
-                .or(version.has(Feature::OVER_CAPACITY).then_some(1.0));
+                .or(version.has(Feature::OVER_CAPACITY).then_some(default));
             upgrade.set(
                 "minimumHealthCapacity",
                 json_number(self.min_health_capacity.unwrap_or(1.0)),

@@ -3,11 +3,12 @@
 use super::app::App;
 use super::group::{AppGroup, is_within};
 use super::placement::placement;
-use super::version::MarathonVersion as _;
+use super::version::{Feature, MarathonVersion as _};
 use crate::kinds::{HttpApi, MarathonApp, MarathonLeftovers};
 use crate::model::{
     Code, DeployedWorkload, HostView, Problem, Problems, Scheduled, ScheduledHost, Scheduler, Workload, WorkloadCx,
 };
+use crate::roles::framework::ApiLogin;
 use crate::roles::marathon::MarathonApi;
 use crate::roles::{self, Version};
 use crate::words::Location;
@@ -17,6 +18,7 @@ use crate::workloads::compile::{
     sort_by_dependencies,
 };
 use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::internal::PrunedScheduler;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,6 +32,8 @@ const DEFAULT_DEPLOY_TIMEOUT: Duration = Duration::from_secs(600);
 struct MarathonScheduler;
 
 static MARATHON: MarathonScheduler = MarathonScheduler;
+
+mesos_iac_core::__private::inventory::submit! { PrunedScheduler(&MARATHON) }
 
 impl Workload for App {
     fn scheduler(&self) -> &'static dyn Scheduler {
@@ -69,7 +73,7 @@ impl Scheduler for MarathonScheduler {
             }
         }
         let endpoints = cx.endpoints::<MarathonApi>();
-        if endpoints.is_empty() && !cx.lacks_endpoints_of::<roles::marathon::Marathon>() {
+        if endpoints.is_empty() && !workloads.is_empty() && !cx.lacks_endpoints_of::<roles::marathon::Marathon>() {
             let message = "the cluster has apps, but no host provides the API of Marathon";
             let problem = workloads
                 .iter()
@@ -82,7 +86,9 @@ impl Scheduler for MarathonScheduler {
             ));
         }
         let versions: BTreeSet<Version> = endpoints.iter().map(|(_, api)| api.version).collect_tree();
-        check_versions(&versions, &endpoints, &mut problems);
+        if !workloads.is_empty() {
+            check_versions(&versions, &endpoints, &mut problems);
+        }
         for app in &apps {
             for version in &versions {
                 problems.extend(app.problems(*version));
@@ -99,15 +105,24 @@ impl Scheduler for MarathonScheduler {
         for (host, api) in endpoints {
             let http = HttpApi {
                 address: api.addr,
-                credentials: api.credentials.clone(),
+                credentials: ApiLogin::find(&cx.endpoints(), api.addr).or_else(|| api.credentials.clone()),
             };
             let mut entries = Vec::new();
             let mut deployed = Vec::new();
             for index in &order {
                 let app = &apps[*index];
-                let json = with_cluster_label(app, cx.cluster_name()).to_json(api.version);
+                let is_marked = !app.is_adopted && api.version.has(Feature::LABELS);
+                let json = match is_marked {
+                    true => app.clone().label(CLUSTER_LABEL, cx.cluster_name()).to_json(api.version),
+                    false => app.to_json(api.version),
+                };
                 let timeout = app.deploy_timeout.unwrap_or(DEFAULT_DEPLOY_TIMEOUT);
-                let resource = MarathonApp::new(&*app.id, http.clone(), json.clone(), timeout);
+                let mut resource = MarathonApp::new(&*app.id, http.clone(), json.clone(), timeout);
+                resource.defaults = is_marked.then(|| app.defaults(api.version));
+                resource.refusal = app
+                    .find_dropped_setting(api.version)
+                    .map(|(reason, hint)| format!("{reason}; {hint}"));
+                resource.is_forced = cx.is_forced();
                 let after = dependencies[*index].iter().map(|dependency| &*apps[*dependency].id);
                 let entry = catalog_entry(resource, "core.marathon-app", after)?;
                 deployed.push(DeployedWorkload {
@@ -141,14 +156,6 @@ fn to_dependency_node(app: &App) -> DependencyNode<'_> {
         location: &app.location,
         after: &app.dependencies,
     }
-}
-
-fn with_cluster_label(app: &App, cluster: &str) -> App {
-    let mut app = app.clone();
-    if !app.is_adopted {
-        app.labels.insert(CLUSTER_LABEL.to_owned(), cluster.to_owned());
-    }
-    app
 }
 
 fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, MarathonApi)], problems: &mut Problems) {

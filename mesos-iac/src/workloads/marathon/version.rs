@@ -26,6 +26,7 @@ impl Feature {
     pub(super) const IS_OPERATOR: Self = Self::new((1, 5), (1, 6));
     pub(super) const KILL_GRACE_PERIOD: Self = Self::new((1, 1), (1, 3));
     pub(super) const KILL_SELECTION: Self = Self::new((1, 3), (1, 4));
+    pub(super) const LABELS: Self = Self::new((0, 7), (0, 8));
     pub(super) const LAUNCH_DELAY: Self = Self::new((0, 8), (0, 11));
     pub(super) const PORT_MAPPING_NAMES: Self = Self::new((0, 15), (1, 1));
     pub(super) const MAX_PER_OPERATOR: Self = Self::new((1, 1), (1, 2));

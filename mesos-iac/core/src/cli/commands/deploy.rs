@@ -8,6 +8,7 @@ use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::selection::select_compiled_hosts;
 use crate::cli::session::Session;
 use crate::compile::CompiledHost;
+use crate::compile::workloads::compile_for_deploy;
 use crate::coordinator::RunSettings;
 use crate::fleet::{FleetEvent, HostResult, Stop};
 use crate::model::{Deployment, DeploymentCatalog, Edge, Provenance, Reason};
@@ -31,6 +32,9 @@ pub(in crate::cli) struct DeployArguments {
     /// Remove apps and jobs of earlier deployments that are no longer defined
     #[arg(long)]
     pub(in crate::cli) prune: bool,
+    /// Let a change of an app cancel its unfinished deployment
+    #[arg(long)]
+    pub(in crate::cli) force: bool,
     #[command(flatten)]
     pub(in crate::cli) exit_code: ExitCodeArguments,
 }
@@ -43,12 +47,16 @@ pub(in crate::cli) fn deploy(session: &Session<'_>, arguments: &DeployArguments)
     let selected = select_compiled_hosts(session, target.selection.limit.as_deref())?;
     let mode = if arguments.plan { Mode::Plan } else { Mode::Apply };
     let stop = stop_on_interrupt(mode);
-    if session.compiled.deployments.is_empty() {
-        let hint = "add an app or a job, for example with `.workload(app(\"/web\"))`";
+    let deployments = match arguments.prune || arguments.force {
+        true => &compile_for_deploy(&session.cluster, arguments.prune, arguments.force)?,
+        false => &session.compiled.deployments,
+    };
+    if deployments.is_empty() {
+        let hint = "add an app or a job, for example with `.workload(app(\"/web\"))`; `deploy --prune` removes earlier ones from the declared schedulers";
         return Err(CliError::usage("cannot deploy: the definition has no apps or jobs".to_owned()).with_hint(hint));
     }
     print_workload_findings(session);
-    let chosen = pair_deployments_with_hosts(session, &selected)?;
+    let chosen = pair_deployments_with_hosts(deployments, &selected)?;
     // Read the secrets of all schedulers first, so that a missing secret doesn't leave the deployment half done.
     let hosts: Vec<CompiledHost> = chosen
         .iter()
@@ -85,14 +93,21 @@ fn print_workload_findings(session: &Session<'_>) {
 /// Pairs each scheduler's deployment with the selected hosts that can reach that scheduler. Fails if a scheduler has no
 /// such host.
 fn pair_deployments_with_hosts<'s>(
-    session: &'s Session<'_>,
+    deployments: &'s [Deployment],
     selected: &[&CompiledHost],
 ) -> Result<Vec<(&'s Deployment, Vec<&'s DeploymentCatalog>)>, CliError> {
     let mut chosen = Vec::new();
-    for deployment in &session.compiled.deployments {
+    for deployment in deployments {
         let is_selected =
             |catalog: &&DeploymentCatalog| selected.iter().any(|host| *host.name() == catalog.catalog.host);
         let candidates: Vec<&DeploymentCatalog> = deployment.catalogs.iter().filter(is_selected).collect();
+        if candidates.is_empty() && deployment.workloads.is_empty() && deployments.len() > 1 {
+            let scheduler = &deployment.scheduler;
+            Environment::print_to_stderr(&format!(
+                "warning: {scheduler} is not pruned: `--limit` selects none of its hosts\n"
+            ));
+            continue;
+        }
         if candidates.is_empty() {
             let hosts: Vec<&str> = deployment
                 .catalogs

@@ -20,7 +20,7 @@ mod rollout;
 mod selection;
 pub(crate) mod survey_rules;
 pub(crate) mod windows;
-mod workload;
+pub(crate) mod workload;
 
 #[cfg(feature = "controller")]
 pub(crate) use cluster::ImportTarget;

@@ -36,14 +36,28 @@ pub trait Scheduler: Sync {
     fn compile(&self, workloads: &[&dyn Workload], cx: &WorkloadCx<'_>) -> Result<Scheduled, Problems>;
 }
 
+/// A scheduler that `deploy --prune` also visits if it has no workloads.
+#[doc(hidden)]
+pub struct PrunedScheduler(pub &'static dyn Scheduler);
+
+inventory::collect!(PrunedScheduler);
+
 /// The cluster as seen by a scheduler.
 pub struct WorkloadCx<'w> {
     world: &'w World<'w>,
+    is_forced: bool,
 }
 
 impl<'w> WorkloadCx<'w> {
-    pub(crate) const fn new(world: &'w World<'w>) -> Self {
-        Self { world }
+    pub(crate) const fn new(world: &'w World<'w>, is_forced: bool) -> Self {
+        Self { world, is_forced }
+    }
+
+    /// Returns whether a change may cancel an unfinished deployment.
+    #[must_use]
+    #[doc(hidden)]
+    pub const fn is_forced(&self) -> bool {
+        self.is_forced
     }
 
     /// Returns the name of the cluster.

@@ -55,6 +55,17 @@ impl Content {
         }
     }
 
+    /// Returns the secret, if the content is nothing else.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn as_secret(&self) -> Option<&SecretSource> {
+        match &self.0[..] {
+            [Segment::Secret(secret)] => Some(secret.source()),
+            [Segment::Formed(secret)] => Some(secret.source()),
+            _ => None,
+        }
+    }
+
     /// Creates content that consists of the value of a secret.
     #[must_use]
     pub fn secret(secret: SecretSource) -> Self {

@@ -46,7 +46,9 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<MarathonConfig<'c
         }
     }
     let (mut has_unit, mut uses_start_script) = (false, true);
-    for service in started_programs_named(host, &["marathon"]) {
+    let mut services = started_programs_named(host, &["marathon", "start"]);
+    services.retain(|service| service.program_name() == "marathon" || service.unit == Some(UNIT));
+    for service in services {
         has_unit = true;
         uses_start_script &= service
             .words
