@@ -16,7 +16,6 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::flags::agent;
 use mesos_iac::roles::haproxy::HaProxy;
-use mesos_iac::roles::lints;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
@@ -40,6 +39,9 @@ pub fn cluster() -> Result<Cluster> {
         // Raise the timeout, because pulling an image can take longer than the default allows.
         .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60));
 
+    // Without the pin, Ubuntu installs Docker 26, with which Mesos starts no task.
+    let engine = Source::packages(["docker.io"]).version("20.10.21-0ubuntu1~20.04.2");
+
     // The Ansible article creates this app by sending `POST /v2/apps` to Marathon.
     let www = app("/www")
         .container(docker("mhamrah/mesos-sample").bridge().map(PortMapping::new(80)))
@@ -58,12 +60,12 @@ pub fn cluster() -> Result<Cluster> {
                 .role(ZooKeeper::new())
                 .role(mesos.master().cluster("mesos_cluster"))
                 .role(marathon)
-                .role(HaProxy::new().by_host_name("example.com")),
+                .role(HaProxy::new().by_host_name("example.com").follow_events()),
         )
         .appliance(
             appliance("mesos_slaves")
                 .set(Machine::IMAGE, "ubuntu-20.04")
-                .role(Docker::new(Version::new(20, 10, 24), Source::packages(["docker.io"])))
+                .role(Docker::new(Version::new(20, 10, 21), engine))
                 .role(slave),
         )
         .hosts(
@@ -78,11 +80,7 @@ pub fn cluster() -> Result<Cluster> {
             hosts("slave-[1-2]")
                 .appliance("mesos_slaves")
                 .os(Os::ubuntu("20.04"))
-                .addrs(["198.18.0.11", "198.18.0.12"])
-                .allow(
-                    &lints::UNPINNED_VERSION,
-                    "Docker is Ubuntu's, whose security updates are wanted",
-                ),
+                .addrs(["198.18.0.11", "198.18.0.12"]),
         )
         .workload(www)
         .build()

@@ -23,6 +23,7 @@ macro_rules! examples {
 examples! {
     ansible_mesos "../../examples/ansible_mesos.rs",
     cloud_native_stack "../../examples/cloud_native_stack.rs",
+    clusterd "../../examples/clusterd.rs",
     directory_service "../../examples/directory_service.rs",
     docker_engine "../../examples/docker_engine.rs",
     k3s_join_token "../../examples/k3s_join_token.rs",
@@ -45,13 +46,22 @@ examples! {
 /// published setup that has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 18] = [
-    ("ansible_mesos", ansible_mesos::cluster, &["java-version"]),
-    ("cloud_native_stack", cloud_native_stack::cluster, &["java-version"]),
+pub(crate) const EXAMPLES: [Example; 19] = [
+    (
+        "ansible_mesos",
+        ansible_mesos::cluster,
+        &["java-version", "missing-source"],
+    ),
+    (
+        "cloud_native_stack",
+        cloud_native_stack::cluster,
+        &["java-version", "missing-source"],
+    ),
+    ("clusterd", clusterd::cluster, &[]),
     ("directory_service", directory_service::cluster, &[]),
     ("docker_engine", docker_engine::cluster, &[]),
     ("k3s_join_token", k3s_join_token::cluster, &[]),
-    ("marathon_apps", marathon_apps::cluster, &[]),
+    ("marathon_apps", marathon_apps::cluster, &["missing-source"]),
     ("nginx_workers", nginx_workers::cluster, &[]),
     ("photon_agents", photon_agents::cluster, &[]),
     ("php_company", || php_company::cluster("13"), &[]),
@@ -60,12 +70,16 @@ pub(crate) const EXAMPLES: [Example; 18] = [
     ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
     ("schema_migration", schema_migration::cluster, &[]),
     ("secrets", secrets::cluster, &[]),
-    ("stacki_appliances", stacki_appliances::cluster, &["java-version"]),
+    (
+        "stacki_appliances",
+        stacki_appliances::cluster,
+        &["java-version", "missing-source"],
+    ),
     ("stacki_mesos", stacki_mesos::cluster, &[]),
     (
         "storage_profiles",
         || storage_profiles::cluster(storage_profiles::RELEASE, Init::Systemd),
-        &["java-version"],
+        &["java-version", "missing-source"],
     ),
     ("web_shop", web_shop::cluster, &[]),
 ];

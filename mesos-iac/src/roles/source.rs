@@ -171,7 +171,7 @@ impl Source {
         self.version.as_deref()
     }
 
-    fn pinned_version_of(&self, host: &HostView<'_>, package: &str) -> Result<Option<&str>> {
+    pub(super) fn pinned_version_of(&self, host: &HostView<'_>, package: &str) -> Result<Option<&str>> {
         match &self.repository {
             Some(Repository::Mirror(mirror)) => mirror.version(host, package, self.pin()).map(Some),
             _ => Ok(self.pin()),
@@ -198,14 +198,23 @@ impl Source {
     /// Declares the resources that install the software: either the repository and packages, or the archive. The
     /// callback `provides` records which units, paths and users each package creates.
     pub fn declare(&self, cx: &mut Cx<'_>, provides: impl Fn(PackageBuilder) -> PackageBuilder) -> Installed {
+        self.declare_after(cx, Vec::new(), provides)
+    }
+
+    /// Like [`Self::declare`], but installs the packages after the resources in `earlier`.
+    pub(super) fn declare_after(
+        &self,
+        cx: &mut Cx<'_>,
+        mut earlier: Vec<Dependency>,
+        provides: impl Fn(PackageBuilder) -> PackageBuilder,
+    ) -> Installed {
         let source = self.for_host(cx).unwrap_or_else(|error| {
             cx.record_error(error);
             Self::present()
         });
-        let mut repository = Vec::new();
         match source.repository.clone() {
-            Some(Repository::Apt(apt)) => cx.add(apt).add_to(&mut repository),
-            Some(Repository::Yum(yum)) => cx.add(yum).add_to(&mut repository),
+            Some(Repository::Apt(apt)) => cx.add(apt).add_to(&mut earlier),
+            Some(Repository::Yum(yum)) => cx.add(yum).add_to(&mut earlier),
             Some(Repository::Mirror(mirror)) => {
                 if let Err(error) = mirror.declare(cx) {
                     cx.record_error(error);
@@ -224,7 +233,7 @@ impl Source {
                         Ok(None) => {}
                         Err(error) => cx.record_error(error),
                     }
-                    cx.add(package.after(repository.clone())).add_to(&mut handles);
+                    cx.add(package.after(earlier.clone())).add_to(&mut handles);
                 }
             }
             Origin::Archive { prefix, url, sha256 } => {

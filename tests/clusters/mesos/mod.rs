@@ -6,13 +6,13 @@ use mesos_iac::lint;
 use mesos_iac::mirror::Mirror;
 use mesos_iac::pools::pool;
 use mesos_iac::prelude::*;
-use mesos_iac::roles::Source;
 use mesos_iac::roles::flags::{Flags, Program};
 use mesos_iac::roles::mesos::{
     AclAction, Acls, AgentAddress, Credential, Credentials, Entities, Mesos, MesosAgent, MesosLayout, MesosMaster,
     Resources,
 };
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
+use mesos_iac::roles::{Source, Version};
 use setup::{Agents, Login, Masters, Setup};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -78,11 +78,12 @@ fn agent(mesos: &Mesos, setup: &Agents, host: &str) -> Result<MesosAgent> {
 fn mesos(setup: &Setup) -> Result<Mesos> {
     let lock = std::fs::read_to_string(setup.packages.with_extension("lock")).map_err(to_error)?;
     let mirror = Mirror::new("mesos", &setup.packages, &lock)?;
-    let layout = match setup.has_default_files {
-        true => MesosLayout::default_files(),
-        false => MesosLayout::mesosphere(),
+    let (layout, package) = match (setup.is_clusterd, setup.has_default_files) {
+        (true, _) => (MesosLayout::clusterd(Version::new(0, 9, 0)), "aventer-mesos"),
+        (false, true) => (MesosLayout::default_files(), "mesos"),
+        (false, false) => (MesosLayout::mesosphere(), "mesos"),
     };
-    let layout = layout.source(Source::packages(["mesos"]).repository(&mirror));
+    let layout = layout.source(Source::packages([package]).repository(&mirror));
     let mut mesos = Mesos::new(setup.release.parse().map_err(to_error)?, layout);
     if let Some(variable) = &setup.digest {
         mesos = mesos.digest("mesos", Secret::from_env(variable));

@@ -13,6 +13,7 @@ pub(crate) struct Setup {
     pub(crate) packages: PathBuf,
     /// Release of Mesos in these packages.
     pub(crate) release: String,
+    pub(crate) is_clusterd: bool,
     pub(crate) has_default_files: bool,
     /// Environment variable with the password for ZooKeeper.
     pub(crate) digest: Option<String>,

@@ -3,6 +3,7 @@
 
 mod agents;
 mod cluster;
+mod clusterd;
 mod drains;
 mod examples;
 mod operations;
@@ -62,13 +63,18 @@ pub(crate) fn groups() -> Vec<Group> {
         with_tests!(Group::new("examples", &["stage-0:java", "stage-1"]), on examples: stacki_mesos_starts_with_cgroup_v2).needs_agent(),
         with_tests!(Group::new("examples", &["stage-0:java", "stage-1:java", "stage-2:java", "stage-3"]), on examples:
             cloud_native_stack_starts_with_cgroup_v2).needs_agent(),
+        with_tests!(Group::new("clusterd", &["stage-0", "stage-1:java", "stage-2:java", "stage-3", "stage-4"]), on clusterd:
+            example_keeps_a_task_through_update_and_failure).needs_agent().prepare(clusterd::install_tools),
         with_tests!(Group::new("pulling", &["m1:java", "a1", "a2", "a3"]), on pulling:
             release_drains_one_agent_at_a_time,
             change_of_the_master_needs_apply,
             pool_member_registers_and_is_drained,
         ).needs_agent().with_images(crate::pull::make_image),
     ];
-    if packages::supplied_package().is_some() {
+    // Fake daemons cannot take over from real ones, and the recorded answers are those of Mesos.
+    if packages::supplied_package().is_none() || packages::is_clusterd_supplied() {
+        groups.push(with_tests!(group("clusterd"), on clusterd: mesos_is_replaced_by_clusterd_in_turns));
+    } else {
         groups.push(with_tests!(Group::new("settings", &["m1:java"]), on recording: daemons_answer_as_recorded));
     }
     let prepare = || {

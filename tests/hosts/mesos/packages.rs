@@ -7,36 +7,6 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// Script that writes a directory for a mirror for each revision of the package, and prints the release of Mesos. An
-/// upgrade needs two revisions, and the examples pin the revision `1`. The package also depends on one of Debian's.
-const REPACK: &str = r#"
-supplied=$1 fixture=$2
-revisions="1 test1 test2"
-mkdir $revisions
-if [ -z "$supplied" ]; then
-    cp -r "$fixture/root" tree && cp -r "$fixture/DEBIAN" tree && chmod -R go-w tree
-    find tree -type f -exec sed -i 's/@VERSION@/1.11.0-1/; s/@ARCHITECTURE@/all/' {} +
-else
-    find "$supplied" -name '*.deb' | while read -r file; do
-        if [ "$(dpkg-deb --field "$file" Package)" = mesos ]; then
-            dpkg-deb --raw-extract "$file" tree
-        else
-            for revision in $revisions; do cp "$file" $revision; done
-        fi
-    done
-fi
-control=tree/DEBIAN/control
-grep -q ^Depends: $control || sed -i '1a Depends: dpkg' $control
-sed -i 's/^Depends:/& hello,/' $control
-release=$(sed -n 's/^Version: \([0-9.]*\).*/\1/p' $control)
-for revision in $revisions; do
-    sed -i "s/^Version: .*/Version: $release-$revision/" $control
-    dpkg-deb --root-owner-group -Zgzip -z1 --build tree $revision >&2
-    "$3" mirror lock $revision >&2
-done
-rm -r tree
-printf %s "$release""#;
-
 pub(super) struct Packages {
     directory: PathBuf,
     /// Release of Mesos, such as `1.11.0`.
@@ -72,6 +42,16 @@ pub(super) fn supplied_package() -> Option<PathBuf> {
     Some(path.expect("MESOS_IAC_MESOS_PACKAGE names a file or a directory"))
 }
 
+pub(super) fn is_clusterd_supplied() -> bool {
+    supplied_package().is_some_and(|path| {
+        let found = Command::new("find")
+            .arg(path)
+            .args(["-name", "aventer-mesos*.deb"])
+            .output();
+        !found.unwrap().stdout.is_empty()
+    })
+}
+
 pub(super) fn packages() -> &'static Packages {
     static PACKAGES: OnceLock<Packages> = OnceLock::new();
     PACKAGES.get_or_init(|| {
@@ -80,8 +60,7 @@ pub(super) fn packages() -> &'static Packages {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{kind}-mesos"));
         std::fs::remove_dir_all(&directory).ok();
         std::fs::create_dir_all(&directory).unwrap();
-        let output = Command::new("sh")
-            .args(["-ec", REPACK, "repack"])
+        let output = Command::new(repository().join("tests/hosts/mesos/repack.sh"))
             .arg(supplied.unwrap_or_default())
             .arg(repository().join("tests/images/fixtures/mesos"))
             .arg(builds::clusters())

@@ -61,7 +61,7 @@ fn masters_with_zookeeper_url(zk: &str) -> ClusterBuilder {
 
 /// Returns a cluster of three hosts with the given IP addresses. Each host runs a master and a ZooKeeper server.
 fn masters_with_addresses(addresses: [&'static str; 3]) -> ClusterBuilder {
-    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::environment_file());
     let masters = hosts("m[1-3]").addrs(addresses).set_each(ZooKeeperHost::ID, [1, 2, 3]);
     Cluster::new("lab").hosts(masters.role(ZooKeeper::new()).role(mesos.master()))
 }
@@ -509,7 +509,7 @@ fn duplicate_address_is_reported_once() {
 
 #[test]
 fn warning_about_two_masters_has_source_line() {
-    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
+    let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::environment_file());
     let (masters, at) = (hosts("m[1-2]"), line!());
     let masters = masters
         .addrs(["198.18.0.1", "198.18.0.2"])

@@ -14,6 +14,7 @@ mod mesos;
 mod overrides;
 mod releases;
 mod roles;
+mod schedulers;
 mod security;
 mod units;
 
@@ -91,6 +92,7 @@ fn build_all_cases() -> Vec<BuiltCase> {
         releases::cases(),
         roles::cases(),
         roles::server_cases(),
+        schedulers::cases(),
         security::cases(),
         units::cases(),
     ]

@@ -158,7 +158,7 @@ fn assert_contains(text: impl ToString, part: &str) {
 }
 
 fn mesos() -> Mesos {
-    Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"))
+    Mesos::new(Version::new(1, 11, 0), MesosLayout::environment_file())
 }
 
 fn masters() -> Hosts {

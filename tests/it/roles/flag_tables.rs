@@ -181,7 +181,7 @@ fn flag_tables_match_mesos_sources() {
         ("master", flags::facts::<Master>().collect::<Vec<_>>()),
         ("agent", flags::facts::<Agent>().collect()),
     ] {
-        for flag in flags {
+        for flag in flags.iter().filter(|flag| flag.build_option() != Some("ClusterD")) {
             let others = [flag.former(), flag.deprecated_name()].into_iter().flatten();
             for name in others.map(|(name, _)| name).chain([flag.name()]) {
                 names.insert((program.to_owned(), name.to_owned()));
@@ -274,7 +274,7 @@ fn defaults_in_flag_tables_are_valid() {
         rows.len()
     }
     let mesos = ["0.19.0", "0.22.1", "0.28.3", "1.0.0", "1.4.3", "1.11.0", "1.12.0"];
-    assert_eq!(check_defaults::<Master>(&mesos), 78);
+    assert_eq!(check_defaults::<Master>(&mesos), 79);
     assert!(check_defaults::<Agent>(&mesos) > 170);
     assert!(
         check_defaults::<Marathon>(&[

@@ -65,6 +65,7 @@ const FORMATS: &[(&str, &str, &str)] = &[
     ("bridge", "bridge/config.rs", "BridgeConfig"),
     ("bridge-options", "bridge/options.rs", "Options"),
     ("bridge-state", "bridge/state.rs", "State"),
+    ("chronos-mark", "kinds/chronos_mark.rs", "JobMark"),
     ("mesos-agent", "mesos_agent/identity.rs", "SerializedDescription"),
     ("mesos-drain", "kinds/mesos_drain.rs", "Journal"),
     ("catalog", "resource/catalog.rs", "Catalog"),
@@ -109,6 +110,7 @@ const NOT_STORED: &[&str] = &[
     "core/src/survey/item.rs:SurveyRequest",
     "core/src/words/location.rs",
     "src/bridge/apps.rs",
+    "src/bridge/fitness.rs",
     "src/kinds/mesos_api.rs",
 ];
 

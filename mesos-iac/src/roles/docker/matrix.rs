@@ -1,4 +1,4 @@
-use crate::model::{Level, Lint};
+use crate::model::{Finding, Level, Lint};
 use crate::roles::Version;
 
 /// `docker-version`: a Mesos agent doesn't support the Docker version on its host.
@@ -14,7 +14,7 @@ pub static DOCKER_VERSION: Lint = Lint {
 crate::lint_rule!([&DOCKER_VERSION]);
 
 /// Returns the reason why an agent of the given Mesos version cannot use the given Docker version. Returns `None` if no
-/// conflict is known.
+/// conflict is known. ClusterD has other rules.
 ///
 /// ```
 /// use mesos_iac::roles::Version;
@@ -38,7 +38,30 @@ pub fn clash(mesos: Version, docker: Version) -> Option<&'static str> {
              (\"Insufficient version of Docker\")",
         );
     }
-    None
+    (docker.major() >= 26).then_some("Mesos needs the image field `ContainerConfig`, which Docker 26 has removed")
+}
+
+/// Returns the finding for a conflict. `clusterd` is the release of ClusterD, if the agent is one.
+pub(in crate::roles) fn check_versions(mesos: Version, clusterd: Option<Version>, docker: Version) -> Option<Finding> {
+    let (program, reason, hint) = match clusterd.filter(|release| *release >= Version::new(0, 5, 0)) {
+        Some(release) if release < Version::new(0, 9, 0) && docker.major() >= 29 => (
+            format!("ClusterD {release}"),
+            "it needs the image field `Entrypoint`, which Docker 29 omits if it is empty",
+            "use ClusterD 0.9.0 or later",
+        ),
+        Some(_) if docker.major() >= 26 => return None,
+        _ => (
+            format!("Mesos {mesos}"),
+            clash(mesos, docker)?,
+            match docker.major() {
+                26.. => "pin Docker to 25 or earlier, or use `MesosLayout::clusterd(…)`",
+                _ => "use Mesos 0.23 or later with Docker 1.0 or later, or Mesos 0.20 to 0.22 with Docker 1.0 to 1.7",
+            },
+        ),
+    };
+
+    let message = format!("{program} does not work with Docker {docker}: {reason}");
+    Some(DOCKER_VERSION.finding(message).hint(hint))
 }
 
 #[cfg(test)]

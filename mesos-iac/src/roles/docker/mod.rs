@@ -6,3 +6,5 @@ mod role;
 
 pub use matrix::{DOCKER_VERSION, clash};
 pub use role::{Docker, DockerAt};
+
+pub(super) use matrix::check_versions;

@@ -1,13 +1,13 @@
-use super::finding;
 use super::read::commands::{CommandRunner, HostCommand, read_commands};
-use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
+use super::read::mesos::{Daemon, MesosDaemonConfig, Setting, read_mesos};
 use super::read::release::{self, Release};
 use super::read::shell;
+use super::{UNPINNED_VERSION, finding};
 use crate::kinds::{Package, Service};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::Family;
-use crate::roles::docker::{DOCKER_VERSION, clash};
+use crate::roles::docker::{DOCKER_VERSION, check_versions};
 use crate::roles::flags::MesosDuration;
 use mesos_iac_core::internal::join_list;
 use std::time::Duration;
@@ -16,6 +16,7 @@ lints! {
     WIPED_AGENT_METADATA = Warning "wiped-agent-metadata": "a Mesos agent loses its tasks at every start, because a unit or job deletes its metadata";
     WORK_DIR_IN_TMP = Warning "work-dir-in-tmp": "a Mesos daemon keeps its state in a directory that is cleared regularly";
     OTHER_DAEMON_RUNS = Warning "other-daemon-runs": "the package `mesos` starts a Mesos master or agent that the definition does not declare";
+    CLUSTERD_CGROUPS = Warning "clusterd-cgroups": "an agent of ClusterD has a system or a setting for version 1 of control groups";
     CGROUP_V2 = Error "cgroup-v2": "a Mesos agent has cgroup isolators, but its operating system has only version 2 of control groups";
     CGROUP_V2_DEFAULT = Warning "cgroup-v2-default": "a Mesos agent doesn't start, unless its host is booted with version 1 of control groups";
     DOCKER_TIMEOUT = Warning "docker-timeout": "a Mesos agent gives Docker tasks too little time to pull their images";
@@ -25,7 +26,7 @@ lints! {
 
 lint_rule!(check_mesos_hosts => [
     &WIPED_AGENT_METADATA, &WORK_DIR_IN_TMP, &OTHER_DAEMON_RUNS, &CGROUP_V2, &CGROUP_V2_DEFAULT, &DOCKER_TIMEOUT,
-    &NO_DOCKER, &DOCKER_VERSION, &FETCHER_TIMEOUT
+    &NO_DOCKER, &DOCKER_VERSION, &FETCHER_TIMEOUT, &CLUSTERD_CGROUPS
 ]);
 
 /// Packages that contain Docker.
@@ -52,7 +53,10 @@ fn check_mesos_hosts(cx: &LintCx<'_>) {
             check_temporary_work_dir(cx, host, &mesos);
             check_undeclared_daemon(cx, host, mesos.daemon);
             if mesos.daemon == Daemon::Agent {
-                check_cgroup_version(cx, host, &mesos);
+                match release::clusterd_release(host) {
+                    Some(_) => check_cgroups_of_clusterd(cx, host, &mesos),
+                    None => check_cgroup_version(cx, host, &mesos),
+                }
                 check_fetcher_timeout(cx, host, &mesos);
                 check_docker_containerizer(cx, host, &mesos);
             }
@@ -120,24 +124,58 @@ fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon)
     }
 }
 
-fn check_cgroup_version(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
-    let Some(os) = host.view().os() else { return };
-    let release = agent.release.unwrap_or(Release([1, 11, 0]));
+/// Returns whether a host has only version 2 of control groups, if that is known.
+fn has_only_cgroup_v2(host: &LintHost<'_>) -> Option<bool> {
+    let os = host.view().os()?;
     // Find the first release of this operating system in which cgroup v1 is disabled by default.
     let first = match os.id.as_str() {
         "debian" => (11, 0),
         "ubuntu" => (21, 10),
         "fedora" => (31, 0),
         "centos" | "rhel" | "rocky" | "almalinux" | "ol" => (9, 0),
-        _ => return,
+        _ => return None,
     };
     let is_version_1_enabled = host
         .files()
         .iter()
         .any(|file| file.text.contains("systemd.unified_cgroup_hierarchy=0"));
-    if release::parse_os_version(os).is_some_and(|version| version >= first)
+    Some(release::parse_os_version(os)? >= first && !is_version_1_enabled)
+}
+
+fn check_cgroups_of_clusterd(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
+    if has_only_cgroup_v2(host) == Some(false) {
+        let message = "the agent of ClusterD needs version 2 of control groups, but this host boots with version 1";
+        let hint = "remove `systemd.unified_cgroup_hierarchy=0` and reboot, or use a newer system";
+        cx.report(finding(&CLUSTERD_CGROUPS, host, None, message).hint(hint));
+    }
+
+    let report = |flag, feature: &str, hint: &str| {
+        let message =
+            format!("the agent of ClusterD does not start with {feature}, which needs version 1 of control groups");
+        let id = agent.get(flag).and_then(|setting| setting.id);
+        cx.report(finding(&CLUSTERD_CGROUPS, host, id, message).hint(hint));
+    };
+    for (flag, default) in [("systemd_enable_support", true), ("cgroups_limit_swap", false)] {
+        if agent.get(flag).map_or(default, Setting::is_on) {
+            report(flag, &format!("`--{flag}`"), "set the flag to false");
+        }
+    }
+    for isolator in ["cgroups/blkio", "cgroups/net_cls", "cgroups/net_prio"] {
+        if agent.get("isolation").is_some_and(|all| all.value.contains(isolator)) {
+            report(
+                "isolation",
+                &format!("the isolator `{isolator}`"),
+                "remove the isolator",
+            );
+        }
+    }
+}
+
+fn check_cgroup_version(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
+    let Some(os) = host.view().os() else { return };
+    let release = agent.release.unwrap_or(Release([1, 11, 0]));
+    if has_only_cgroup_v2(host) == Some(true)
         && release <= Release([1, 11, u32::MAX])
-        && !is_version_1_enabled
         && let uses = find_uses_of_cgroups(agent, release)
         && !uses.is_empty()
     {
@@ -252,13 +290,16 @@ fn check_docker_containerizer(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Meso
             ),
         );
     }
-    if let (Some(docker), Some(release)) = (release::docker_release(host), agent.release)
-        && let Some(reason) = clash(release.version(), docker.version())
-    {
-        // The role `MesosAgent` reports this problem too. Keep both messages identical, so that the user sees only one
-        // finding.
-        let message = format!("Mesos {release} does not work with Docker {docker}: {reason}");
-        let hint = "use Mesos 0.23 or later with Docker 1.0 or later, or Mesos 0.20 to 0.22 with Docker 1.0 to 1.7";
-        cx.report(finding(&DOCKER_VERSION, host, None, message).hint(hint));
+
+    let Some(release) = agent.release else { return };
+    let clusterd = release::clusterd_release(host);
+    if let Some(docker) = release::docker_release(host) {
+        // The role `MesosAgent` reports the same finding, and the user sees only one.
+        if let Some(finding) = check_versions(release.version(), clusterd, docker.version()) {
+            cx.report(finding.on(host.name()));
+        }
+    } else if clusterd.is_none() && release::find_installed_package(host, &["docker.io", "docker-ce"]).is_some() {
+        let message = "Docker is not pinned, and Mesos starts no task with Docker 26 or later";
+        cx.report(finding(&UNPINNED_VERSION, host, containerizers, message).hint("pin the package of Docker"));
     }
 }

@@ -172,6 +172,12 @@ fn check_combination(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonCo
 fn check_build_options(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
     for setting in &mesos.settings {
         let option = mesos.daemon.find_flag(&setting.name).and_then(Facts::build_option);
+        if option == Some("ClusterD") && release::clusterd_release(host).is_none() {
+            let message = format!("only ClusterD has `--{}` (set by {})", setting.name, setting.source);
+            let is_variable = setting.channel == FlagChannel::Environment;
+            let lint = if is_variable { &UNKNOWN_VARIABLE } else { &UNKNOWN_FLAG };
+            cx.report(finding(lint, host, setting.id, message).hint("remove the flag"));
+        }
         if let Some(option) = option.filter(|option| option.ends_with("_ISOLATOR")) {
             let message = format!(
                 "`--{}` exists only if Mesos was built with {option} (set by {})",

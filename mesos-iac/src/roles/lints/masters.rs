@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 lints! {
     FIXED_MASTER = Error "fixed-master": "the masters elect their leader, but a Mesos agent names one of them";
+    MISSING_MASTER = Warning "missing-master": "a Mesos agent or a framework names a host or a port without a master";
     MESOS_QUORUM = Error "mesos-quorum": "the quorum of a Mesos cluster is not the majority of its masters";
     TWO_MASTERS = Warning "two-masters": "a cluster has two masters and stops if either of them fails";
     EVEN_MASTERS = Warning "even-masters": "a cluster has an even number of masters";
@@ -20,7 +21,7 @@ lints! {
 
 lint_rule!(check_clusters => [
     &MESOS_QUORUM, &TWO_MASTERS, &EVEN_MASTERS, &AGENT_NEWER_THAN_MASTER, &CREDENTIALS_MISMATCH, &ACCESS_DENIED,
-    &DOMAIN_MISMATCH, &LAUNCH_TIMEOUT, &FIXED_MASTER
+    &DOMAIN_MISMATCH, &LAUNCH_TIMEOUT, &FIXED_MASTER, &MISSING_MASTER
 ]);
 
 /// Masters, agents and frameworks that use the same ZooKeeper address and therefore form one Mesos cluster. Each daemon is paired
@@ -85,7 +86,8 @@ fn cluster_key(host: &LintHost<'_>, zk: &str) -> String {
     }
 }
 
-/// Reports the agents and frameworks of `group` whose flag `master` names one master of a cluster in `electing`.
+/// Reports the agents and frameworks of `group` whose flag `master` names one master of a cluster in `electing`, or a
+/// declared host without a master.
 fn check_fixed_masters(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>, electing: &[&ClusterDaemons<'_, '_>]) {
     let agents =
         (group.agents.iter()).map(|(host, agent)| (host, "the Mesos agent", agent.zk_setting(), &FIXED_MASTER));
@@ -116,8 +118,26 @@ fn check_fixed_masters(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>, electing
             );
             let hint = "use the ZooKeeper address of the masters, which is the default of the role";
             cx.report(finding(lint, host, setting.id, message).hint(hint));
+        } else if lacks_master(cx, address, port) {
+            let message = format!(
+                "{name} has `--master={value}` (set by {}), but no master is declared there",
+                setting.source
+            );
+            let hint = "correct the flag, or remove it so that the role uses ZooKeeper";
+            cx.report(finding(&MISSING_MASTER, host, setting.id, message).hint(hint));
         }
     }
+}
+
+/// Returns whether `address` belongs to a declared host, and no master listens on its `port`.
+fn lacks_master(cx: &LintCx<'_>, address: &str, port: u16) -> bool {
+    let is_named = |host: &&LintHost<'_>| {
+        host.name().as_str().eq_ignore_ascii_case(address) || host.view().addr().is_ok_and(|own| own == address)
+    };
+    cx.hosts().iter().find(is_named).is_some_and(|host| {
+        read_mesos(host, Daemon::Master)
+            .is_none_or(|own| own.port().is_some() && !is_master_at(host, &own, address, port))
+    })
 }
 
 fn is_master_at(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>, address: &str, port: u16) -> bool {

@@ -16,7 +16,7 @@ use crate::model::{
 };
 use crate::roles::Version;
 use crate::roles::common::check_flags;
-use crate::roles::docker::{DOCKER_VERSION, DockerAt, clash};
+use crate::roles::docker::{DockerAt, check_versions};
 use crate::roles::flags::{
     Agent, CheckedFlag, Flag, FlagText, FlagValue, Flags, Launcher, ReconfigurationPolicy, agent,
 };
@@ -453,7 +453,8 @@ impl MesosAgent {
         if !self.uses_cgroups && mesos.version >= Version::new(0, 25, 0) {
             defaults = defaults.set(agent::LAUNCHER, Launcher::Posix);
         }
-        if !self.uses_cgroups && mesos.version >= Version::new(0, 27, 1) {
+        // In ClusterD, the support for systemd still needs version 1 of control groups.
+        if mesos.layout.clusterd.is_some() || !self.uses_cgroups && mesos.version >= Version::new(0, 27, 1) {
             defaults = defaults.set(agent::SYSTEMD_ENABLE_SUPPORT, false);
         }
         if !self.has_flag_directory() && !attributes.is_empty() {
@@ -512,15 +513,11 @@ impl MesosAgent {
         let Some(docker) = cx.endpoint_here::<DockerAt>() else {
             return;
         };
-        if let Some(reason) = clash(self.mesos.version, docker.version).filter(|_| flags.iter().any(uses_docker)) {
-            // `lints/agents.rs` reports this problem too. Keep both messages identical, so that the user sees only one
-            // finding.
-            let message = format!(
-                "Mesos {} does not work with Docker {}: {reason}",
-                self.mesos.version, docker.version
-            );
-            let hint = "use Mesos 0.23 or later with Docker 1.0 or later, or Mesos 0.20 to 0.22 with Docker 1.0 to 1.7";
-            cx.report(DOCKER_VERSION.finding(message).hint(hint));
+        let clusterd = self.mesos.layout.clusterd.map(|clusterd| clusterd.release);
+        if let Some(finding) = check_versions(self.mesos.version, clusterd, docker.version)
+            && flags.iter().any(uses_docker)
+        {
+            cx.report(finding);
         }
     }
 }
@@ -579,6 +576,9 @@ impl Declares for MesosAgent {
             credential: self.credential.clone(),
         };
         cx.expose(agent);
+        if let Some(clusterd) = self.mesos.layout.clusterd {
+            cx.expose(clusterd);
+        }
         Ok(())
     }
 

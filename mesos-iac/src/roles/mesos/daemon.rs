@@ -73,8 +73,12 @@ impl DaemonSetup<'_> {
         }
         let mut changes = RestartTriggers::default();
         changes.add(self.credential_files.clone());
-        layout.source.hold_against(cx, "Mesos", *version);
-        changes.add(layout.source.declare(cx, |mut package| {
+        let (source, earlier) = match layout.clusterd {
+            Some(clusterd) => clusterd.prepare(cx, *version, &layout.source)?,
+            None => (layout.source.clone(), Vec::new()),
+        };
+        source.hold_against(cx, "Mesos", *version);
+        changes.add(source.declare_after(cx, earlier, |mut package| {
             for daemon in [Daemon::Master, Daemon::Agent] {
                 if layout.package_provides_units() {
                     package = package.provides_unit(layout.service_name(daemon, *version));

@@ -1,4 +1,5 @@
 use super::Daemon;
+use super::clusterd::{self, Clusterd};
 use crate::model::Family;
 use crate::roles::{Source, Version};
 
@@ -10,6 +11,7 @@ use crate::roles::{Source, Version};
 ///
 /// | layout | flags | unit | agent's name |
 /// |---|---|---|---|
+/// | [`clusterd`](Self::clusterd) | `/etc/mesos/zk`, `/etc/mesos-{master,agent}/FLAG`, `/etc/default/mesos*` | from the package | agent |
 /// | [`mesosphere`](Self::mesosphere) | `/etc/mesos/zk`, `/etc/mesos-{master,slave}/FLAG`, `/etc/default/mesos*` | from the package | slave |
 /// | [`apache_rpm`](Self::apache_rpm) | the same under `/etc/mesos-agent` and `/etc/default/mesos-agent` | `mesos-slave` from the package | agent |
 /// | [`default_files`](Self::default_files) | `/etc/default/mesos*`, as environment variables | from the package | slave |
@@ -24,6 +26,7 @@ pub struct MesosLayout {
     pub(super) init: Init,
     pub(super) prefix: Option<String>,
     pub(super) source: Source,
+    pub(super) clusterd: Option<Clusterd>,
 }
 
 /// Place in which a daemon's flags are stored.
@@ -31,7 +34,7 @@ pub struct MesosLayout {
 pub(super) enum FlagStorage {
     /// A directory with one file per flag. The script `mesos-init-wrapper` converts the files to arguments.
     Wrapper,
-    /// Like `Wrapper`, but for Apache's own RPM. Its `mesos-init-wrapper` reads the agent's flags from
+    /// Like `Wrapper`, but for Apache's RPM and ClusterD. Their `mesos-init-wrapper` reads the agent's flags from
     /// `/etc/mesos-agent` instead of `/etc/mesos-slave`.
     ApacheWrapper,
     /// Environment variables in `/etc/default`, which `mesos-init-wrapper` exports.
@@ -62,6 +65,22 @@ impl MesosLayout {
             init: Init::Systemd,
             prefix: None,
             source,
+            clusterd: None,
+        }
+    }
+
+    /// Uses a release of ClusterD, the maintained fork of Mesos 1.11.0. Its releases have names such as `1.11.0-0.9.0`:
+    /// pass the first part to `Mesos::new`, and the second part here.
+    ///
+    /// The roles add the maker's repository, and pin its package `aventer-mesos`. They remove the package `mesos`. Hosts
+    /// need Debian 11 or 12, or Ubuntu 22.04 or 24.04, unless [`source`](Self::source) replaces the repository.
+    pub fn clusterd(release: Version) -> Self {
+        Self {
+            clusterd: Some(Clusterd {
+                release,
+                adds_repository: true,
+            }),
+            ..Self::new(FlagStorage::ApacheWrapper, Source::packages([clusterd::PACKAGE]))
         }
     }
 
@@ -100,6 +119,9 @@ impl MesosLayout {
     /// [`pinned`](Self::pinned).
     pub fn source(mut self, source: Source) -> Self {
         self.source = source;
+        if let Some(clusterd) = &mut self.clusterd {
+            clusterd.adds_repository = false;
+        }
         self
     }
 
@@ -151,6 +173,7 @@ impl MesosLayout {
     pub(super) fn service_name(&self, daemon: Daemon, version: Version) -> &'static str {
         match daemon {
             Daemon::Master => "mesos-master",
+            Daemon::Agent if self.clusterd.is_some() => "mesos-agent",
             Daemon::Agent if self.package_provides_units() || version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
             Daemon::Agent => "mesos-agent",
         }

@@ -183,6 +183,9 @@ impl Declares for MesosMaster {
             credentials: self.credentials.clone(),
         };
         cx.expose(master);
+        if let Some(clusterd) = self.mesos.layout.clusterd {
+            cx.expose(clusterd);
+        }
         Ok(())
     }
 

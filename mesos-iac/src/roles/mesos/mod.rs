@@ -4,6 +4,7 @@ mod acls;
 mod agent;
 mod attribute;
 mod cluster;
+pub(super) mod clusterd;
 mod control;
 mod credentials;
 mod daemon;

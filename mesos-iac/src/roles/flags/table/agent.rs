@@ -71,6 +71,8 @@ flags! {
     HTTP_HEARTBEAT_INTERVAL: MesosDuration = "http_heartbeat_interval" in "1.2..", default("30secs");
     /// Initializes the logging of scheduler and executor drivers.
     INITIALIZE_DRIVER_LOGGING: bool = "initialize_driver_logging" in "0.20..", default("true");
+    /// Number of days for which log files are kept. With 0, all are kept.
+    CLEANUP_LOG_FILES: u32 = "cleanup_log_files" in "1.11..", default("0"), needs_build("ClusterD");
     /// Directory for log files. If not set, the agent logs only to standard error.
     LOG_DIR: FlagPath = "log_dir" in "0.19..";
     /// Time in seconds that log messages may be buffered.

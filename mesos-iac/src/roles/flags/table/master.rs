@@ -101,6 +101,8 @@ flags! {
     IP_DISCOVERY_COMMAND: String = "ip_discovery_command" in "0.24..";
     /// Initializes the replicated log, which stores the registry of agents, when the master first starts.
     LOG_AUTO_INITIALIZE: bool = "log_auto_initialize" in "0.19..", default("true");
+    /// Number of days for which log files are kept. With 0, all are kept.
+    CLEANUP_LOG_FILES: u32 = "cleanup_log_files" in "1.11..", default("0"), needs_build("ClusterD");
     /// Directory for log files. If not set, the master logs only to standard error.
     LOG_DIR: FlagPath = "log_dir" in "0.19..";
     /// Time in seconds that log messages may be buffered.

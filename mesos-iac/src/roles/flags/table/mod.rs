@@ -69,6 +69,7 @@ macro_rules! fact {
     (special_items $items:tt) => { "" };
     (min ($value:literal)) => { concat!("Minimum: `", $value, "`.") };
     (max ($value:literal)) => { concat!("Maximum: `", $value, "`.") };
+    (needs_build ("ClusterD")) => { "Only ClusterD has this flag." };
     (needs_build ($option:literal)) => { concat!("Requires a build with `", $option, "`.") };
     (deprecated ($since:literal)) => { concat!("Deprecated since ", $since, ".") };
     (any_case ()) => { "The case of the items is ignored." };

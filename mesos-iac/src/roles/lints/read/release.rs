@@ -5,6 +5,7 @@ use crate::lint::LintHost;
 use crate::model::Os;
 use crate::roles::docker::DockerAt;
 use crate::roles::marathon::MarathonApi;
+use crate::roles::mesos::clusterd::{self, Clusterd};
 use crate::roles::mesos::{MesosAgentAt, MesosMasterAt};
 use crate::roles::version::{Version, leading_numbers};
 use std::fmt;
@@ -67,7 +68,20 @@ pub(crate) fn mesos_release(host: &LintHost<'_>, daemon: Daemon) -> Option<Relea
         Daemon::Master => host.endpoints::<MesosMasterAt>().next().map(|master| master.version),
         Daemon::Agent => host.endpoints::<MesosAgentAt>().next().map(|agent| agent.version),
     };
-    pinned_release(host, &["mesos"]).or_else(|| role_version().map(Release::from))
+    pinned_release(host, &["mesos", clusterd::PACKAGE]).or_else(|| role_version().map(Release::from))
+}
+
+/// Returns the release of ClusterD from the package pin or from the role, or `None` if the host has no ClusterD. An
+/// unpinned package counts as 0.9.0.
+pub(crate) fn clusterd_release(host: &LintHost<'_>) -> Option<Version> {
+    let package = find_installed_package(host, &[clusterd::PACKAGE]);
+    let pinned = package.and_then(|package| Release::parse(package.version()?.split_once('-')?.1));
+    let of_role = host.endpoints::<Clusterd>().next().map(|clusterd| clusterd.release);
+
+    pinned
+        .map(Release::version)
+        .or(of_role)
+        .or(package.map(|_| Version::new(0, 9, 0)))
 }
 
 /// Returns the Marathon release from the package pin, or from the role if there is no pin.
