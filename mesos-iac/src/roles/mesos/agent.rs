@@ -1,15 +1,16 @@
 use super::attribute::HostAttribute;
 use super::cluster::{Mesos, ZooKeeperLocation, invalid_value};
+use super::clusterd::{CNI_CONFIG_DIRECTORY, CNI_PLUGINS_DIRECTORY};
 use super::daemon::{self, DaemonSetup};
 use super::layout::FlagStorage;
 use super::master::DEFAULT_PORT as DEFAULT_MASTER_PORT;
 use super::{Attributes, Credential, Credentials, Daemon, IntoAttribute, MesosMaster, MesosMasterAt, Resources};
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
-use crate::kinds::file;
 use crate::kinds::mesos_agent::{MesosAgentIdentityBuilder, MesosAgentPrecondition, mesos_agent_identity};
 use crate::kinds::mesos_api::Masters;
 use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
+use crate::kinds::{directory, file};
 use crate::model::{
     Code, Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown,
     MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
@@ -457,6 +458,11 @@ impl MesosAgent {
         if mesos.layout.clusterd.is_some() || !self.uses_cgroups && mesos.version >= Version::new(0, 27, 1) {
             defaults = defaults.set(agent::SYSTEMD_ENABLE_SUPPORT, false);
         }
+        if mesos.layout.clusterd.is_some() && self.uses_docker() {
+            defaults = defaults
+                .set(agent::NETWORK_CNI_CONFIG_DIR, CNI_CONFIG_DIRECTORY)
+                .set(agent::NETWORK_CNI_PLUGINS_DIR, CNI_PLUGINS_DIRECTORY);
+        }
         if !self.has_flag_directory() && !attributes.is_empty() {
             defaults = defaults.set(agent::ATTRIBUTES, attributes.clone());
         }
@@ -503,19 +509,20 @@ impl MesosAgent {
         Ok(attributes)
     }
 
+    fn uses_docker(&self) -> bool {
+        let names = self.flags.value_as_text("containerizers").unwrap_or_default();
+        names.split(',').any(|name| name.trim() == "docker")
+    }
+
     /// Reports the lint `docker-version` if the agent uses Docker but the host's Docker version is incompatible with
     /// Mesos.
-    fn check_docker_version(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag]) {
-        let uses_docker = |flag: &CheckedFlag| {
-            let names = |text: &str| text.split(',').any(|name| name.trim() == "docker");
-            flag.name() == "containerizers" && matches!(flag.value(), FlagText::Text(text) if names(text))
-        };
+    fn check_docker_version(&self, cx: &mut Cx<'_>) {
         let Some(docker) = cx.endpoint_here::<DockerAt>() else {
             return;
         };
         let clusterd = self.mesos.layout.clusterd.map(|clusterd| clusterd.release);
         if let Some(finding) = check_versions(self.mesos.version, clusterd, docker.version)
-            && flags.iter().any(uses_docker)
+            && self.uses_docker()
         {
             cx.report(finding);
         }
@@ -610,7 +617,11 @@ impl Declares for MesosAgent {
         }
         gate.extend(credential_files.iter().cloned());
         let mut flags = self.checked_flags(cx, &attributes)?;
-        self.check_docker_version(cx, &flags);
+        self.check_docker_version(cx);
+        if mesos.layout.clusterd.is_some() && flag_text(&flags, "network_cni_config_dir") == Some(CNI_CONFIG_DIRECTORY)
+        {
+            cx.add(directory(CNI_CONFIG_DIRECTORY)).add_to(&mut gate);
+        }
         if self.drains
             && mesos.version >= FIRST_VERSION_WITH_MAINTENANCE
             && let Some(finding) = self.undrained_agent_finding(cx)

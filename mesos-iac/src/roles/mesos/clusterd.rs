@@ -1,8 +1,8 @@
 //! The package of ClusterD, and the repository of its maker.
 
-use crate::kinds::{apt_pin, apt_repository, directory, download, package, service};
+use crate::kinds::{apt_pin, apt_repository, command, directory, download, package, service};
 use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Endpoint, Error, Result};
-use crate::prelude::safeguard;
+use crate::prelude::probe;
 use crate::roles::{Source, Version};
 
 pub(in crate::roles) const PACKAGE: &str = "aventer-mesos";
@@ -20,9 +20,11 @@ const MESOS_VERSION: Version = Version::new(1, 11, 0);
 /// Oldest supported release. Earlier packages for Debian look for their data in a wrong directory.
 const OLDEST_RELEASE: Version = Version::new(0, 7, 1);
 
-/// Script that fails unless apt can replace Mesos with the package `$1`. A removed Mesos may be impossible to get again.
-const CAN_REPLACE: &str = r#"result=$(apt-get --simulate install "$1" 2>&1) ||
-    { echo "Mesos stays, because apt cannot install $1: $(echo "$result" | tail -n 4)"; exit 1; }"#;
+const HAS_MESOS: &str = "dpkg-query --status mesos 2>/dev/null | grep -q '^Status: .* installed$'";
+
+/// Defaults of the flags for CNI. Without these flags, the executor of each Docker task crashes.
+pub(super) const CNI_CONFIG_DIRECTORY: &str = "/etc/mesos/cni";
+pub(super) const CNI_PLUGINS_DIRECTORY: &str = "/usr/lib/cni";
 
 /// The systems with packages: ID, version, directory on the server, and suite.
 const SYSTEMS: [(&str, &str, &str, &str); 4] = [
@@ -104,16 +106,15 @@ fn remove_mesos(cx: &mut Cx<'_>, source: &Source) -> Result<Vec<Dependency>> {
 
     // Logins need these modules, which the package does not depend on. Like each package, they follow all repositories.
     let modules = cx.add(package("libsasl2-modules"));
-    let old_agent = cx.add(old_agent.after(modules));
-    (old_agent, cx.add(package("mesos").absent().after(old_agent))).add_to(&mut removal);
-
     let version = source.pinned_version_of(cx, PACKAGE)?;
     let request = version.map_or_else(|| PACKAGE.to_owned(), |version| format!("{PACKAGE}={version}"));
-    cx.add(
-        safeguard("clusterd-package")
-            .script(CAN_REPLACE)
-            .arguments([request])
-            .before(removal.clone()),
-    );
+
+    // A removed Mesos may be impossible to get again, so it stays unless apt can install its replacement.
+    let has_mesos = probe(["sh", "-c", HAS_MESOS])?.read_only();
+    let dry_run = command(["apt-get", "--simulate", "install", &request]).only_if(has_mesos);
+    let dry_run = cx.add(dry_run.after(modules));
+
+    let old_agent = cx.add(old_agent.after(dry_run));
+    (old_agent, cx.add(package("mesos").absent().after(old_agent))).add_to(&mut removal);
     Ok(removal)
 }
