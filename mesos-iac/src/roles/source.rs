@@ -26,7 +26,7 @@ use crate::roles::{Version, pins};
 pub struct Source {
     origin: Origin,
     version: Option<String>,
-    repository: Option<Repository>,
+    pub(super) repository: Option<Repository>,
     versions: ByFamily<String>,
     alternatives: ByFamily<Box<Self>>,
 }

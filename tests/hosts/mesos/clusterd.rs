@@ -18,6 +18,14 @@ const BUILD_IMAGE: &str =
     "mkdir /root/image && cd /root/image && mkdir bin && cp /bin/busybox bin && ln -s busybox bin/sh &&
     echo served by Docker >index.html && tar -c . | docker import -c 'ENV PATH=/bin' - web:1";
 
+/// Installs an empty package `mesos`, and a held package that keeps apt from installing ClusterD.
+const INSTALL_OBSTACLES: &str = r"add() {
+        mkdir -p /root/$1/DEBIAN &&
+        printf 'Package: %s\nVersion: 1\nArchitecture: all\n%s\n' $1 $2 >/root/$1/DEBIAN/control &&
+        dpkg-deb --build /root/$1 && dpkg --install /root/$1.deb
+    }
+    add mesos && add obstacle Conflicts:aventer-mesos && apt-mark hold obstacle";
+
 pub(super) fn install_tools() {
     let status = Command::new(repository().join("tests/images/install.sh"))
         .args(["dpkg-dev", "gnupg"])
@@ -55,7 +63,10 @@ fn install_example(stage: &Stage<'_>) {
         );
     }
 
+    stage.run_on("master-1", INSTALL_OBSTACLES);
     stage.program.run(&["plan", "--detailed-exitcode"], 2);
+    stage.program.run(&["apply"], 4).assert_output_contains("Mesos stays");
+    stage.run_on("master-1", "dpkg --status mesos && dpkg --force-hold --purge obstacle");
     stage.converge();
     server.wait().unwrap();
 }

@@ -1,9 +1,9 @@
 //! The package of ClusterD, and the repository of its maker.
 
-use crate::kinds::{apt_pin, apt_repository, command, directory, download, package, service};
+use crate::kinds::{apt_pin, apt_repository, directory, download, package, service};
 use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Endpoint, Error, Result};
-use crate::prelude::probe;
-use crate::roles::{Source, Version};
+use crate::prelude::safeguard;
+use crate::roles::{Repository, Source, Version};
 
 pub(in crate::roles) const PACKAGE: &str = "aventer-mesos";
 
@@ -20,7 +20,9 @@ const MESOS_VERSION: Version = Version::new(1, 11, 0);
 /// Oldest supported release. Earlier packages for Debian look for their data in a wrong directory.
 const OLDEST_RELEASE: Version = Version::new(0, 7, 1);
 
-const HAS_MESOS: &str = "dpkg-query --status mesos 2>/dev/null | grep -q '^Status: .* installed$'";
+/// Script that fails unless apt can replace Mesos with the package `$1`. A removed Mesos may be impossible to get again.
+const CAN_REPLACE: &str = r#"result=$(apt-get --simulate install "$1" 2>&1) ||
+    { echo "Mesos stays, because apt cannot install $1: $(echo "$result" | tail -n 4)"; exit 1; }"#;
 
 /// Defaults of the flags for CNI. Without these flags, the executor of each Docker task crashes.
 pub(super) const CNI_CONFIG_DIRECTORY: &str = "/etc/mesos/cni";
@@ -87,10 +89,10 @@ impl Clusterd {
         let pin = cx.add(apt_pin(REPOSITORY).package("*").origin(SERVER).priority(1));
         let repository = apt_repository(REPOSITORY).uri(&format!("http://{SERVER}/{path}"));
         let repository = repository.suite(suite).component("main").signed_by_file(KEY_FILE);
-        cx.add(repository.after((key, pin)));
+        cx.add(repository.clone().after((key, pin)));
 
         let default = format!("{MESOS_VERSION}-{}.{id}{}", self.release, version.replace('.', ""));
-        let source = source.for_host(cx)?;
+        let source = source.for_host(cx)?.repository(repository);
         Ok(source.clone().version(source.pin().unwrap_or(&default)))
     }
 }
@@ -106,15 +108,21 @@ fn remove_mesos(cx: &mut Cx<'_>, source: &Source) -> Result<Vec<Dependency>> {
 
     // Logins need these modules, which the package does not depend on. Like each package, they follow all repositories.
     let modules = cx.add(package("libsasl2-modules"));
+    // A plan skips the safeguard only if the guarded resources depend directly on the new repository.
+    let repository = match &source.repository {
+        Some(Repository::Apt(apt)) => Some(cx.add(apt.clone())),
+        _ => None,
+    };
+    let old_agent = cx.add(old_agent.after((modules, repository)));
+    let old_package = cx.add(package("mesos").absent().after((old_agent, repository)));
+    (old_agent, old_package).add_to(&mut removal);
+
+    // This fails if the lock file of a mirror lacks the package, so a mirror needs no safeguard.
     let version = source.pinned_version_of(cx, PACKAGE)?;
-    let request = version.map_or_else(|| PACKAGE.to_owned(), |version| format!("{PACKAGE}={version}"));
-
-    // A removed Mesos may be impossible to get again, so it stays unless apt can install its replacement.
-    let has_mesos = probe(["sh", "-c", HAS_MESOS])?.read_only();
-    let dry_run = command(["apt-get", "--simulate", "install", &request]).only_if(has_mesos);
-    let dry_run = cx.add(dry_run.after(modules));
-
-    let old_agent = cx.add(old_agent.after(dry_run));
-    (old_agent, cx.add(package("mesos").absent().after(old_agent))).add_to(&mut removal);
+    if !matches!(source.repository, Some(Repository::Mirror(_))) {
+        let request = version.map_or_else(|| PACKAGE.to_owned(), |version| format!("{PACKAGE}={version}"));
+        let question = safeguard("clusterd-package").script(CAN_REPLACE).arguments([request]);
+        cx.add(question.before(removal.clone()));
+    }
     Ok(removal)
 }
