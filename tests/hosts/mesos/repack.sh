@@ -22,7 +22,7 @@ build() {
 # The package of ClusterD 1.11.0-0.9.0 has no scripts, and nothing in /etc.
 build_fake_clusterd() {
     copy_fixture fake
-    mv fake/usr/sbin/mesos-{master,agent} fake/usr/bin
+    cp --dereference fake/usr/sbin/mesos-{master,agent} fake/usr/bin
     mv fake/lib/systemd/system/mesos-{slave,agent}.service
     rm -r fake/etc fake/usr/sbin fake/DEBIAN/{conffiles,p*}
     sed -i 's/wrapper slave/wrapper agent/' fake/lib/systemd/system/mesos-agent.service
