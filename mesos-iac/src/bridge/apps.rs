@@ -3,7 +3,7 @@
 use super::config::Routing;
 use super::fitness::{Fitness, ReadinessResult, Verdicts};
 use super::haproxy::MAX_HOST_NAMES;
-use super::labels::{HostNames, is_host_name, label_value_enables_port};
+use super::labels::{HostNames, is_host_name};
 use super::not_served::NotServed;
 use super::options::Options;
 use super::tasks::{Tasks, add_service_port};
@@ -159,7 +159,7 @@ impl AppsResponse {
             let Some(app) = apps.get(&service.app) else {
                 return true;
             };
-            if !app.is_port_enabled(service.index) || !app.is_port_in_selected_groups(service.index, options) {
+            if !options.selects_port(service.index, |name| app.label(name)) {
                 return false;
             }
             let reason = match app.service_ports().get(service.index) {
@@ -248,17 +248,6 @@ impl App {
 
     fn label(&self, name: &str) -> Option<&str> {
         self.labels.as_ref()?.get(name).map(String::as_str)
-    }
-
-    fn is_port_enabled(&self, index: usize) -> bool {
-        self.label(&format!("HAPROXY_{index}_ENABLED"))
-            .is_none_or(label_value_enables_port)
-    }
-
-    fn is_port_in_selected_groups(&self, index: usize, options: &Options) -> bool {
-        let label = self.label(&format!("HAPROXY_{index}_GROUP"));
-        let groups = label.or_else(|| self.label("HAPROXY_GROUP")).unwrap_or_default();
-        options.groups.is_empty() || groups.split(',').any(|group| options.groups.contains(group.trim()))
     }
 
     /// Returns the app's service ports. Labels such as `HAPROXY_<n>_VHOST` refer to a port by its index `<n>` in this

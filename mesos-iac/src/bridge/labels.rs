@@ -16,7 +16,7 @@ pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
 }
 
 /// Returns whether the value of a `HAPROXY_<n>_ENABLED` label lets HAProxy serve the service port `<n>`.
-pub(crate) fn label_value_enables_port(value: &str) -> bool {
+pub(super) fn label_value_enables_port(value: &str) -> bool {
     let value = value.trim().to_ascii_lowercase();
     matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")
 }

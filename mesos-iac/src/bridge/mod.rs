@@ -66,8 +66,6 @@ mod version;
 pub use config::{BRIDGE_FORMAT, BridgeConfig, Routing};
 pub use error::BridgeError;
 pub use haproxy::{Rendered, own_host_name, render};
-#[cfg(feature = "roles")]
-pub(crate) use labels::label_value_enables_port;
 pub use labels::{HostNames, parse_labels};
 pub use not_served::{NotServed, Skipped};
 #[cfg(feature = "roles")]

@@ -55,6 +55,15 @@ pub(crate) struct Options {
 const TIMEOUT_RANGE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(24 * 24 * 3600));
 
 impl Options {
+    /// Returns whether the labels of an app let this bridge serve its port `index`.
+    pub(crate) fn selects_port<'a>(&self, index: usize, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+        let groups = label(&format!("HAPROXY_{index}_GROUP")).or_else(|| label("HAPROXY_GROUP"));
+        let mut groups = groups.unwrap_or_default().split(',');
+
+        label(&format!("HAPROXY_{index}_ENABLED")).is_none_or(super::labels::label_value_enables_port)
+            && (self.groups.is_empty() || groups.any(|group| self.groups.contains(group.trim())))
+    }
+
     /// Validates the timeouts and group names. Returns an error for the first invalid value.
     pub(crate) fn check(&self) -> Result<(), String> {
         let is_valid = |time: Duration| (TIMEOUT_RANGE.0..=TIMEOUT_RANGE.1).contains(&time);

@@ -593,8 +593,8 @@ impl Converge for MarathonApp {
             .filter(|property| *property != TASKS_PROPERTY)
             .collect();
         Err(Error::message(format!(
-            "app {} still differs after its deployment ({}); the deployment may have been rolled back: run `deploy --plan` to show \
-             the difference",
+            "app {} still differs after its deployment ({}); the deployment may have been rolled back, or Marathon is not \
+             the declared release: compare its `/v2/info`, and run `deploy --plan` to show the difference",
             self.id,
             properties.join(", ")
         )))

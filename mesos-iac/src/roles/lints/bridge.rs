@@ -2,7 +2,8 @@
 
 use super::finding;
 use super::read::commands::{CommandRunner, read_commands};
-use crate::bridge::{BridgeConfig, HostNames, Routing, label_value_enables_port, own_host_name, parse_labels};
+use super::read::listeners::read_listeners;
+use crate::bridge::{BridgeConfig, HostNames, Options, Routing, own_host_name, parse_labels};
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::DeployedWorkload;
@@ -20,10 +21,13 @@ lints! {
     POLLING_BRIDGE = Warning "polling-bridge": "HAProxy only polls Marathon, so a release can leave an app unreachable for seconds";
     SERVICE_PORT_TWICE = Warning "service-port-twice": "two apps have the same service port, and HAProxy serves only one of them";
     HOST_NAME_TWICE = Warning "host-name-twice": "two apps request the same host name, and HAProxy serves at most one of them";
+    UNSERVED_HOST_NAME = Error "unserved-host-name": "labels of several running apps have the same host name, so HAProxy stops serving it";
+    UNSERVED_PORT = Warning "unserved-port": "no HAProxy can listen on the service port of an app";
+    IGNORED_LABEL = Warning "ignored-label": "an app has a label of marathon-lb that the bridge does not support";
 }
 
 lint_rule!(check_bridge_commands => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
-lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
+lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE, &UNSERVED_HOST_NAME, &UNSERVED_PORT, &IGNORED_LABEL]);
 lint_rule!(check_polling => [&POLLING_BRIDGE]);
 
 fn check_polling(cx: &LintCx<'_>) {
@@ -92,15 +96,13 @@ fn check_marathon_list_comments(cx: &LintCx<'_>, host: &LintHost<'_>) {
 /// Reports apps that HAProxy will not serve, because their service port or host name conflicts with another app's.
 /// Without this lint, users would see these conflicts only in the bridge's log on a host.
 fn check_app_conflicts(cx: &LintCx<'_>) {
-    let files = cx.hosts().iter().filter_map(|host| host.file(BRIDGE_CONFIG));
-    let bridges = files
-        .filter_map(|file| BridgeConfig::parse(&file.text).ok())
-        .map(|(bridge, _)| bridge);
-    let (mut lowest_ports, mut domains) = (BTreeSet::new(), BTreeSet::new());
-    for bridge in bridges {
-        match bridge.routing {
-            Routing::Ports { lowest } => drop(lowest_ports.insert(lowest)),
-            Routing::HostNames { domain, .. } => drop(domains.insert(domain)),
+    let mut bridges: Vec<Bridge> = cx.hosts().iter().filter_map(read_bridge).collect();
+    bridges.dedup();
+    let (mut lowest_ports, mut domains) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    for (bridge, options) in &bridges {
+        match &bridge.routing {
+            Routing::Ports { lowest } => drop(lowest_ports.insert(*lowest)),
+            Routing::HostNames { domain, .. } => domains.entry(domain).or_default().push(options),
         }
     }
     let deployments = cx
@@ -120,8 +122,119 @@ fn check_app_conflicts(cx: &LintCx<'_>) {
     let json: Vec<&Value> = apps.iter().map(|app| &app.workload.json).collect();
     let labels =
         parse_labels(&json!({ "apps": json }).to_string()).map_or_else(|_| HostNames::new(), |(names, _)| names);
-    for domain in domains {
-        check_host_name_conflicts(cx, &apps, &labels, &domain);
+    for domain in domains.keys() {
+        check_host_name_conflicts(cx, &apps, &labels, domain);
+    }
+
+    let mut unserved = BTreeMap::new();
+    for options in domains.values().flatten() {
+        unserved.extend(contested_host_names(&apps, &labels, options));
+    }
+    for (name, claimants) in unserved {
+        let finding = UNSERVED_HOST_NAME
+            .finding(format!(
+                "HAProxy would forward no request for {name} to the {} apps with that label",
+                claimants.len()
+            ))
+            .hint("give the name to one app only; the bridge cannot route by path");
+        cx.report(add_app_locations(finding, &claimants));
+    }
+    for app in &apps {
+        check_ports(cx, app, &bridges);
+        check_labels(cx, app, &bridges);
+    }
+}
+
+type Bridge = (BridgeConfig, Options);
+
+/// Reads the bridge of a host. The ports of its daemons count as reserved, because the bridge finds them in use.
+fn read_bridge(host: &LintHost<'_>) -> Option<Bridge> {
+    let (mut bridge, options) = BridgeConfig::parse(&host.file(BRIDGE_CONFIG)?.text).ok()?;
+    bridge
+        .reserved_ports
+        .extend(read_listeners(host).into_iter().flat_map(|listener| listener.ports));
+    Some((bridge, options))
+}
+
+/// Returns the host names that several running apps request from one bridge.
+fn contested_host_names<'a>(
+    apps: &'a [App<'a>],
+    labels: &'a HostNames,
+    options: &Options,
+) -> BTreeMap<&'a String, Vec<&'a App<'a>>> {
+    let mut claims = BTreeMap::<_, Vec<_>>::new();
+    for app in apps.iter().filter(|app| app.workload.json["instances"] != 0) {
+        let is_served = |index| index < app.ports.len() && selects_port(options, &app.workload.json, index);
+        let ports = labels.get(&app.joined_path).into_iter().flatten();
+        let names: BTreeSet<_> = ports
+            .filter(|(index, _)| is_served(**index))
+            .flat_map(|(_, names)| names)
+            .collect_tree();
+        for name in names {
+            claims.entry(name).or_default().push(app);
+        }
+    }
+    claims.retain(|_, claimants| claimants.len() > 1);
+    claims
+}
+
+fn check_ports(cx: &LintCx<'_>, app: &App<'_>, bridges: &[Bridge]) {
+    for (index, port) in app
+        .ports
+        .iter()
+        .enumerate()
+        .filter_map(|(index, port)| Some((index, (*port)?)))
+    {
+        let obstacle = |(bridge, _): &Bridge| match bridge.routing {
+            Routing::Ports { .. } if bridge.reserved_ports.contains(&port) => {
+                Some("reserved or in use on its hosts".to_owned())
+            }
+            Routing::Ports { lowest } if port < lowest => Some(format!("below its `.lowest_port({lowest})`")),
+            _ => None,
+        };
+        let responsible = bridges
+            .iter()
+            .filter(|(_, options)| selects_port(options, &app.workload.json, index));
+        let obstacles: Option<Vec<String>> = responsible.map(obstacle).collect();
+
+        if let Some(reason) = obstacles.unwrap_or_default().first() {
+            let finding = UNSERVED_PORT
+                .finding(format!(
+                    "HAProxy skips port {port} of app `{}`, which is {reason}",
+                    app.workload.name
+                ))
+                .hint(format!(
+                    "choose another service port, or set the label `HAPROXY_{index}_ENABLED` to `false`"
+                ));
+            cx.report(add_app_locations(finding, &[app]));
+        }
+    }
+}
+
+fn check_labels(cx: &LintCx<'_>, app: &App<'_>, bridges: &[Bridge]) {
+    let json = &app.workload.json;
+    let serves_app = |(_, options): &Bridge| (0..app.ports.len()).any(|index| selects_port(options, json, index));
+    let is_ignored = |name: &&str| match name.split('_').collect::<Vec<_>>()[..] {
+        ["HAPROXY", index, "VHOST" | "ENABLED" | "GROUP"] => index.parse::<usize>().is_err(),
+        ["HAPROXY", ..] => *name != "HAPROXY_GROUP",
+        _ => false,
+    };
+    let names = json["labels"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, _)| name.as_str());
+    let ignored: Vec<&str> = names.filter(is_ignored).collect();
+
+    if !ignored.is_empty() && bridges.iter().any(serves_app) {
+        let finding = IGNORED_LABEL
+            .finding(format!(
+                "HAProxy serves app `{}` to everyone, and ignores {}",
+                app.workload.name,
+                ignored.join(", ")
+            ))
+            .hint("remove these labels; logins, paths and TLS need the app itself, or a proxy in front of HAProxy");
+        cx.report(add_app_locations(finding, &[app]));
     }
 }
 
@@ -150,10 +263,13 @@ impl<'c> App<'c> {
     }
 }
 
+fn selects_port(options: &Options, app: &Value, index: usize) -> bool {
+    options.selects_port(index, |name| app["labels"][name].as_str())
+}
+
 /// Returns whether the app's labels allow HAProxy to serve the service port at `index`.
 fn is_port_enabled(app: &Value, index: usize) -> bool {
-    let label = &app["labels"][format!("HAPROXY_{index}_ENABLED")];
-    label.as_str().is_none_or(label_value_enables_port)
+    selects_port(&Options::default(), app, index)
 }
 
 fn service_ports(app: &Value) -> Vec<Option<u16>> {
