@@ -73,6 +73,14 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster_with_apps(HaProxy::new().groups(["external"]), [app_on_port("/a", 8080)]),
         },
         Case {
+            lint: &lints::UNSERVED_HOST_NAME,
+            bad: || {
+                let idle = app_with_vhost("/c", "x.org").label("HAPROXY_GROUP", "external");
+                cluster_with_shared_name("internal").workload(idle.instances(0))
+            },
+            good: || cluster_with_shared_name("internal"),
+        },
+        Case {
             lint: &lints::IGNORED_LABEL,
             bad: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 10_000).label("HAPROXY_0_AUTH", "x")]),
             good: || {

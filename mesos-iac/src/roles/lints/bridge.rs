@@ -21,7 +21,7 @@ lints! {
     POLLING_BRIDGE = Warning "polling-bridge": "HAProxy only polls Marathon, so a release can leave an app unreachable for seconds";
     SERVICE_PORT_TWICE = Warning "service-port-twice": "two apps have the same service port, and HAProxy serves only one of them";
     HOST_NAME_TWICE = Warning "host-name-twice": "two apps request the same host name, and HAProxy serves at most one of them";
-    UNSERVED_HOST_NAME = Error "unserved-host-name": "labels of several running apps have the same host name, so HAProxy stops serving it";
+    UNSERVED_HOST_NAME = Error "unserved-host-name": "labels of several apps have the same host name, so HAProxy stops serving it";
     UNSERVED_PORT = Warning "unserved-port": "no HAProxy can listen on the service port of an app";
     IGNORED_LABEL = Warning "ignored-label": "an app has a label of marathon-lb that the bridge does not support";
 }
@@ -156,14 +156,14 @@ fn read_bridge(host: &LintHost<'_>) -> Option<Bridge> {
     Some((bridge, options))
 }
 
-/// Returns the host names that several running apps request from one bridge.
+/// Returns the host names that several apps request from one bridge. The bridge also counts apps without tasks.
 fn contested_host_names<'a>(
     apps: &'a [App<'a>],
     labels: &'a HostNames,
     options: &Options,
 ) -> BTreeMap<&'a String, Vec<&'a App<'a>>> {
     let mut claims = BTreeMap::<_, Vec<_>>::new();
-    for app in apps.iter().filter(|app| app.workload.json["instances"] != 0) {
+    for app in apps {
         let is_served = |index| index < app.ports.len() && selects_port(options, &app.workload.json, index);
         let ports = labels.get(&app.joined_path).into_iter().flatten();
         let names: BTreeSet<_> = ports
