@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 38] = [
+const LAYERS: [(&str, u8); 39] = [
     ("workers", 0),
     ("words", 0),
     ("atomic_file", 0),
     ("collect", 0),
+    ("sort", 0),
     ("file_access", 0),
     ("code", 0),
     ("damaged_input", 0),

@@ -9,6 +9,7 @@ use crate::collect::CollectTree as _;
 use crate::kinds::Service;
 use crate::model::{Check, Diff, Effect, Entry, LedgerRecord, Orphan, Ownership, RefreshAction, Resource, System};
 use crate::plan::call_kind_catching_panics;
+use crate::sort::OrderBy as _;
 use crate::state::history::{Action, LogEntry, RecordedChange};
 use crate::state::{Fallback, PathBefore, UndoStep};
 use crate::words::{AbsPath, ResourceId, join_list};
@@ -245,7 +246,7 @@ fn undo_steps_of_removal(system: &dyn System, inverse: &dyn Resource) -> Option<
     };
     let mut steps = undo_steps(system, inverse, Some(&diff)).ok()?;
     // Steps are undone from the last one, and a directory must exist before its entries.
-    steps.sort_by(|one, other| path_of(other).cmp(&path_of(one)));
+    steps.order_by(|one, other| path_of(other).cmp(&path_of(one)));
 
     let sizes = steps.iter().map(|step| match step {
         UndoStep::Path {

@@ -6,6 +6,7 @@ use crate::model::{
     Catalog, Diff, Effect, Effects, Entry, Kind as _, Ledger, Ownership, PathKind, ReadSystem, Reason, Shown,
 };
 use crate::plan::{Plan, Planned, call_kind_catching_panics};
+use crate::sort::OrderBy as _;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -23,7 +24,7 @@ pub(super) fn find_takeovers(
     let orphans = orphans.filter(|(id, owned)| owned.is_managed() && !entries.contains_key(id));
     let managed_paths = orphans.map(|(id, _)| id).chain(created.iter().copied());
     let mut managed_paths: Vec<&ResourceId> = managed_paths.collect();
-    managed_paths.sort_by_key(|id| &id.key);
+    managed_paths.order_by_key(|id| &id.key);
     // A resource with a path as its key may manage only the attributes of that path.
     let is_managed_path = |path: &AbsPath| {
         let first = managed_paths.partition_point(|id| id.key.as_str() < path.as_str());

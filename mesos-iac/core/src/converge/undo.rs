@@ -7,6 +7,7 @@ use crate::model::{
     Result, System, SystemError, UnitAction,
 };
 use crate::plan::call_kind_catching_panics;
+use crate::sort::OrderBy as _;
 use crate::state::{PathBefore, StateError, UndoLog, UndoStep};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -381,7 +382,7 @@ impl Rollback<'_> {
         }
         let mut targets = Vec::from_iter(targets);
         if self.order == RefreshOrder::AsListed {
-            targets.sort_by_key(|(_, (.., position))| *position);
+            targets.order_by_key(|(_, (.., position))| *position);
         }
         for (id, (target, action, _)) in targets {
             if self.refreshed.iter().any(|(done, _)| *done == id) {

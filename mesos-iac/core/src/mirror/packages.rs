@@ -2,6 +2,7 @@ use crate::model::{
     Check, Converge, Diff, Effect, Effects, Error, PathAttributes, PathKind, ReadSystem, Resource, Result,
     Sha256Digest, Shown, System,
 };
+use crate::sort::OrderBy as _;
 use crate::words::AbsPath;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -78,7 +79,7 @@ impl Converge for MirrorPackages {
             .collect();
         // Sort the uploads before the removals. The package indexes on the hosts still list the old packages, so those
         // packages must remain if an upload fails.
-        changes.sort_by_key(|change| !self.files.contains_key(&change.property));
+        changes.order_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;
             // Remove the path even if an upload follows. If the path is a symbolic link, the upload would otherwise

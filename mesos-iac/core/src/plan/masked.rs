@@ -5,6 +5,7 @@
 
 use crate::kinds::File;
 use crate::model::{Content, Diff, ReadSystem, Shown};
+use crate::sort::OrderBy as _;
 use std::collections::HashMap;
 
 const HIDDEN_LINES: &str = "(hidden: an earlier secret, or lines that no known declaration has)\n";
@@ -48,7 +49,7 @@ fn first_line(bytes: &[u8]) -> &[u8] {
 fn mask<'c>(mut current: &[u8], declared: impl Iterator<Item = &'c Content>, system: &dyn ReadSystem) -> String {
     let mut lines: Vec<Content> = declared.filter_map(Content::lines).flatten().collect();
     // If a line can be read with or without a secret, the masked reading must win.
-    lines.sort_by_key(|line| !line.is_secret());
+    lines.order_by_key(|line| !line.is_secret());
     // A secret can have several lines, so the key is only the first line of the bytes.
     let mut known = HashMap::<Vec<u8>, Vec<(Vec<u8>, String)>>::new();
     for line in lines {

@@ -10,6 +10,7 @@ use super::known;
 use super::names::{ancestors, file_name, is_within, parent};
 use super::surveyor::Surveyor;
 use crate::model::define::ignore::Subject;
+use crate::sort::OrderBy as _;
 use std::collections::{BTreeSet, HashSet};
 
 const MAX_DEPTH: usize = 64;
@@ -82,7 +83,7 @@ impl Surveyor<'_> {
         let mut visited = Visited::default();
         // The places that matter most come first, in case the time runs out.
         let mut tops = self.disk.list("/");
-        tops.sort_by_key(|(path, _)| !is_within("/etc /root /usr", path));
+        tops.order_by_key(|(path, _)| !is_within("/etc /root /usr", path));
         visited.directories.insert("/".to_owned());
         self.visit_entries("/", tops, Place::default(), &mut visited);
         self.find_removed_files(&visited);

@@ -2,6 +2,7 @@
 
 use super::item::{Body, Contents, State};
 use crate::model::password_clues::{find_passwords, is_secret_name, is_standard_path};
+use crate::sort::OrderBy as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use std::ops::Range;
@@ -96,7 +97,7 @@ pub(crate) fn find_secrets(text: &str) -> Vec<Range<usize>> {
         }
         start += line.len();
     }
-    found.sort_by_key(|range| range.start);
+    found.order_by_key(|range| range.start);
     found
 }
 

@@ -1,5 +1,6 @@
 use super::dpkg_divert::require_dpkg;
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -156,10 +157,10 @@ impl Converge for Debconf {
         let other: &Self = (other as &dyn std::any::Any).downcast_ref()?;
         let mut merged = self.clone();
         merged.answers.extend(other.answers.iter().cloned());
-        merged.answers.sort_by(|one, two| one.question.cmp(&two.question));
+        merged.answers.order_by(|one, two| one.question.cmp(&two.question));
         merged.answers.dedup();
         merged.passwords.extend(other.passwords.iter().cloned());
-        merged.passwords.sort_by(|one, two| one.0.cmp(&two.0));
+        merged.passwords.order_by(|one, two| one.0.cmp(&two.0));
         merged.passwords.dedup();
         // The builder rejects a question that has two answers.
         let builder = DebconfBuilder {

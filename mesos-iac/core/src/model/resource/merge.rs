@@ -1,4 +1,5 @@
 use crate::model::{Error, PathAttributes, Result};
+use crate::sort::OrderBy as _;
 use std::collections::BTreeMap;
 
 /// Combines the properties of two declarations of a resource; see [`Converge::merged_with`](crate::model::Converge).
@@ -31,7 +32,7 @@ impl Merge {
     /// Combines a list whose items are independent facts. Do not use it for a list that means "exactly these".
     pub fn union<T: Ord + Clone>(&mut self, _name: &str, one: &[T], two: &[T]) -> Vec<T> {
         let mut all = [one, two].concat();
-        all.sort();
+        all.order_by(T::cmp);
         all.dedup();
         all
     }

@@ -1,6 +1,7 @@
 use crate::collect::CollectTree as _;
 use crate::model::hooks::Pruning;
 use crate::model::{AfterFailure, Catalog, Damage, Entry, RefreshAction, Resource, Timing};
+use crate::sort::OrderBy as _;
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +135,7 @@ impl Ledger {
             owned.ownership != Ownership::Transient && !desired.contains(id) && !replaced.contains(id)
         };
         let mut orphans: Vec<_> = self.owned.iter().filter(is_orphan).collect();
-        orphans.sort_by(|(id, owned), (other, others)| (others.place, *other).cmp(&(owned.place, *id)));
+        orphans.order_by(|(id, owned), (other, others)| (others.place, *other).cmp(&(owned.place, *id)));
         let orphan = |(id, owned): (&ResourceId, &OwnedResource)| Orphan {
             id: id.clone(),
             ownership: owned.ownership,

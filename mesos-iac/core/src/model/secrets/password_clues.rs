@@ -1,6 +1,7 @@
 //! Detects passwords in imported text and in the files of hosts. A password is recognized by its context, such as the name of a variable or the
 //! surrounding command.
 
+use crate::sort::OrderBy as _;
 use regex::bytes::Regex;
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -300,7 +301,7 @@ fn find_yaml_block(text: &str, position: usize) -> Range<usize> {
 }
 
 pub(crate) fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
-    found.sort_by_key(|range| range.start);
+    found.order_by_key(|range| range.start);
     found.dedup_by(|next, previous| {
         let overlaps = next.start <= previous.end;
         if overlaps {

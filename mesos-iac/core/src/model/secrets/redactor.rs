@@ -5,6 +5,7 @@ use super::passwords::find_passwords;
 use super::private_key::find_non_secret_ranges;
 use crate::collect::CollectTree as _;
 use crate::model::SecretForm;
+use crate::sort::OrderBy as _;
 use crate::words::{SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
@@ -59,7 +60,7 @@ impl Redactor {
     /// lines for which `is_public` is true. Returns `None` if nothing is replaced.
     pub(crate) fn replace_words(&self, text: &str, is_public: impl Fn(&str) -> bool) -> Option<String> {
         let mut matches = self.0.find_secrets(text, &is_public);
-        matches.sort_by_key(|(range, _)| range.start);
+        matches.order_by_key(|(range, _)| range.start);
         let is_space = |c: char| c.is_ascii_whitespace();
         let mut word = 0..0;
         for (range, _) in &mut matches {
@@ -194,7 +195,7 @@ impl SecretIndex {
             return None;
         }
         // If several matches start at the same position, the longest one wins.
-        matches.sort_by_key(|(range, owner)| (range.start, usize::MAX - range.end, *owner));
+        matches.order_by_key(|(range, owner)| (range.start, usize::MAX - range.end, *owner));
         let mut clean = String::with_capacity(text.len());
         let mut position = 0;
         let mut matches = matches.into_iter().peekable();

@@ -7,6 +7,7 @@ use crate::collect::CollectTree as _;
 use crate::model::attributes::role_defaults::KnownDefaults;
 use crate::model::define::member_data::MemberData;
 use crate::model::{Cluster, Error, HostView, Result};
+use crate::sort::OrderBy as _;
 use mesos_iac_jinja::is_host_variable;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -90,7 +91,7 @@ fn index_of(cluster: &Cluster) -> &Index {
         }
         for (group, known) in &positions {
             let members = index.groups.entry((*group).clone()).or_default();
-            members.sort_by_key(|member| known.get(member).copied().unwrap_or(usize::MAX));
+            members.order_by_key(|member| known.get(member).copied().unwrap_or(usize::MAX));
         }
         index.group_names.extend(
             index

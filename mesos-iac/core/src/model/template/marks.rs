@@ -2,6 +2,7 @@
 
 use super::secret_guard::PrintableSecret;
 use crate::model::Content;
+use crate::sort::OrderBy as _;
 use crate::words::{Secret, SecretSource};
 use mesos_iac_jinja::{Knowledge, Mark, Node, Part, Piece, split_at_marks};
 use serde_json::Value as Json;
@@ -101,7 +102,7 @@ pub(super) fn describe_first_secret(text: &str) -> String {
         });
     let mut secrets: Vec<_> = secrets.collect();
     // An observed value decides where the template is rendered, and so which hint applies.
-    secrets.sort_by_key(|secret| secret.source().as_observed_value().is_none());
+    secrets.order_by_key(|secret| secret.source().as_observed_value().is_none());
     secrets
         .first()
         .map_or_else(|| "a secret".to_owned(), |secret| secret.source().describe())

@@ -9,6 +9,7 @@ use super::job::cut_list;
 use super::tick::Client;
 use crate::pull::format::{Digest, GENERATION, ObjectKind, Progress, REPORT_INTERVAL, Report, StoredRun, names};
 use crate::pull::store::Store;
+use crate::sort::OrderBy as _;
 use crate::state::history::HistoryDirectory;
 use crate::words::HostName;
 
@@ -134,7 +135,7 @@ impl Client<'_> {
                 if cut_list(&mut record.changes.clone(), room) > 0 {
                     record
                         .changes
-                        .sort_by_key(|change| !change.action.is_refresh_or_failure());
+                        .order_by_key(|change| !change.action.is_refresh_or_failure());
                     record.omitted += cut_list(&mut record.changes, room);
                 }
                 let run = StoredRun {

@@ -3,6 +3,7 @@
 use super::job::{MAX_LIST_BYTES, cut_list, cut_message, json_size};
 use crate::model::Catalog;
 use crate::model::define::survey_rules::SurveyRules;
+use crate::sort::OrderBy as _;
 use crate::survey::item::{Survey, SurveyRequest};
 
 /// Time limit for a survey, which delays the report of a release.
@@ -20,7 +21,7 @@ pub(super) fn survey_for_report(catalog: &Catalog) -> Option<Survey> {
         ..Survey::default()
     });
     survey.manual_packages.clear();
-    survey.items.sort_by_key(|item| item.explanation.is_some());
+    survey.items.order_by_key(|item| item.explanation.is_some());
     let omitted = cut_list(&mut survey.items, MAX_LIST_BYTES / 2);
     survey
         .gaps

@@ -1,6 +1,7 @@
 //! Questions to the history of a host, and their answers.
 
 use super::record::{HeldSecret, RunRecord};
+use crate::sort::OrderBy as _;
 use crate::words::glob::matches_glob;
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +50,7 @@ impl RunFilter {
                 !record.changes.is_empty() || record.omitted > 0
             });
         }
-        selected.sort_by(|one, other| other.origin.cmp(&one.origin));
+        selected.order_by(|one, other| other.origin.cmp(&one.origin));
         selected.truncate(self.last.unwrap_or(usize::MAX));
         selected
     }

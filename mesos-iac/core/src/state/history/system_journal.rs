@@ -1,6 +1,7 @@
 //! Sends records to journald. Its native protocol is one datagram with a line `NAME=value` for each field.
 
 use super::record::RunRecord;
+use crate::sort::OrderBy as _;
 use crate::words::visible;
 use std::collections::BTreeMap;
 use std::io;
@@ -53,7 +54,7 @@ fn encode(record: &RunRecord) -> String {
         add("MESOS_IAC_OVERRIDE", "true");
     }
     let mut changes: Vec<_> = record.changes.iter().collect();
-    changes.sort_by_key(|change| !change.action.is_refresh_or_failure());
+    changes.order_by_key(|change| !change.action.is_refresh_or_failure());
     for change in changes.into_iter().take(MAX_RESOURCES) {
         add(
             &format!("MESOS_IAC_{}", change.action.name().to_ascii_uppercase()),

@@ -2,6 +2,7 @@
 //! container, `/sys` may even show the interfaces of the outer machine.
 
 use crate::model::{DefaultRoute, InterfaceAddress, NetworkInterface};
+use crate::sort::OrderBy as _;
 use rustix::net::{RecvFlags, SendFlags};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -53,7 +54,7 @@ pub(super) fn read_network() -> io::Result<Network> {
         is_docker_bridge || TRANSIENT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
     };
     let mut links = dump(RTM_GETLINK, 16, parse_link)?;
-    links.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
+    links.order_by(|(_, a), (_, b)| a.name.cmp(&b.name));
     let name_of = |index| Some(links.iter().find(|(own, _)| *own == index)?.1.name.clone());
     let sources = dump(RTM_GETROUTE, 12, parse_route_source)?.into_iter();
     let sources = sources.map(|(metric, index, address)| RouteSource {
@@ -72,7 +73,7 @@ pub(super) fn read_network() -> io::Result<Network> {
                 .map(|(_, own)| own.clone())
                 .collect();
             // The first IPv4 address is the primary one, but IPv6 addresses have the order in which they arrived.
-            own.sort_by_key(|own| own.address.is_ipv6().then_some(own.address));
+            own.order_by_key(|own| own.address.is_ipv6().then_some(own.address));
             NetworkInterface { addresses: own, ..link }
         });
     Ok(Network {

@@ -3,6 +3,7 @@
 use super::sqlite::{Row, Sqlite, read_big_endian};
 use super::{Result, version};
 use crate::model::{Ended, Output, PackageRequest, SystemError};
+use crate::sort::OrderBy as _;
 use crate::system::local::cache::DerivedCache;
 use crate::system::local::convert::{command, path};
 use crate::system::local::process::Call;
@@ -69,7 +70,7 @@ impl Database {
             .iter()
             .filter(|package| is_named(&package.name, &package.arch, name));
         let mut versions: Vec<String> = named.map(|package| package.version.clone()).collect();
-        versions.sort_by(|left, right| version::compare(left, right));
+        versions.order_by(|left, right| version::compare(left, right));
         Ok(versions)
     }
 

@@ -4,6 +4,7 @@ use super::database::{Package, is_named};
 use super::tool::Tool;
 use super::version;
 use crate::model::Output;
+use crate::sort::OrderBy as _;
 
 /// The effect of a transaction on one package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +80,7 @@ pub(super) fn parse_versions(tool: Tool, stdout: &str, name: &str) -> Vec<String
                 .collect()
         }
     };
-    versions.sort_by(|left, right| version::compare(right, left));
+    versions.order_by(|left, right| version::compare(right, left));
     versions.dedup();
     versions
 }
