@@ -1,7 +1,8 @@
 use crate::compile::{Compiled, CompiledHost};
 use crate::kinds::File;
 use crate::model::{
-    Catalog, Cluster, Content, Declaration, Deployment, Endpoint, EndpointInstance, Finding, HostView, Kind, Provenance,
+    Catalog, Cluster, Content, Declaration, Deployment, Endpoint, EndpointInstance, Finding, HostView, Kind,
+    Provenance, short_role_name,
 };
 use crate::words::{HostName, ResourceId};
 use std::any::Any;
@@ -132,18 +133,34 @@ impl<'c> LintCx<'c> {
         }
     }
 
-    fn with_location(&self, finding: Finding) -> Finding {
+    fn with_location(&self, mut finding: Finding) -> Finding {
         let problem = &finding.problem;
-        let declaration = match (&problem.host, &problem.resource) {
-            (Some(host), Some(id)) => self.host(host).and_then(|host| host.declaration(id)),
-            _ => None,
+        let host = problem.host.as_ref().and_then(|name| self.host(name));
+        let declaration = host
+            .zip(problem.resource.as_ref())
+            .and_then(|(host, id)| host.declaration(id));
+        let Some((host, declaration)) = host.zip(declaration) else {
+            return finding;
         };
-        match declaration {
-            Some(declaration) if !problem.places.iter().any(|place| place.at == declaration.at) => {
-                finding.at("declared", declaration.at.clone())
+
+        // Users cannot edit a role of the library, so also name the line that adds the role.
+        let roles = &host.compiled.provenance.roles;
+        let of_library = || roles.iter().filter(|origin| origin.role.starts_with("mesos_iac."));
+        let declaring = of_library().find(|origin| short_role_name(&origin.role) == declaration.role);
+        let includers = std::iter::successors(declaring, |included| {
+            of_library().find(|origin| Some(&origin.role) == included.included_by.as_ref())
+        });
+        let assignment = includers.take(roles.len()).last();
+
+        for (label, at) in [("declared", &declaration.at)]
+            .into_iter()
+            .chain(assignment.map(|role| ("role assigned", &role.at)))
+        {
+            if !finding.problem.places.iter().any(|place| place.at == *at) {
+                finding = finding.at(label, at.clone());
             }
-            _ => finding,
         }
+        finding
     }
 
     /// Returns the host with this name.
