@@ -256,7 +256,7 @@ fn unsupported_default_ssh_config_is_a_warning() {
     )
     .unwrap();
     std::fs::create_dir(lab.path(".ssh")).unwrap();
-    std::fs::write(lab.path(".ssh/config"), "ProxyCommand false\n").unwrap();
+    std::fs::write(lab.path(".ssh/config"), "IdentitiesOnly perhaps\n").unwrap();
     let trust = [
         "trust",
         "backend-0-0",
@@ -273,5 +273,5 @@ fn unsupported_default_ssh_config_is_a_warning() {
     let ran = lab
         .run(&[&trust[..], &["--ssh-config", ".ssh/config"]].concat())
         .expect(1);
-    assert!(ran.stderr.contains("does not support ProxyCommand"), "{ran}");
+    assert!(ran.stderr.contains("invalid IdentitiesOnly"), "{ran}");
 }

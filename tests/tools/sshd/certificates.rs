@@ -66,11 +66,23 @@ fn certificate_beside_the_key_is_used() {
 
 #[test]
 fn encrypted_certified_key_uses_ssh_agent() {
+    log_in_through_agent(true);
+}
+
+#[test]
+fn fresh_certificate_joins_the_key_in_the_agent() {
+    log_in_through_agent(false);
+}
+
+fn log_in_through_agent(has_certificate: bool) {
     let authority = CertificateAuthority::new();
     let agent = SshAgent::start(authority.directory.path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
         let key = authority.issue_certified_key(kind, &[]);
-        agent.add_key(&key);
+        // The agent does not get the certificate of a copy.
+        let copy = key.with_extension("copy");
+        fs::copy(&key, &copy).unwrap();
+        agent.add_key(if has_certificate { &key } else { &copy });
         let status = Command::new("ssh-keygen")
             .args(["-q", "-p", "-P", "", "-N", "a passphrase", "-f"])
             .arg(&key)

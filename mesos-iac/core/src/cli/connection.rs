@@ -83,7 +83,7 @@ pub(super) fn resolve_routes(
     let routes = hosts.iter().map(|host| {
         let target = host_task(host, connection).target;
         config
-            .route(&target, &options)
+            .route_for_any_client(&target, &options)
             .or_else(|error| tolerate(error)?.route(&target, &options).map_err(fatal))
     });
     let routes = routes.collect();

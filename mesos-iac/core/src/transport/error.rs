@@ -374,7 +374,9 @@ fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
     } else if tried.iter().all(|attempt| attempt.with.starts_with(SSH_AGENT_PREFIX)) {
         "load a key into a running SSH agent with `ssh-add`, or choose a private key with `--identity`".to_owned()
     } else {
-        format!("add your public key to ~/.ssh/authorized_keys of {user} on the host")
+        format!(
+            "add your public key to ~/.ssh/authorized_keys of {user} on the host; if `ssh` logs in, use `--transport openssh`"
+        )
     }
 }
 

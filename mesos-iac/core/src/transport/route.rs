@@ -19,6 +19,11 @@ pub struct Route {
     /// the jump host's address, but `target.host` still names the final host.
     pub(super) jump_name: Option<String>,
     pub(super) jump: Option<Box<Self>>,
+    /// The address as `ssh` expects it: before the configuration has replaced it.
+    pub(super) given_address: String,
+    /// True if the configuration has a line that the built-in client does not support.
+    pub(crate) needs_openssh: bool,
+    pub(super) has_certificate_file: bool,
 }
 
 impl Route {
@@ -31,6 +36,9 @@ impl Route {
             key_alias: None,
             jump_name: None,
             jump: None,
+            given_address: target.address.clone(),
+            needs_openssh: false,
+            has_certificate_file: false,
         }
     }
 
@@ -44,6 +52,15 @@ impl Route {
     pub(crate) fn pin_host_keys(&mut self, keys: Vec<super::Fingerprint>) {
         self.target.host_keys = keys;
         self.require_new_connection();
+    }
+
+    /// Returns whether a hop has a certificate that only OpenSSH can offer.
+    pub(super) fn has_certificate_for_openssh(&self) -> bool {
+        self.hops().iter().any(|hop| {
+            let mut identities = super::identity::read(&hop.options.identities).into_iter();
+            hop.has_certificate_file
+                || identities.any(|identity| identity.certificate.is_some() && identity.private.is_err())
+        })
     }
 
     /// Returns the public keys of the route's identity files. Skips files whose public key cannot be read.

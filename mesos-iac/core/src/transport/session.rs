@@ -31,12 +31,19 @@ impl Session {
     /// Connects to the final host of a route. The OpenSSH client ignores the route's jump hosts and looks them up in
     /// `ssh_config` itself.
     pub(crate) async fn connect_via_route(method: Method, route: &Route) -> Result<Self, TransportError> {
-        Ok(match method {
-            Method::Libssh2 => route.connect().await?,
-            Method::OpenSsh => {
-                Self::OpenSsh(OpenSshSession::with_login_keys(&route.target, &route.options, route.keys).await?)
+        let mut target = route.target.clone();
+        if matches!(method, Method::Libssh2) && !route.needs_openssh {
+            match route.connect().await {
+                Err(TransportError::Authentication { .. }) if route.has_certificate_for_openssh() => {
+                    target.user = Some(target.login().to_owned());
+                    target.address.clone_from(&route.given_address);
+                }
+                result => return result,
             }
-        })
+        }
+        Ok(Self::OpenSsh(
+            OpenSshSession::with_login_keys(&target, &route.options, route.keys).await?,
+        ))
     }
 
     /// Starts a command line, which is interpreted by the login shell on the host. Build the command line only from

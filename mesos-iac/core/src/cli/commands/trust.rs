@@ -1,4 +1,4 @@
-use crate::cli::args::{ConnectionArguments, Selection};
+use crate::cli::args::{ConnectionArguments, Selection, TransportMethod};
 use crate::cli::connection::resolve_routes;
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
@@ -59,7 +59,7 @@ pub(in crate::cli) fn trust(
             let is_jump_host = path.len() < hops.len();
             let is_trusted = match decided.iter().find(|(other, _)| is_jump_host && *other == path) {
                 Some((_, is_trusted)) => *is_trusted,
-                None => scan_and_review_key(&mut out, hop, yes, &mut verdict)?,
+                None => scan_and_review_key(&mut out, hop, connection.transport, yes, &mut verdict)?,
             };
             decided.push((path.clone(), is_trusted));
             if is_jump_host && !is_trusted {
@@ -76,11 +76,19 @@ pub(in crate::cli) fn trust(
 fn scan_and_review_key(
     out: &mut impl Write,
     route: &Route,
+    transport: TransportMethod,
     yes: bool,
     verdict: &mut Verdict,
 ) -> Result<bool, CliError> {
-    match run_on_ssh_thread(|| route.scan_host_key())? {
-        Ok(key) if review_key(out, route, &key, yes)? => return Ok(true),
+    // The built-in client comes first, because it asks for the types of keys that are already known.
+    let built_in = (!route.needs_openssh).then(|| run_on_ssh_thread(|| route.scan_host_key()));
+    let scanned = match built_in.transpose()? {
+        Some(Ok(key)) => Ok((route.clone(), key)),
+        Some(Err(error)) if transport != TransportMethod::Openssh => Err(error),
+        _ => route.scan_with_openssh(),
+    };
+    match scanned {
+        Ok((route, key)) if review_key(out, &route, &key, yes)? => return Ok(true),
         Ok(_) => verdict.add(Grade::Failed),
         Err(error) => {
             verdict.add(Grade::Unreachable);

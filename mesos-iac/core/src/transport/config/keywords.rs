@@ -5,7 +5,7 @@ use crate::words::glob::matches_glob_with;
 /// The keywords of OpenSSH 10.1, with the obsolete ones and those that Debian, Red Hat and Apple add.
 const WITHOUT_EFFECT: &str = "\
     addkeystoagent addressfamily afstokenpassing applemultipath batchmode bindaddress bindinterface \
-    canonicalizefallbacklocal canonicalizemaxdots canonicalizepermittedcnames casignaturealgorithms certificatefile \
+    canonicalizefallbacklocal canonicalizemaxdots canonicalizepermittedcnames casignaturealgorithms \
     challengeresponseauthentication channeltimeout checkhostip cipher ciphers clearallforwardings compression \
     compressionlevel connectionattempts connecttimeout controlmaster controlpath controlpersist dsaauthentication \
     dynamicforward enableescapecommandline enablesshkeysign escapechar exitonforwardfailure fallbacktorsh \

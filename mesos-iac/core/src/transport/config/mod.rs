@@ -127,6 +127,29 @@ impl SshConfig {
         )
     }
 
+    /// Returns the route to a host. If the built-in client does not support a line, the route leaves the configuration to
+    /// OpenSSH.
+    pub(crate) fn route_for_any_client(&self, target: &Target, options: &SshOptions) -> Result<Route, SshConfigError> {
+        match self.route(target, options) {
+            Err(SshConfigError::Unsupported { .. }) => {}
+            result => return result,
+        }
+        let mut route = Self::empty(self.user.clone()).route(target, options)?;
+        route.needs_openssh = true;
+
+        // Without a line `User`, OpenSSH would log in as the local user.
+        let query = SettingsQuery {
+            target,
+            default_login: target.login(),
+            local_user: &self.user.name,
+            overridden: Vec::new(),
+        };
+        if !Settings::may_set_user(&self.lines, query) {
+            route.target.user = Some(target.login().to_owned());
+        }
+        Ok(route)
+    }
+
     fn build_route(&self, hop: &Hop<'_>, options: &SshOptions) -> Result<Route, SshConfigError> {
         let is_jump_host = hop.depth > 0;
         let has_chosen_keys = !is_jump_host && !options.identities.is_empty();
@@ -170,6 +193,8 @@ impl SshConfig {
         ];
 
         let mut route = Route::direct(&target, options);
+        route.given_address.clone_from(&hop.target.address);
+        route.has_certificate_file = settings.get(Keyword::CertificateFile).is_some();
         route.key_alias.clone_from(&alias);
         route.jump_name = is_jump_host.then(|| hop.target.address.clone());
         if has_chosen_keys || parse_yes_or_no(settings.get(Keyword::IdentitiesOnly))? {

@@ -78,6 +78,20 @@ impl<'c> Settings<'c> {
         Ok(settings)
     }
 
+    pub(super) fn may_set_user(lines: &'c [Line], query: SettingsQuery<'c>) -> bool {
+        let overridden = vec![
+            Keyword::HostKeyAlias,
+            Keyword::IdentitiesOnly,
+            Keyword::IdentityAgent,
+            Keyword::IdentityFile,
+            Keyword::Port,
+            Keyword::ProxyJump,
+            Keyword::UserKnownHostsFile,
+        ];
+        !Self::select(lines, SettingsQuery { overridden, ..query })
+            .is_ok_and(|settings| settings.get(Keyword::User).is_none())
+    }
+
     /// Returns the line that sets a keyword. `ProxyCommand` lines are stored under the keyword `ProxyJump`, so a lookup
     /// of `ProxyJump` may return either kind of line.
     pub(super) fn get(&self, keyword: Keyword) -> Option<&'c Line> {
@@ -140,6 +154,7 @@ impl<'c> Settings<'c> {
         }
         match applies {
             BlockMatch::No => {}
+            _ if keyword == Keyword::CertificateFile => drop(self.first.insert(keyword, line)),
             // The line is in a `Match` block whose condition this program cannot evaluate. Fail instead of guessing,
             // because a wrong guess could connect to a different machine than `ssh` would.
             BlockMatch::Unknown(block, criterion) => {

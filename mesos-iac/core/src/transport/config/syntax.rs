@@ -16,6 +16,7 @@ const MAX_INCLUDE_DEPTH: usize = 16;
 pub(super) enum Keyword {
     CanonicalDomains,
     CanonicalizeHostname,
+    CertificateFile,
     Host,
     HostKeyAlias,
     HostName,
@@ -36,6 +37,7 @@ impl Keyword {
         Some(match word.to_ascii_lowercase().as_str() {
             "canonicaldomains" => Self::CanonicalDomains,
             "canonicalizehostname" => Self::CanonicalizeHostname,
+            "certificatefile" => Self::CertificateFile,
             "host" => Self::Host,
             "hostkeyalias" => Self::HostKeyAlias,
             "hostname" => Self::HostName,
