@@ -68,6 +68,7 @@ fn codename(os: &Os) -> &'static str {
         ("ubuntu", "20.04") => "focal",
         ("ubuntu", "22.04") => "jammy",
         ("ubuntu", "24.04") => "noble",
+        ("ubuntu", "26.04") => "resolute",
         _ => "",
     }
 }
