@@ -18,6 +18,10 @@ pub(crate) const TESTS: &[Test] = &[
         "error_explains_sudo_requiretty_setting",
         error_explains_sudo_requiretty_setting,
     ),
+    (
+        "openssh_serves_what_the_client_cannot",
+        openssh_serves_what_the_client_cannot,
+    ),
     ("run_survives_shell_idle_timeout", run_survives_shell_idle_timeout),
     ("sudo_password_reaches_only_sudo", sudo_password_reaches_only_sudo),
     ("wrong_sudo_password_is_explained", wrong_sudo_password_is_explained),
@@ -253,6 +257,42 @@ fn login_uses_jump_host_from_ssh_config(host: &Host<'_>) {
     program
         .run(&["plan", "--ssh-config", "missing"], 1)
         .assert_output_contains("cannot use the SSH configuration");
+}
+
+fn openssh_serves_what_the_client_cannot(host: &Host<'_>) {
+    let home = create_key_directory(host, "laptop");
+    let (address, bed) = (host.bed.address(host.name), host.bed);
+    let prepare = format!(
+        "ssh-keygen -qN '' -f key && ssh-keygen -qs {0} -I test -n deploy key.pub && mv key-cert.pub certificate &&
+         printf 'IdentityFile %s/key\nUser deploy\nCertificateFile %s/certificate\n' $PWD $PWD >certified &&
+         printf 'IdentityFile {0}\nHostName 127.0.0.1\nProxyCommand %s\n' \
+             'ssh -F none -i {0} -o UserKnownHostsFile={1} -W %h:%p nosudo@{address}' >proxied",
+        bed.private_key_path(),
+        bed.known_hosts().display()
+    );
+    assert!(
+        Command::new("sh")
+            .args(["-c", &prepare])
+            .current_dir(&home)
+            .status()
+            .unwrap()
+            .success()
+    );
+    host.sh("cd /home/deploy/.ssh && sed 's/^/cert-authority /' authorized_keys >authorized_keys2");
+
+    for (config, variable, value) in [
+        ("certified", "SUDO_USER", "deploy"),
+        ("proxied", "SSH_CLIENT", "127.0.0.1"),
+    ] {
+        let program = host.program("notice").with_env_var("HOME", home.to_str().unwrap());
+        let program = program.with_options(["--ssh-config", home.join(config).to_str().unwrap()]);
+        program.run(&["plan"], 5).assert_output_contains("trust");
+        program.run(&["trust", "--yes"], 0).assert_output_contains("added");
+        program
+            .run(&["run", "--", "printenv", variable], 0)
+            .assert_output_contains(value);
+        std::fs::remove_file(home.join(".ssh/known_hosts")).unwrap();
+    }
 }
 
 /// Runs the program inside the test host, because with `connect = 'local'` the program modifies the machine that it

@@ -22,6 +22,19 @@ scripts() {
     done
 }
 
+# Writes a unit that runs /srv/NAME.main.
+# usage: unit NAME SCRIPT [LINE...]
+unit() {
+    name=$1
+    echo "$2" >"/srv/$name.main"
+    shift 2
+    printf '%s\n' '[Install]' WantedBy=multi-user.target '[Service]' "ExecStart=/bin/sh /srv/$name.main" "$@" >"/etc/systemd/system/$name.service"
+    systemctl daemon-reload
+}
+
+# usage: await_restarts UNIT COUNT
+await_restarts() { timeout 100 sh -c "until [ \$(systemctl show -P NRestarts $1) -ge $2 ]; do sleep 0.5; done"; }
+
 # usage: wheel NAME VERSION [METADATA-LINE...]
 wheel() {
     packages python3-venv

@@ -176,15 +176,19 @@ impl<'c> Run<'c, '_> {
                 Some(entry) => self.fall_back(entry, Some(RefreshAction::Restart), reason),
                 None => reason,
             };
-            self.failed.insert(id, id);
-            self.is_complete = Some(false);
-            self.emit(Event::ResourceFinished {
-                id: id.clone(),
-                outcome: Outcome::Failed(reason),
-                cause: None,
-                milliseconds: 0,
-            });
+            self.fail_finished_resource(id, reason);
         }
+    }
+
+    pub(super) fn fail_finished_resource(&mut self, id: &'c ResourceId, reason: String) {
+        self.failed.insert(id, id);
+        self.is_complete = Some(false);
+        self.emit(Event::ResourceFinished {
+            id: id.clone(),
+            outcome: Outcome::Failed(reason),
+            cause: None,
+            milliseconds: 0,
+        });
     }
 
     fn find_stopped_services(&self, is_selected: impl Fn(&ResourceId) -> bool) -> Vec<(&'c ResourceId, String)> {

@@ -6,7 +6,7 @@ use crate::model::{
     Catalog, Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason, Result,
     Shown, SystemError,
 };
-use crate::plan::call_kind_catching_panics;
+use crate::plan::{call_kind_catching_panics, list_enabled_timers};
 use crate::words::ResourceId;
 use std::collections::HashSet;
 
@@ -15,6 +15,8 @@ use std::collections::HashSet;
 pub(super) struct NewUnits<'c> {
     catalog: &'c Catalog,
     services: HashSet<&'c ResourceId>,
+    /// The timers that were enabled before the first change of a package.
+    pub(super) earlier_timers: Option<Vec<String>>,
 }
 
 impl<'c> NewUnits<'c> {
@@ -22,6 +24,7 @@ impl<'c> NewUnits<'c> {
         Self {
             catalog,
             services: HashSet::new(),
+            earlier_timers: None,
         }
     }
 }
@@ -29,6 +32,15 @@ impl<'c> NewUnits<'c> {
 impl<'c> Run<'c, '_> {
     /// Records the missing units of services that are not managed yet, if the `changes` install a package.
     pub(super) fn record_missing_units(&mut self, changes: &[Change<'c>]) {
+        if changes
+            .iter()
+            .any(|change| change.entry.id.kind.as_str().starts_with(Package::KIND))
+        {
+            self.new_units
+                .earlier_timers
+                .get_or_insert_with(|| list_enabled_timers(self.system));
+        }
+
         let installs = |change: &Change<'c>| change.creates && change.entry.id.kind.as_str() == Package::KIND;
         if !changes.iter().any(installs) {
             return;

@@ -4,12 +4,14 @@ use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use super::removal_refreshes::UnmanagedRefreshes;
 use crate::collect::CollectTree as _;
-use crate::kinds::Edit;
+use crate::kinds::{Directory, Edit, Package, Service, describe_open_login};
 use crate::model::{
-    Catalog, Check, Effect, Entry, Error, KindRegistration, LedgerRecord, Orphan, Ownership, Resource, Result, System,
-    SystemError,
+    Catalog, Check, Effect, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Orphan, Ownership,
+    Resource, Result, System, SystemError,
 };
-use crate::plan::{Bounds, Planned, Removals, call_kind_catching_panics, plan_orphan, share_edited_file};
+use crate::plan::{
+    Bounds, Planned, Removals, call_kind_catching_panics, list_files_of_programs, plan_orphan, share_edited_file,
+};
 use crate::state::Store;
 use crate::system::PlanningSystem;
 use crate::words::{AbsPath, ResourceId};
@@ -64,6 +66,9 @@ const STOPPED_MESSAGE: &str = "the run was stopped";
 /// Removes an orphan, or only stops managing it if the orphan is already gone or must stay on the host.
 fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
     if orphan.ownership == Ownership::Adopted {
+        if orphan.id.kind.as_str() == Package::KIND && matches!(system.package(&orphan.id.key), Ok(None)) {
+            return OrphanOutcome::Released("it stays uninstalled; declare it if the host needs it again".to_owned());
+        }
         let access = crate::kinds::describe_lasting_access(orphan.id.kind.as_str());
         let access = access.map(|access| format!("; {access}")).unwrap_or_default();
         return OrphanOutcome::Released(format!("it existed before mesos-iac managed it{access}"));
@@ -86,17 +91,31 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         {
             return Ok(OrphanOutcome::Released(reason));
         }
-        Ok(match inverse.behavior().check(system)? {
-            Check::NoChange => OrphanOutcome::Released("it no longer exists".to_owned()),
-            Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned()),
-            Check::Change(diff) => match inverse.behavior().apply(system, &diff) {
-                Ok(()) => OrphanOutcome::Removed(diff),
-                // Despite the error, count the removal as successful if the resource is gone. For example, dpkg removes
-                // a package but still fails if it cannot configure an unrelated package.
-                Err(_) if inverse.behavior().check(system)? == Check::NoChange => OrphanOutcome::Removed(diff),
-                Err(error) => return Err(error),
-            },
-        })
+        let diff = match inverse.behavior().check(system)? {
+            Check::NoChange => return Ok(OrphanOutcome::Released("it no longer exists".to_owned())),
+            Check::Change(_) if !may_be_removed => return Ok(OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned())),
+            Check::Change(diff) => diff,
+        };
+
+        if let Some(rules) = inverse.behavior().pruning()
+            && let Some(reason) = rules.reason_to_end_only_login(system)?
+        {
+            rules.end_login(system)?;
+            return Ok(OrphanOutcome::Released(reason));
+        }
+        if orphan.id.kind.as_str() == Directory::KIND {
+            for path in list_files_of_programs(&orphan.id.key, |programs| programs.is_scratch, system) {
+                system.remove_tree(&path)?;
+            }
+        }
+
+        match inverse.behavior().apply(system, &diff) {
+            Ok(()) => Ok(OrphanOutcome::Removed(diff)),
+            // Despite the error, count the removal as successful if the resource is gone. For example, dpkg removes
+            // a package but still fails if it cannot configure an unrelated package.
+            Err(_) if inverse.behavior().check(system)? == Check::NoChange => Ok(OrphanOutcome::Removed(diff)),
+            Err(error) => Err(error),
+        }
     };
     match call_kind_catching_panics("remove", remove) {
         Ok(outcome) => outcome,
@@ -141,7 +160,7 @@ impl RemainingPaths {
                 .get(&name)
                 .cloned()
                 .or_else(|| self.find_remaining_home(&name, system)),
-            Effect::Group(name) => self.groups.get(&name).cloned(),
+            Effect::Group(name) => self.groups.get(&name).or_else(|| self.users.get(&name)).cloned(),
             _ => None,
         })?;
         Some(format!("it owns {path}, which could not be removed"))
@@ -312,7 +331,7 @@ impl Run<'_, '_> {
     }
 
     fn predict_removal(&self, catalog: &Catalog, orphan: &Orphan, removals: &Removals<'_>) -> Planned {
-        match removals.find_keeper(&orphan.id) {
+        match removals.find_reason_to_release(&orphan.id) {
             Some(_) => Planned::NoChange,
             None => plan_orphan(orphan.clone(), catalog, &PlanningSystem(self.system)).removal,
         }
@@ -382,9 +401,11 @@ impl Run<'_, '_> {
             self.finish_orphan(orphan, outcome);
         }
         for (orphan, removal) in waiting {
-            let outcome = match removal {
-                Planned::Failed(reason) => OrphanOutcome::Failed(reason),
-                _ => OrphanOutcome::Kept(holds.get(&orphan.id).map(describe_hold).unwrap_or_default()),
+            let holder = holds.get(&orphan.id);
+            let login = holder.and_then(|holder| describe_open_login(&orphan.id, holder, true, system));
+            let outcome = match (removal, login) {
+                (Planned::Failed(reason), _) | (_, Some(reason)) => OrphanOutcome::Failed(reason),
+                _ => OrphanOutcome::Kept(holder.map(describe_hold).unwrap_or_default()),
             };
             self.finish_orphan(orphan, outcome);
         }
@@ -400,7 +421,7 @@ impl Run<'_, '_> {
 
     /// Returns the outcome of an orphan that must not be touched.
     fn decide_without_removal(
-        &self,
+        &mut self,
         catalog: &Catalog,
         orphan: &Orphan,
         remaining: &RemainingPaths,
@@ -414,14 +435,47 @@ impl Run<'_, '_> {
             OrphanOutcome::Kept(STOPPED_MESSAGE.to_owned())
         } else if let Some(reason) = remaining.reason_to_keep(orphan, self.system) {
             OrphanOutcome::Kept(reason)
-        } else if let Some(service) = removals.find_keeper(&orphan.id) {
-            OrphanOutcome::Released(format!("{service} keeps running, and needs it"))
+        } else if let Some(reason) = removals.find_reason_to_release(&orphan.id) {
+            OrphanOutcome::Released(reason)
         } else {
             let successor = crate::plan::find_resource_needing_orphan(orphan, catalog, self.system)?;
+            if orphan.ownership == Ownership::Created && successor.as_kind::<Service>().is_some() {
+                self.record_as_created(successor);
+            }
             let pruning = successor.resource.behavior().pruning();
             let reason = pruning.and_then(|rules| rules.reason_to_keep(&successor.id, &orphan.id));
             OrphanOutcome::Released(reason.unwrap_or_else(|| format!("{} manages it now", successor.id)))
         })
+    }
+
+    /// Lets a later pruning stop a unit that a run has started under another name.
+    fn record_as_created(&mut self, entry: &Entry) {
+        let (id, ownership) = (|| entry.id.clone(), Ownership::Created);
+        let Some((place, desired)) = self
+            .store
+            .ledger()
+            .owned
+            .get(&entry.id)
+            .map(|owned| (owned.place, owned.desired.clone()))
+        else {
+            return;
+        };
+
+        self.record_in_journal(vec![LedgerRecord::Forgotten { id: id() }]);
+        self.record_in_journal(vec![LedgerRecord::Changing {
+            id: id(),
+            ownership,
+            place,
+            inverse: Inverse::of(entry),
+        }]);
+        if let Some(desired) = desired {
+            self.record_in_journal(vec![LedgerRecord::Settled {
+                id: id(),
+                desired,
+                ownership,
+                place,
+            }]);
+        }
     }
 
     fn remove_orphan(

@@ -216,6 +216,20 @@ impl<'c> Run<'c, '_> {
             Ok(refreshed) => {
                 self.fallbacks.record_refresh(&entry.id);
                 match (self.require_in_force(entry, true), refreshed) {
+                    // Repeating the restart would only interrupt the service. Each run asks the safeguard again.
+                    (Err(objection), _) if pending.action == RefreshAction::Restart => {
+                        self.record_in_journal(vec![LedgerRecord::Cleared {
+                            target: entry.id.clone(),
+                        }]);
+                        let is_recovered = self.recovered.remove(&entry.id);
+                        self.emit(refresh_finished_event(
+                            &entry.id,
+                            &pending,
+                            is_recovered,
+                            RefreshOutcome::Done,
+                        ));
+                        return self.fail_finished_resource(&entry.id, objection);
+                    }
                     (Err(objection), _) => RefreshOutcome::Failed(objection),
                     (Ok(()), Refreshed::Done) => return self.finish_refresh(entry, &pending, RefreshOutcome::Done),
                     (Ok(()), Refreshed::Needless) => RefreshOutcome::Satisfied,

@@ -1,11 +1,11 @@
 //! Starts and refreshes independent services at the same time, so that one period of watching serves all of them.
 
-use super::event::Outcome;
+use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
 use crate::kinds::Service;
 use crate::model::{AfterFailure, Diff, Entry, System, Timing, UnitAction};
-use crate::plan::call_kind_catching_panics;
-use crate::words::ResourceId;
+use crate::plan::{call_kind_catching_panics, describe_idle_timers, is_idle_timer, list_enabled_timers};
+use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Instant;
 
@@ -132,6 +132,27 @@ impl<'c> Run<'c, '_> {
             for ((change, _), result) in results {
                 self.retry_and_finish(change, result);
             }
+        }
+    }
+
+    /// Starts the timers that packages have enabled during the run, now that their settings are in place.
+    pub(super) fn start_new_timers(&mut self) {
+        let (catalog, system) = (self.values.catalog, self.system);
+        let has_own_policy =
+            || AbsPath::new("/usr/sbin/policy-rc.d").is_ok_and(|path| matches!(system.entry(&path), Ok(Some(_))));
+
+        if let Some(earlier) = self.new_units.earlier_timers.take().filter(|_| !has_own_policy()) {
+            for timer in list_enabled_timers(system) {
+                if !earlier.contains(&timer)
+                    && is_idle_timer(&timer, catalog, system)
+                    && let Err(error) = system.control_unit(&timer, UnitAction::Start)
+                {
+                    self.emit(Event::Noted(format!("cannot start {timer}: {error}")));
+                }
+            }
+        }
+        for note in describe_idle_timers(catalog, system) {
+            self.emit(Event::Noted(note));
         }
     }
 

@@ -127,6 +127,19 @@ pub trait Pruning {
         None
     }
 
+    /// Returns why the account that this inverse would drop must stay with its rights. Pruning then calls
+    /// [`end_login`](Self::end_login) instead.
+    #[doc(hidden)]
+    fn reason_to_end_only_login(&self, _system: &dyn ReadSystem) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    /// Ends the login of the account that this inverse would drop.
+    #[doc(hidden)]
+    fn end_login(&self, _system: &dyn crate::model::System) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns a path that this inverse leaves on the host, such as a home directory. The report names it.
     fn leftover(&self, _system: &dyn ReadSystem) -> Option<AbsPath> {
         None
@@ -189,6 +202,21 @@ pub struct OrphanGuard {
 }
 
 inventory::collect!(OrphanGuard);
+
+/// Knowledge about the programs of a library of roles, which pruning needs once the roles are gone. Register it with
+/// `inventory::submit!`.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct RolePrograms {
+    /// Returns whether a path goes with its directory, because it has only the working state of a program.
+    pub is_scratch: fn(&AbsPath) -> bool,
+    /// Returns whether a path keeps its directory, because it has the data of a program.
+    pub is_data: fn(&AbsPath) -> bool,
+    /// Returns whether a resource takes part in the backups of databases.
+    pub saves_databases: fn(&ResourceId) -> bool,
+}
+
+inventory::collect!(RolePrograms);
 
 /// Questions to the program that uses a resource. They find problems that a comparison with the declaration misses.
 pub trait Verification {

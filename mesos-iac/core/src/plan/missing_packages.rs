@@ -2,7 +2,7 @@
 //! rules, so that they agree.
 
 use super::prerequisites::{PlannedAccounts, PlannedDirectories};
-use crate::kinds::Edit;
+use crate::kinds::{Edit, Service};
 use crate::model::hooks::{Prediction, Simulation};
 use crate::model::{Catalog, Diff, Effect, Entry, Error, ReadSystem, SystemError, Work};
 
@@ -43,9 +43,14 @@ pub(crate) fn removes_path(entry: &Entry) -> bool {
     effects.removes && effects.writes.iter().any(|effect| matches!(effect, Effect::Path(_)))
 }
 
-/// Returns whether a change would fail because a user, group, parent directory or source file is missing.
+/// Returns whether a change would fail because a user, group, parent directory, source file or program is missing.
 pub(crate) fn change_lacks_prerequisite(entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> bool {
+    let cannot_start = |service: &Service| {
+        service.is_running() == Some(true)
+            && matches!(system.unit_details(&service.unit()), Ok(Some(details)) if details.lacks_program)
+    };
     lacks_account(entry, system)
+        || entry.as_kind().is_some_and(cannot_start)
         || PlannedDirectories::default()
             .find_missing_path(entry, diff, system)
             .is_some()

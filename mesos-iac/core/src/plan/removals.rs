@@ -3,15 +3,22 @@
 
 use super::call_kind::call_kind_catching_panics;
 use super::types::{Plan, Planned, PlannedOrphan};
+use super::undeclared_users::{
+    PackageUse, find_package_uses, list_files_of_programs, list_files_of_system_user, list_served_objects,
+};
 use crate::collect::CollectTree as _;
-use crate::kinds::{Directory, Edit, File, Package, Service, Symlink};
-use crate::model::hooks::OrphanGuard;
+use crate::kinds::{
+    Directory, Edit, File, Package, Service, Symlink, describe_lasting_access, describe_open_login, is_database,
+    list_units_stopped_with,
+};
+use crate::model::hooks::{OrphanGuard, RolePrograms};
 use crate::model::run::relations::{Related, Relations, is_served};
 use crate::model::{
     Catalog, Effect, Effects, Entry, Kind, Ledger, Orphan, Ownership, PathKind, ReadSystem, RefreshAction,
     full_unit_name, unit_template,
 };
 use crate::words::{AbsPath, ResourceId};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Kinds that need nothing but their file system, once they exist.
@@ -35,6 +42,7 @@ pub(crate) struct Removals<'r> {
     orphans: &'r [Orphan],
     /// The effects of the inverse of each orphan that pruning can remove.
     removable: BTreeMap<&'r ResourceId, Effects>,
+    package_uses: OnceCell<Vec<PackageUse>>,
 }
 
 impl<'r> Removals<'r> {
@@ -51,6 +59,7 @@ impl<'r> Removals<'r> {
             relations,
             system,
             orphans,
+            package_uses: OnceCell::new(),
             removable: created
                 .filter_map(|orphan| Some((&orphan.id, orphan.effects_of_removal()?)))
                 .collect_tree(),
@@ -74,11 +83,117 @@ impl<'r> Removals<'r> {
     pub(crate) fn stays_in_server(&self, id: &ResourceId) -> bool {
         let served = |id| self.related(id).filter(|related| related.is_served);
         !self.removable.contains_key(id)
-            && served(id).is_some_and(|own| own.needs.iter().all(|id| served(id).is_none()))
+            && served(id).is_some_and(|own| is_database(id) || own.needs.iter().all(|id| served(id).is_none()))
+    }
+
+    /// Returns why pruning stops managing an orphan that it could remove.
+    pub(crate) fn find_reason_to_release(&self, id: &ResourceId) -> Option<String> {
+        if let Some(service) = self.find_keeper(id) {
+            return Some(format!("{service} keeps running, and needs it"));
+        }
+        if let Some(package) = self.find_package_using(id) {
+            return Some(format!(
+                "it configures {package}; to delete it, declare it with `.absent()`"
+            ));
+        }
+
+        let objects = self
+            .removable
+            .get(id)?
+            .reads
+            .iter()
+            .filter(|effect| matches!(effect, Effect::Object(..)));
+        objects.into_iter().find_map(|object| {
+            let (owner, _) = self
+                .removable
+                .iter()
+                .find(|(owner, effects)| **owner != id && effects.writes.contains(object))?;
+            let inverse = self
+                .orphans
+                .iter()
+                .find(|orphan| orphan.id == **owner)?
+                .inverse
+                .as_ref()?
+                .resource()
+                .ok()?;
+            inverse
+                .behavior()
+                .pruning()?
+                .reason_to_end_only_login(self.system)
+                .ok()?
+        })
+    }
+
+    /// Returns a package that stays, and that uses an orphaned file.
+    fn find_package_using(&self, id: &ResourceId) -> Option<ResourceId> {
+        let uses = self
+            .package_uses
+            .get_or_init(|| find_package_uses(self.removable.keys().copied(), self.system));
+        uses.iter()
+            .filter(|one| is_kind::<File>(id) && one.path == *id.key)
+            .find_map(|one| {
+                let package = ResourceId::new(Package::KIND, &one.package).ok()?;
+                // Scripts also name files that they only look for.
+                let is_used = one.owns_file || self.declared.contains(&package) || !self.watchers_of(id).is_empty();
+                (is_used && !self.removable.contains_key(&package)).then_some(package)
+            })
+    }
+
+    /// Returns something that stays on the host, and that would end with an orphaned service.
+    fn find_user_of_service(&self, id: &ResourceId) -> Option<ResourceId> {
+        let units = list_units_stopped_with(&id.key, self.system);
+        let (own, others) = units.split_first()?;
+        let names = |id: &ResourceId, unit: &str| {
+            is_kind::<Service>(id)
+                && Service::unmanaged(&id.key)
+                    .real_name(self.system)
+                    .is_ok_and(|name| name == unit)
+        };
+        let find_declared = |unit: &str| self.catalog.resources().find(|entry| names(&entry.id, unit));
+        if find_declared(own).is_some() {
+            return None;
+        }
+
+        let parts = self.system.unit_details(own).ok()??.wanted_parts.unwrap_or_default();
+        let dependent = others.iter().find_map(|unit| {
+            if let Some(entry) = find_declared(unit) {
+                return is_in_use(entry).then(|| entry.id.clone());
+            }
+            let file = AbsPath::new(format!("/etc/systemd/system/{unit}")).ok()?;
+            let goes_too = parts.contains(unit)
+                || self
+                    .removable
+                    .keys()
+                    .any(|id| names(id, unit) || *id.key == *file.as_str());
+            self.system.entry(&file).ok()?.filter(|_| !goes_too)?;
+            ResourceId::new(Service::KIND, unit).ok()
+        });
+        let is_unknown = |id: &ResourceId| !self.removable.contains_key(id) && !self.declared.contains(id);
+        dependent.or_else(|| list_served_objects(own, self.system).into_iter().find(is_unknown))
+    }
+
+    /// Returns data that stays in an orphaned directory, or that belongs to an orphaned system user.
+    fn find_data_of(&self, id: &ResourceId, removal: &Effects) -> Option<ResourceId> {
+        let paths = match removal.writes.first() {
+            Some(Effect::User(name)) => list_files_of_system_user(name, self.system),
+            _ if is_kind::<Directory>(id) => list_files_of_programs(&id.key, |programs| programs.is_data, self.system),
+            _ => return None,
+        };
+        let goes = |path: &AbsPath| {
+            self.removable.iter().any(|(id, effects)| {
+                let covers = |top: &AbsPath| top == path || !is_kind::<Directory>(id) && path.is_within(top);
+                effects
+                    .writes
+                    .iter()
+                    .any(|effect| matches!(effect, Effect::Path(top) if covers(top)))
+            })
+        };
+
+        ResourceId::new(File::KIND, paths.iter().find(|path| !goes(path))?.as_str()).ok()
     }
 
     /// Returns an undeclared service that keeps running, and whose safeguard lets it keep the orphan `id`.
-    pub(crate) fn find_keeper(&self, id: &ResourceId) -> Option<&'r ResourceId> {
+    fn find_keeper(&self, id: &ResourceId) -> Option<&'r ResourceId> {
         let keeps = |(service, related): &(&ResourceId, &Related)| {
             related.keeps_dependencies
                 && self.removable.contains_key(id)
@@ -114,18 +229,47 @@ impl<'r> Removals<'r> {
             .map(|orphan| &orphan.id)
             .filter(|id| self.stays_in_server(id));
         for root in refused.iter().chain(left.map(|(id, _)| id)).chain(kept) {
-            hold(self.find_support_of(root), root);
+            hold(self.find_support_of(root, refused.contains(root)), root);
+        }
+        if let Some(database) = refused.iter().find(|id| is_database(id)) {
+            hold(self.find_backups(), database);
         }
         let present = self.catalog.resources().filter(|entry| is_in_use(entry));
         let present: Vec<_> = present
             .map(|entry| (entry, entry.resource.behavior().effects()))
             .collect();
         for (id, removal) in &self.removable {
+            let needs = || self.relations.with_needs([*id], &self.declared);
             if let Some(user) = self.find_declared_user(id, removal, &present) {
-                hold(self.relations.with_needs([*id], &self.declared), &user.id);
+                hold(needs(), &user.id);
+            } else if is_kind::<Service>(id)
+                && let Some(user) = self.find_user_of_service(id)
+            {
+                hold(needs(), &user);
+            } else if let Some(data) = self.find_data_of(id, removal) {
+                hold(
+                    needs().into_iter().filter(|id| !is_kind::<Package>(id)).collect_tree(),
+                    &data,
+                );
             }
         }
         holds
+    }
+
+    /// Returns the orphans that the backups of databases need. An orphaned job still expects all its databases.
+    fn find_backups(&self) -> BTreeSet<&'r ResourceId> {
+        let saves = |id: &ResourceId| {
+            inventory::iter::<RolePrograms>
+                .into_iter()
+                .any(|programs| (programs.saves_databases)(id))
+        };
+        let ids = || self.removable.keys().copied();
+        let has_job = ids().any(|id| is_kind::<Service>(id) && saves(id));
+
+        self.relations.with_needs(
+            ids().filter(|id| saves(id) || has_job && is_database(id)),
+            &self.declared,
+        )
     }
 
     fn related(&self, id: &ResourceId) -> Option<&'r Related> {
@@ -140,7 +284,7 @@ impl<'r> Removals<'r> {
     }
 
     /// Returns the undeclared resources that `root` needs, or that serve it.
-    fn find_support_of<'s>(&'s self, root: &'s ResourceId) -> BTreeSet<&'s ResourceId> {
+    fn find_support_of<'s>(&'s self, root: &'s ResourceId, is_refused: bool) -> BTreeSet<&'s ResourceId> {
         let mut needs = self.relations.with_needs([root], &self.declared);
         if PLAIN_KINDS.contains(&root.kind.as_str()) {
             needs.retain(|id| self.removes(id, |effect| matches!(effect, Effect::Mount(_))));
@@ -159,7 +303,14 @@ impl<'r> Removals<'r> {
             .flat_map(|related| &related.dependents);
         let is_unit_or_file =
             |effect: &Effect| matches!(effect, Effect::Unit(_) | Effect::Path(_) | Effect::FilePart(..));
-        let servers = dependents.filter(|id| self.removes(id, is_unit_or_file));
+        // Access stays only while the run fails.
+        let is_part = |id: &ResourceId| {
+            is_database(root)
+                && related.dependents.contains(id)
+                && self.related(id).is_some_and(|part| part.is_served)
+                && (is_refused || describe_lasting_access(id.kind.as_str()).is_none())
+        };
+        let servers = dependents.filter(|id| self.removes(id, is_unit_or_file) || is_part(id));
         self.relations.with_needs(servers.chain([root]), &self.declared)
     }
 
@@ -384,7 +535,7 @@ impl Plan {
             return;
         }
         for orphan in &mut self.orphans {
-            if removals.find_keeper(&orphan.id).is_some() {
+            if removals.find_reason_to_release(&orphan.id).is_some() {
                 orphan.removal = Planned::NoChange;
             }
         }
@@ -398,7 +549,9 @@ impl Plan {
                 continue;
             };
             if let Some(because) = holds.remove(&orphan.id) {
-                orphan.removal = Planned::Skipped { because };
+                // The run may remove the keys of a user first.
+                let login = describe_open_login(&orphan.id, &because, false, system);
+                orphan.removal = login.map_or(Planned::Skipped { because }, Planned::Failed);
                 continue;
             }
             for (target, action) in removals.predict_refreshes(&orphan.id) {

@@ -14,13 +14,16 @@ mod containers;
 mod databases;
 mod existing_data;
 mod files;
+mod health;
 mod liveness;
 mod neighbors;
 mod network;
 mod options;
 pub(crate) mod prunable;
+mod removals;
 mod services;
 mod software;
+mod upkeep;
 
 use mesos_iac::prelude::*;
 
@@ -63,6 +66,9 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("network", network::STORIES),
     ("services", services::STORIES),
     ("liveness", liveness::STORIES),
+    ("health", health::STORIES),
+    ("removals", removals::STORIES),
+    ("upkeep", upkeep::STORIES),
     ("commands", commands::STORIES),
     ("options", options::STORIES),
     ("existing_data", existing_data::STORIES),

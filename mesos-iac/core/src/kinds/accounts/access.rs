@@ -18,6 +18,53 @@ pub(crate) fn describe_lasting_access(kind: &str) -> Option<&'static str> {
     })
 }
 
+/// Returns a failure if `orphan` is a user who stays because of `holder`, and who can still log in.
+pub(crate) fn describe_open_login(
+    orphan: &ResourceId,
+    holder: &ResourceId,
+    counts_keys: bool,
+    system: &dyn ReadSystem,
+) -> Option<String> {
+    let name = (orphan.kind.as_str() == User::KIND).then_some(orphan.key.as_str())?;
+    let account = system.user(name).ok()??;
+    let has_line = |path: &str, is_match: &dyn Fn(&str) -> bool| {
+        read_text(system, path)
+            .ok()
+            .flatten()
+            .is_some_and(|text| text.lines().any(is_match))
+    };
+
+    let has_password = has_line("/etc/shadow", &|line| {
+        line.split_once(':')
+            .is_some_and(|(user, hash)| user == name && !hash.starts_with(['!', '*']))
+    });
+    let has_key = counts_keys
+        && ["authorized_keys", "authorized_keys2"].iter().any(|file| {
+            has_line(&format!("{}/.ssh/{file}", account.home), &|line| {
+                !line.trim().is_empty() && !line.starts_with('#')
+            })
+        });
+    // sshd may also get keys from elsewhere.
+    let pattern = r"^\s*((TrustedUserCAKeys|AuthorizedKeysCommand)\s+|AuthorizedKeysFile.*\s)/";
+    let has_other_keys = !account.shell.ends_with("/nologin")
+        && !account.shell.ends_with("/false")
+        && query(
+            system,
+            &[
+                "grep",
+                "-rqiE",
+                pattern,
+                "/etc/ssh/sshd_config",
+                "/etc/ssh/sshd_config.d",
+            ],
+        )
+        .is_ok();
+
+    ((has_password || has_key || has_other_keys) && !has_expired(name, system)).then(|| {
+        format!("the user can still log in, because {holder} needs the account; declare the user with `.disabled()`")
+    })
+}
+
 /// Returns the ID of the user who logged in for this run: the nearest ancestor process that does not belong to root.
 pub(super) fn login_uid(system: &dyn ReadSystem) -> u32 {
     let field = |status: &str, name: &str| -> Option<u32> {

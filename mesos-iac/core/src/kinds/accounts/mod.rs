@@ -18,7 +18,7 @@ mod sudo_rule;
 pub(super) mod sudoers;
 mod user;
 
-pub(crate) use access::describe_lasting_access;
+pub(crate) use access::{describe_lasting_access, describe_open_login};
 pub use authorized_key::{AuthorizedKeyBuilder, authorized_key};
 pub use authorized_keys::{AuthorizedKeys, AuthorizedKeysBuilder, authorized_keys};
 pub(crate) use authorized_keys::{ListedKey, key_list_effect};

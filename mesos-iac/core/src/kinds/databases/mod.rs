@@ -25,3 +25,8 @@ pub use postgres_privileges::{PostgresPrivileges, PostgresPrivilegesBuilder, pos
 pub use postgres_schema::{PostgresSchema, PostgresSchemaBuilder, postgres_schema};
 pub use postgres_user::{PostgresUser, PostgresUserBuilder, postgres_user};
 pub use statements::{SqlStatements, SqlStatementsBuilder, mysql_statements, postgres_statements};
+
+pub(crate) fn is_database(id: &crate::words::ResourceId) -> bool {
+    use crate::model::Kind as _;
+    [MysqlDatabase::KIND, PostgresDatabase::KIND].contains(&id.kind.as_str())
+}

@@ -112,6 +112,56 @@ impl MysqlUser {
     }
 }
 
+impl Pruning for MysqlUser {
+    fn reason_to_end_only_login(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+        let account = Mysql::quote_string(&self.key);
+        let queries = ["TRIGGERS", "VIEWS", "ROUTINES", "EVENTS"].map(|objects| {
+            format!(
+                "SELECT 'defines', '{objects}' FROM information_schema.{objects} WHERE DEFINER = {account} LIMIT 1;"
+            )
+        });
+        let rows = self.server.client(system)?.query(system, &queries.concat())?;
+
+        Ok(rows.find_first(&["defines"]).map(|[objects]| {
+            format!(
+                "{} run as {}, so the account keeps its rights, but loses its login",
+                objects.to_lowercase(),
+                self.key
+            )
+        }))
+    }
+
+    /// Sets a password that no client has. Unlike a lock, it ends when the account is declared again.
+    fn end_login(&self, system: &dyn System) -> Result<()> {
+        let (name, host) = (Mysql::quote_string(&self.name), Mysql::quote_string(&self.host));
+        let hidden = format!(
+            "SELECT 'hides', Host FROM mysql.user WHERE User = {name} AND Host <> {host} AND ({host} LIKE Host OR Host LIKE '%/%' AND \
+             INET_ATON({host}) & INET_ATON(SUBSTRING_INDEX(Host, '/', -1)) = INET_ATON(SUBSTRING_INDEX(Host, '/', 1)));"
+        );
+        if let Some([wider]) = self
+            .server
+            .client(system)?
+            .query(system, &hidden)?
+            .find_first(&["hides"])
+        {
+            return Err(Error::message(format!(
+                "cannot prune `{}`: it defines objects, and without its login it would lock out clients of the account for \
+                 {wider}; declare it again, or give the objects another definer",
+                self.key
+            )));
+        }
+
+        let login = match self.server.account_rows(system)?.has(&["plugin", NATIVE_PLUGIN]) {
+            true => format!("{NATIVE_PLUGIN} AS '*{}'", "0".repeat(40)),
+            false => format!("{SHA2_PLUGIN} BY RANDOM PASSWORD"),
+        };
+        let account = Mysql::quote_account(&self.name, &self.host);
+        self.server
+            .client(system)?
+            .execute(system, &[format!("ALTER USER {account} IDENTIFIED WITH {login}")])
+    }
+}
+
 impl Converge for MysqlUser {
     merge_method!({
         key: equal, server: equal, name: equal, host: equal, present: equal, unix_socket: equal, password: either,
@@ -226,6 +276,10 @@ impl Converge for MysqlUser {
             ..Self::default()
         };
         self.present.then(|| Box::new(inverse) as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

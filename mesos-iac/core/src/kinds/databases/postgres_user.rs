@@ -131,7 +131,15 @@ impl PostgresUser {
         let [encryption] = rows.find_first(&["encryption"]).unwrap_or_default();
         let needs_scram = encryption == "md5" && self.needs_scram(system)?;
         let encryption = if needs_scram { "scram-sha-256" } else { encryption };
-        Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)
+        let verifier = Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)?;
+
+        if verifier.starts_with("md5") && self.needs_scram(system)? {
+            return Err(Error::message(format!(
+                "invalid password of `{}`: it is an MD5 verifier, but pg_hba.conf demands SCRAM; use the plain password",
+                self.name
+            )));
+        }
+        Ok(verifier)
     }
 
     /// Returns whether `pg_hba.conf` lets the user log in only with SCRAM somewhere, where an MD5 hash cannot work. A
@@ -169,6 +177,31 @@ impl PostgresUser {
 impl Pruning for PostgresUser {
     fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
         Postgres::has_moved(self, inverse, system)
+    }
+}
+
+/// Lists each role whose only ties are privileges on tables and sequences, with its ID and their databases.
+const ROLES_WITH_ONLY_PRIVILEGES: &str = "SELECT DISTINCT rolname, refobjid, datname \
+    FROM pg_shdepend JOIN pg_roles ON refobjid = pg_roles.oid JOIN pg_database ON dbid = pg_database.oid \
+    WHERE (rolname || datname) !~ '[[:cntrl:]]' \
+    AND refobjid NOT IN (SELECT refobjid FROM pg_shdepend WHERE deptype <> 'a' OR classid <> 'pg_class'::regclass);";
+
+impl PostgresUser {
+    /// Revokes the privileges that alone block the removal of the user. Default privileges leave them on each new table.
+    fn revoke_last_privileges(&self, system: &dyn System) -> Result<()> {
+        let rows = self
+            .server
+            .client(Postgres::ADMIN)?
+            .query(system, ROLES_WITH_ONLY_PRIVILEGES)?;
+        for [id, database] in rows.find_all(&[&self.name]) {
+            let revoke = format!(
+                "DO $$ DECLARE one regclass; BEGIN \
+                 FOR one IN SELECT DISTINCT oid FROM pg_class, aclexplode(relacl) WHERE grantee = {id} LOOP \
+                 EXECUTE format('REVOKE ALL ON %s FROM %I', one, pg_get_userbyid({id})); END LOOP; END $$"
+            );
+            self.server.client(database)?.execute(system, &[revoke])?;
+        }
+        Ok(())
     }
 }
 
@@ -255,6 +288,7 @@ impl Converge for PostgresUser {
         let client = self.server.client(Postgres::ADMIN)?;
         let name = Postgres::quote_identifier(&self.name);
         if !self.present {
+            self.revoke_last_privileges(system)?;
             return client.execute(system, &[format!("DROP ROLE {name}")]);
         }
         let secret = self

@@ -1,3 +1,5 @@
+use super::init_script;
+use super::related_units::regenerate_parts;
 use crate::kinds::prelude::*;
 use crate::model::{Reload, UnitAction, UnitDetails, UnitState, unit_template};
 use crate::words::check_unit_name;
@@ -46,7 +48,7 @@ pub struct Service {
     /// Sets how long `apply` watches the service after a start, restart or reload. If the service fails in that time,
     /// the resource fails. `time` can be at most ten minutes.
     ///
-    /// The default is half a second, or three seconds for a service that had failed before its start. The watch lasts
+    /// The default is half a second, and longer for a service that had failed before its start. The watch lasts
     /// up to five seconds longer while the main process is busy. After a start, the default watch ends sooner if the
     /// service is idle: its only process sleeps, listens on a TCP port and has no other socket. Set a longer time for a
     /// program that takes longer to fail.
@@ -173,7 +175,9 @@ impl Service {
 
     /// Splits a change into the action that enables or disables the unit, and the rest.
     pub(crate) fn split_link_change(&self, diff: &Diff) -> Option<(UnitAction, Diff)> {
-        let enables = self.enabled.filter(|_| diff.has("enabled") && !diff.has("masked"))?;
+        let enables = self
+            .enabled
+            .filter(|_| diff.has("enabled") && !diff.has("masked") && !diff.has(RESTART_FOR_ALIAS))?;
         let mut rest = diff.clone();
         rest.changes.retain(|change| change.property != "enabled");
         Some((
@@ -198,13 +202,18 @@ impl Service {
     }
 
     /// Starts the unit, and verifies that it is still active afterwards.
-    fn start(&self, system: &dyn System, unit: &str) -> Result<()> {
+    pub(super) fn start(&self, system: &dyn System, unit: &str) -> Result<()> {
         restart_changed_sockets(system, unit)?;
-        self.control_unit(system, unit, UnitAction::Start)?;
+        regenerate_parts(system, unit)?;
+        let action = match init_script::find_dead_daemon(system, unit)? {
+            Some(_) => UnitAction::Restart,
+            None => UnitAction::Start,
+        };
+        self.control_unit(system, unit, action)?;
         verify_running(system, unit, UnitAction::Start)
     }
 
-    fn control_unit(&self, system: &dyn System, unit: &str, action: UnitAction) -> Result<(), SystemError> {
+    pub(super) fn control_unit(&self, system: &dyn System, unit: &str, action: UnitAction) -> Result<(), SystemError> {
         match self.watch {
             Some(time) => system.control_and_watch_unit(unit, action, time),
             None => system.control_unit(unit, action),
@@ -261,7 +270,7 @@ impl Service {
             // next boot.
             Some(true) if current.state.file_state != "masked" => {
                 let path = local_unit_path(unit)?;
-                if current.system.entry(&path)?.is_some() {
+                if *unit == self.unit() && current.system.entry(&path)?.is_some() {
                     let reason =
                         format!("{path} exists, and the mask would have the same path; use `.disabled().stopped()`");
                     return Err(unit_error("mask", unit, reason));
@@ -349,6 +358,9 @@ impl CurrentUnit<'_> {
             }
         }
         diff.push("enabled", false, true);
+        if details.has_loaded_alias && details.can_stop && details.can_start && self.state.is_running() {
+            diff.push(RESTART_FOR_ALIAS, false, true);
+        }
         Ok(())
     }
 
@@ -392,7 +404,7 @@ impl CurrentUnit<'_> {
     }
 
     fn compare_running(&self, diff: &mut Diff) -> Result<()> {
-        if self.state.is_running() {
+        if self.state.is_running() && init_script::find_dead_daemon(self.system, &self.unit)?.is_none() {
             let Some(details) = &self.details else { return Ok(()) };
             for (parts, suffix) in [
                 (&details.failed_parts, FAILED_SUFFIX),
@@ -482,8 +494,8 @@ impl CurrentUnit<'_> {
     }
 }
 
-/// Directory of the units that systemd generates for init scripts.
-const GENERATED_UNITS: &str = "/run/systemd/generator.late";
+/// Property of a running unit that restarts to get an alias. systemd would otherwise forget its process (issue 38817).
+const RESTART_FOR_ALIAS: &str = "restarts for its alias";
 
 /// Prefixes and suffixes of property names in a diff.
 const WANTED_BY_PREFIX: &str = "wanted by ";
@@ -496,7 +508,8 @@ const STOPPED_SUFFIX: &str = " stopped";
 /// Returns an error if the unit is not active after an action that systemd reported as successful.
 fn verify_running(system: &dyn System, unit: &str, action: UnitAction) -> Result<()> {
     if system.unit(unit)?.is_running() {
-        return Ok(());
+        let reason = init_script::find_dead_daemon(system, unit)?;
+        return reason.map_or(Ok(()), |reason| Err(unit_error(action.verb(), unit, reason)));
     }
     let details = system.unit_details(unit)?;
     let reason = match details.filter(|details| details.fails_condition) {
@@ -590,27 +603,23 @@ fn unit_type(unit: &str) -> &str {
 }
 
 impl Verification for Service {
-    /// Asks an init script about its daemon, because systemd does not notice when such a daemon ends.
     fn warnings(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
         let unit = self.unit();
-        let script = format!("/etc/init.d/{}", unit.trim_end_matches(".service"));
-        if system.is_simulated() || !exists(system, &script)? || !exists(system, format!("{GENERATED_UNITS}/{unit}"))? {
-            return Ok(Vec::new());
-        }
-        // Some scripts pass the question to systemd, unless this variable is set.
-        let words = [
-            "env",
-            "_SYSTEMCTL_SKIP_REDIRECT=1",
-            "SYSTEMCTL_SKIP_REDIRECT=1",
-            &script,
-            "status",
-        ];
-        let output = run_read_only(system, &words)?;
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).to_lowercase();
-        let has_ended = matches!(output.ended, Ended::Exit(1..=3)) && !text.contains("usage");
-        Ok(Vec::from_iter(has_ended.then(|| {
-            format!("systemd calls it active, but `{script} status` finds no daemon; run `systemctl restart {unit}`")
-        })))
+        let replaced = system.unit_details(&unit)?.and_then(|details| details.replaced_program);
+        let replaced = replaced.map(|program| format!("it runs an older version of {program}"));
+
+        let problems = replaced.into_iter().chain(init_script::find_complaint(system, &unit)?);
+        Ok(problems
+            .map(|problem| format!("{problem}; run `systemctl restart {unit}`"))
+            .collect())
+    }
+}
+
+impl Pruning for Service {
+    /// Recognizes another spelling or an alias of the same unit.
+    fn needs(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        let name = |service: &Self| service.real_name(system).unwrap_or_else(|_| service.unit());
+        as_kind::<Self>(inverse).is_some_and(|orphan| name(orphan) == name(self))
     }
 }
 
@@ -627,6 +636,10 @@ impl Converge for Service {
         (self.running == Some(true)).then_some(self)
     }
 
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        Some(self)
+    }
+
     fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
         self.compare_with_host(system, Some(run))
     }
@@ -641,6 +654,7 @@ impl Converge for Service {
             let _difference = self.compare_with_host(system, None)?;
         }
         match change("enabled", self.enabled) {
+            Some(true) if diff.has(RESTART_FOR_ALIAS) => self.enable_while_stopped(system, &unit)?,
             Some(true) => system.control_unit(&unit, UnitAction::Enable)?,
             Some(false) => system.control_unit(&unit, UnitAction::Disable)?,
             None => {}
@@ -667,7 +681,11 @@ impl Converge for Service {
             None => {}
         }
         if change("masked", self.masked) == Some(true) {
-            system.control_unit(&unit, UnitAction::Mask)?;
+            // An alias such as `ctrl-alt-del.target` must not take its unit along. Its link may have the mask's path.
+            if unit != self.unit() {
+                system.remove(&local_unit_path(&self.unit())?)?;
+            }
+            system.control_unit(&self.unit(), UnitAction::Mask)?;
         }
         Ok(())
     }
@@ -678,6 +696,7 @@ impl Converge for Service {
                 "cannot rerun a service: use `.restart_on(…)` or `.reload_on(…)`",
             ));
         }
+        let former_parts = regenerate_parts(system, &self.unit())?;
         system.reload_changed_units()?;
         let unit = self.real_name(system)?;
         let is_running = system.unit(&unit)?.is_running();
@@ -707,7 +726,7 @@ impl Converge for Service {
             restart_socket(system, &unit, &service)?;
             system.control_unit(&service, UnitAction::Start)?;
         } else {
-            self.control_unit(system, &unit, action)?;
+            self.refresh_with_parts(system, &unit, action, &former_parts)?;
         }
         // A job, or a service that another unit starts on demand, may end at any time.
         let is_daemon = |details: UnitDetails| !details.is_one_shot && details.triggers.is_empty();

@@ -67,7 +67,11 @@ impl UnmatchedAmendments {
 impl Cx<'_> {
     /// Warns about each unmatched amendment of a resource that this host has with another number in its name.
     pub(crate) fn report_missed_amendments(&mut self) {
-        let without_digits = |id: &ResourceId| id.key.replace(|c: char| c.is_ascii_digit(), "");
+        let without_digits = |id: &ResourceId| {
+            id.key
+                .replace(|c: char| c.is_ascii_digit(), "")
+                .replace(" at port ", "")
+        };
         let is_amended = |id: &ResourceId| self.amendments.iter().any(|one| one.target == *id);
         let missed = self
             .amendments

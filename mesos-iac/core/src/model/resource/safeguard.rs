@@ -3,7 +3,7 @@
 
 use crate::model::{
     Check, Converge, Declare, DeferredError, Diff, Ended, Error, HostView, Kind as _, PrivateData, Probe, ReadSystem,
-    Resource as _, Result, System, probe,
+    Resource as _, Result, System, SystemError, probe,
 };
 use crate::words::{ResourceId, Words, visible};
 use mesos_iac_macros::Resource;
@@ -183,6 +183,8 @@ impl Safeguard {
                 "" => format!("its command failed: {}", output.ended),
                 text => text.to_owned(),
             },
+            // A fake host with real HTTP counts as a real one, but a new safeguard must not fail a user's test.
+            Err(SystemError::Unknowable { system, .. }) if system == "a fake host" => return None,
             Err(error) => error.to_string(),
         };
         let text: String = system.redacted(text).chars().take(MAX_MESSAGE_CHARS).collect();

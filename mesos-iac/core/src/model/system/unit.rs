@@ -79,6 +79,20 @@ pub struct UnitDetails {
     pub(crate) stopped_parts: Vec<String>,
     /// The `Condition…=` settings of the unit.
     pub(crate) conditions: Vec<String>,
+    /// The parts that start with a target, or with a service without a process. `None` for other units.
+    pub(crate) wanted_parts: Option<Vec<String>>,
+    /// The units that systemd stops with this one.
+    pub(crate) stops_too: Vec<String>,
+    /// Set if the unit is active without a process.
+    pub(crate) has_exited: bool,
+    /// Set if the path that `ExecStart=` begins with does not exist.
+    pub(crate) lacks_program: bool,
+    /// Set if nothing has tried to start the unit since the boot.
+    pub(crate) has_never_started: bool,
+    /// Set if systemd holds an `Alias=` of this unit in memory as another unit.
+    pub(crate) has_loaded_alias: bool,
+    /// The path of the running program, if a newer file has replaced it.
+    pub(crate) replaced_program: Option<String>,
 }
 
 /// An action on a unit.

@@ -504,7 +504,8 @@ pub(super) fn reject_other_changes(requested: &[&str], changes: Vec<PackageChang
     }
     let (requested, others) = (requested.join(", "), others.join(", "));
     Err(SystemError::Other(format!(
-        "cannot remove {requested}: that would {others}, which the definition does not request"
+        "cannot remove {requested}: that would {others}, which the definition does not request; \
+         declare those with `.absent()` too, or keep an orphan with `forget`"
     )))
 }
 
@@ -632,7 +633,8 @@ mod tests {
         let error = reject_other_changes(&["mesos"], vec![change("mesos"), change("marathon")]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "cannot remove mesos: that would remove marathon, which the definition does not request"
+            "cannot remove mesos: that would remove marathon, which the definition does not request; \
+         declare those with `.absent()` too, or keep an orphan with `forget`"
         );
     }
 

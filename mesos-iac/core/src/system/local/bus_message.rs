@@ -362,7 +362,7 @@ impl<'a> Reader<'a> {
         while self.position < end {
             self.skip_padding(8);
             let (name, signature) = (self.read_text()?, self.read_signature()?);
-            if ["s", "o", "b", "u", "t", "as", "a(ss)", "(ss)"].contains(&signature.as_str()) {
+            if ["s", "o", "b", "i", "u", "t", "as", "a(ss)", "(ss)"].contains(&signature.as_str()) {
                 properties.insert(name, self.read_value(&signature)?);
             } else if self.skip_values(signature.as_bytes()).is_none() {
                 // The caller asks for each property if a value cannot be skipped.
@@ -403,7 +403,7 @@ impl<'a> Reader<'a> {
         match signature {
             "s" | "o" => self.read_text().map(Value::Text),
             "b" => self.read_number().map(|number| Value::Flag(number != 0)),
-            "u" => self.read_number().map(Value::Number),
+            "i" | "u" => self.read_number().map(Value::Number),
             "t" => self.read_long_number().map(Value::LongNumber),
             "as" => self.read_texts(4).map(Value::Texts),
             "a{sv}" => self.read_properties().map(Value::Properties),

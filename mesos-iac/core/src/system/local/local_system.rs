@@ -251,7 +251,16 @@ impl LocalSystem {
     fn verify_new_file(&self, path: &AbsPath, command: &CommandLine) -> Result<()> {
         self.require_running(&format!("run `{command}`"))?;
         self.enter_run_cgroup();
-        let output = Call::new(command, COMMAND_TIME_OUT).run()?;
+        let mut output = Call::new(command, COMMAND_TIME_OUT).run()?;
+        // With `ssh.socket`, this directory appears only at the first login.
+        if String::from_utf8_lossy(&output.stderr).contains("Missing privilege separation directory: /run/sshd") {
+            Call::new(
+                &super::convert::command(["install", "-d", "/run/sshd"])?,
+                COMMAND_TIME_OUT,
+            )
+            .run_checked()?;
+            output = Call::new(command, COMMAND_TIME_OUT).run()?;
+        }
         match output.ended {
             Ended::Exit(0) => Ok(()),
             _ => Err(verification_error(path, command, &output)),

@@ -57,6 +57,7 @@ mod trees;
 pub(crate) mod unattended;
 mod unflushed;
 mod unit_details;
+mod unit_failures;
 mod unit_files;
 mod unit_jobs;
 mod unit_order;

@@ -14,6 +14,7 @@ use super::unit_jobs::UnitJobs;
 use super::unit_sources::UnitFilesDigest;
 use super::unit_watch::{Disturbance, Watch, into_text};
 use crate::model::{Ended, Output, SystemError, UnitAction, UnitDetails, UnitState};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
@@ -54,6 +55,8 @@ pub(super) struct Systemd {
     unloaded_units: RecentAnswers<Option<Arc<Value>>>,
     /// Has an answer if systemd has loaded the current unit files.
     scans: RecentAnswers<()>,
+    /// The services that have failed again while a question waited, so that later questions need not wait.
+    pub(super) seen_failing: Mutex<BTreeSet<String>>,
 }
 
 impl Systemd {
@@ -74,10 +77,7 @@ impl Systemd {
         // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
         // normally. Report `AUTO_RESTART_STATE` instead, so that callers can tell the difference.
         let sub_state = into_text(sub_state);
-        if sub_state.starts_with(AUTO_RESTART_STATE)
-            || sub_state == "running" && self.is_in_restart_loop(name)?
-            || active == "activating" && self.restarts_after_early_end(name)?
-        {
+        if (sub_state == "running" || active == "activating") && self.keeps_failing(name)? {
             AUTO_RESTART_STATE.clone_into(&mut active);
         }
         // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not
@@ -400,13 +400,15 @@ fn connect() -> Result<Connection> {
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
+pub(super) fn since_option(time: SystemTime) -> String {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
+}
+
 /// Returns the last journal entries that the unit wrote, and the entry that states the cause of a failure. If there are
 /// none, returns systemd's own entries about the unit.
 pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) -> Option<String> {
-    let since = since.map(|since| {
-        let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
-        format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
-    });
+    let since = since.map(since_option);
     // Sync the journal first, so that it contains the unit's latest output.
     run_diagnostic(["journalctl", "--sync"]);
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
@@ -451,7 +453,7 @@ fn status_output(name: &str) -> Option<String> {
 
 /// Runs a command that collects details for an error message. Returns the output, or `None` if the command prints
 /// nothing. A failure of the command is ignored, because the details are optional.
-fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
+pub(super) fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIMEOUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();
     (!text.is_empty()).then_some(text)

@@ -1,13 +1,13 @@
 //! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
-use super::systemd::{AUTO_RESTART_STATE, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
+use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
 use crate::collect::CollectTree as _;
 use crate::model::{SystemError, UnitDetails, UnitSettings};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -137,7 +137,50 @@ impl Systemd {
                 }
             },
             ports,
+            ..self.read_running_details(name, has_parts, &unit_text)?
+        })
+    }
+
+    /// Returns the name, and the details that concern the process of a unit and its effect on other units.
+    fn read_running_details(&self, name: String, has_parts: bool, settings: &UnitSettings) -> Result<UnitDetails> {
+        let names = [
+            (UNIT_INTERFACE, "SubState"),
+            (SERVICE_INTERFACE, "MainPID"),
+            (UNIT_INTERFACE, "RequiredBy"),
+            (UNIT_INTERFACE, "BoundBy"),
+            (UNIT_INTERFACE, "ConsistsOf"),
+            (UNIT_INTERFACE, "Names"),
+            (UNIT_INTERFACE, "ConditionTimestamp"),
+        ];
+        let [sub_state, process, required, bound, parts, own_names, started_at] =
+            self.optional_properties(&name, names)?;
+        let program = match process {
+            Value::Number(process) => fs::read_link(format!("/proc/{process}/exe")).unwrap_or_default(),
+            _ => PathBuf::new(),
+        };
+        let program = program.to_str().and_then(|path| path.strip_suffix(" (deleted)"));
+
+        let own_names = into_texts(own_names);
+        let is_other_unit = |alias: &&str| {
+            !own_names.iter().any(|own| own == alias) && matches!(self.call_manager("GetUnit", alias), Ok(Some(_)))
+        };
+        let wanted = |(part, is_wanted): (String, bool)| is_wanted.then_some(part);
+        Ok(UnitDetails {
+            has_exited: into_text(sub_state) == "exited",
+            has_never_started: started_at == Value::LongNumber(0),
+            lacks_program: settings.words("Service", "ExecStart").first().is_some_and(|word| {
+                let path = Path::new(word.trim_matches('"'));
+                path.is_absolute() && !word.contains('%') && !path.exists()
+            }),
+            replaced_program: program.filter(|path| Path::new(path).exists()).map(str::to_owned),
+            stops_too: [required, bound, parts].into_iter().flat_map(into_texts).collect(),
+            has_loaded_alias: settings.words("Install", "Alias").iter().any(is_other_unit),
+            wanted_parts: match has_parts {
+                true => Some(self.parts_of(&name)?.into_iter().filter_map(wanted).collect()),
+                false => None,
+            },
             name,
+            ..UnitDetails::default()
         })
     }
 
@@ -145,11 +188,12 @@ impl Systemd {
     fn find_inactive_parts(&self, unit: &str) -> Result<[Vec<String>; 2]> {
         let (mut failed, mut stopped, mut is_working) = (Vec::new(), Vec::new(), false);
         for (part, is_wanted) in self.parts_of(unit)? {
-            let names = ["ActiveState", "SubState"].map(|name| (UNIT_INTERFACE, name));
-            let [active, sub_state] = self.optional_properties(&part, names)?.map(into_text);
+            let [active] = self
+                .optional_properties(&part, [(UNIT_INTERFACE, "ActiveState")])?
+                .map(into_text);
 
             is_working |= active != "inactive";
-            if is_wanted && (active == "failed" || sub_state.starts_with(AUTO_RESTART_STATE)) {
+            if is_wanted && (active == "failed" || self.keeps_failing(&part)?) {
                 failed.push(part);
             } else if is_wanted && !is_working && self.is_meant_to_run(&part)? {
                 stopped.push(part);

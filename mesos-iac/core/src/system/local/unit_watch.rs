@@ -3,17 +3,21 @@
 
 use super::bus_message::Value;
 use super::idle::ContextSwitchSnapshot;
-use super::systemd::{AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
+use super::systemd::{
+    AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, run_diagnostic,
+    since_option,
+};
 use super::trace::{self, Activity};
 use super::unit_details::into_texts;
+use super::unit_failures::Attempts;
 use crate::model::SystemError;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Time for which a service must stay active. It passes only while the main process sleeps, so that a busy machine
-/// does not shorten the watch.
+/// Time for which a service must stay active. It passes only while the service [rests](Watch::is_resting), so that a
+/// busy machine does not shorten the watch.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time for which a service must stay active if it has failed before, or may be in a loop of restarts.
@@ -60,22 +64,23 @@ impl Disturbance {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Phase {
+pub(super) enum Phase {
+    /// The service runs, or has exited cleanly and will be started again.
     Active,
     /// The service is starting or reloading.
     Loading,
     Stopping,
-    /// The service has ended, and systemd will start it again.
+    /// The service has failed or was killed, and systemd will start it again.
     AwaitsRestart,
     Ended,
     Failed,
 }
 
 /// The state of a service at one moment.
-struct Sample {
-    phase: Phase,
+pub(super) struct Sample {
+    pub(super) phase: Phase,
     /// Number of automatic restarts. systemd counts them since version 235.
-    restarts: Option<u32>,
+    pub(super) restarts: Option<u32>,
     main_process: Option<u32>,
     cgroup: String,
 }
@@ -136,19 +141,10 @@ impl<'w> Watch<'w> {
         since: SystemTime,
         declared_time: Option<Duration>,
     ) -> Result<(Self, bool)> {
-        let names = ["Type", "NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
-        let [service_type, restarts, process] = systemd.optional_properties(unit, names)?;
+        let names = ["Type", "NRestarts"].map(|name| (SERVICE_INTERFACE, name));
+        let [service_type, restarts] = systemd.optional_properties(unit, names)?;
         let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
-        let mut restarts_before = into_number(restarts);
-        // A service in a loop of restarts is active at most moments, so a recent restart counts too.
-        if matches!(disturbance, Disturbance::OtherChanges(_))
-            && let Some(earlier) = restarts_before.and_then(|count| count.checked_sub(1))
-            && into_number(process)
-                .and_then(age_of_process)
-                .is_some_and(|age| age < WATCH_TIME_AFTER_FAILURE)
-        {
-            restarts_before = Some(earlier);
-        }
+        let restarts_before = into_number(restarts);
         let time = match disturbance {
             Disturbance::OtherChanges(ago) if has_process => {
                 declared_time.unwrap_or(WATCH_TIME).min(WATCH_TIME).saturating_sub(ago)
@@ -156,7 +152,7 @@ impl<'w> Watch<'w> {
             Disturbance::OtherChanges(_) => Duration::ZERO,
             _ if !has_process => declared_time.unwrap_or_default(),
             Disturbance::StartAfterFailure | Disturbance::StartInLoop => {
-                declared_time.unwrap_or(WATCH_TIME_AFTER_FAILURE)
+                declared_time.unwrap_or_else(|| Attempts::of(unit).watch_time().max(WATCH_TIME_AFTER_FAILURE))
             }
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
@@ -204,17 +200,45 @@ impl<'w> Watch<'w> {
     }
 
     fn run_alone(&mut self) -> Result<()> {
+        self.await_steady_state()?;
+        if self.systemd.keeps_failing(&self.unit)? {
+            return Err(self.error("failed"));
+        }
+        match self.disturbance == Disturbance::Reload && self.reports_failed_reload()? {
+            true => Err(self.error("reported a failure")),
+            false => Ok(()),
+        }
+    }
+
+    /// Reads the status and the log of the daemon. For systemd, a reload by a signal always succeeds.
+    fn reports_failed_reload(&self) -> Result<bool> {
+        let [status] = self
+            .systemd
+            .optional_properties(&self.unit, [(SERVICE_INTERFACE, "StatusText")])?;
+        let status = into_text(status).to_lowercase();
+        let (since, filter) = (since_option(self.since), format!("_SYSTEMD_UNIT={}", self.unit));
+        let log = run_diagnostic(["journalctl", "-qo", "cat", &since, &filter]).unwrap_or_default();
+
+        Ok(status.contains("reload") && status.contains("failed")
+            || log.lines().any(|line| line.ends_with(") : Loading failure!")))
+    }
+
+    fn await_steady_state(&mut self) -> Result<()> {
         let is_start = self.disturbance.is_start();
         let (mut remaining, mut deadline) = (self.time, Instant::now() + self.time + MAX_EXTRA_TIME);
         let (mut has_ended, mut has_returned) = (false, false);
         let mut first_times = BTreeMap::new();
+        let mut excused = u32::from(!is_start);
         loop {
             let sample = self.sample()?;
             // A restart by hand resets the count.
             self.restarts_before = self.restarts_before.min(sample.restarts);
             let restarts = sample.restarts.unwrap_or(0) - self.restarts_before.unwrap_or(0);
             let awaits_restart = sample.phase == Phase::AwaitsRestart;
-            let is_looping = restarts > u32::from(!is_start) || awaits_restart && (is_start || has_returned);
+            if restarts > excused && Attempts::of(&self.unit).clean_restarts >= restarts {
+                excused = restarts;
+            }
+            let is_looping = restarts > excused || awaits_restart && (is_start || has_returned);
             if is_looping || sample.phase == Phase::Failed {
                 return Err(self.error("failed"));
             }
@@ -234,10 +258,15 @@ impl<'w> Watch<'w> {
                 let Some(used) = processor_time(process) else {
                     return false;
                 };
-                let worked = used.saturating_sub(*first_times.entry(process).or_insert(used));
+                let of_workers: Duration = self.workers_of(process).into_iter().filter_map(processor_time).sum();
+                let used = used + of_workers;
+                let first = first_times.entry(process).or_insert(used);
+                // The sum falls when a worker ends.
+                *first = used.min(*first);
+                let worked = used.saturating_sub(*first);
                 let is_waiting = match sample.phase {
                     Phase::Active => true,
-                    Phase::Loading => !is_sleeping(process),
+                    Phase::Loading => !self.is_resting(process),
                     _ => false,
                 };
                 is_waiting && worked < MIN_WORK_TIME
@@ -271,7 +300,7 @@ impl<'w> Watch<'w> {
         let (started, mut previous) = (Instant::now(), snapshot());
         loop {
             std::thread::sleep(POLL_INTERVAL);
-            if is_active && sample.main_process.is_none_or(is_sleeping) {
+            if is_active && sample.main_process.is_none_or(|process| self.is_resting(process)) {
                 remaining = remaining.saturating_sub(POLL_INTERVAL);
             }
             let current = snapshot();
@@ -283,6 +312,20 @@ impl<'w> Watch<'w> {
             }
             previous = current;
         }
+    }
+
+    /// Returns whether the main process sleeps, and none of its workers needs a processor.
+    fn is_resting(&self, main: u32) -> bool {
+        has_state(main, 'S') && !self.workers_of(main).into_iter().any(|worker| has_state(worker, 'R'))
+    }
+
+    /// Returns the children of a main process that reloads. PHP reads its configuration only after they have ended.
+    fn workers_of(&self, main: u32) -> Vec<u32> {
+        if self.disturbance != Disturbance::Reload {
+            return Vec::new();
+        }
+        let children = std::fs::read_to_string(format!("/proc/{main}/task/{main}/children")).unwrap_or_default();
+        children.split(' ').filter_map(|id| id.parse().ok()).collect()
     }
 
     fn sample(&self) -> Result<Sample> {
@@ -302,7 +345,7 @@ impl<'w> Watch<'w> {
 }
 
 impl Systemd {
-    fn sample(&self, unit: &str) -> Result<Sample> {
+    pub(super) fn sample(&self, unit: &str) -> Result<Sample> {
         let names = [
             (UNIT_INTERFACE, "ActiveState"),
             (UNIT_INTERFACE, "SubState"),
@@ -313,6 +356,7 @@ impl Systemd {
         let [active, sub_state, restarts, process, cgroup] = self.optional_properties(unit, names)?;
         let awaits_restart = into_text(sub_state).contains(AUTO_RESTART_STATE);
         let phase = match into_text(active).as_str() {
+            _ if awaits_restart && self.has_exited_cleanly(unit)? => Phase::Active,
             _ if awaits_restart => Phase::AwaitsRestart,
             "active" => Phase::Active,
             "activating" | "reloading" | "refreshing" => Phase::Loading,
@@ -328,43 +372,12 @@ impl Systemd {
         })
     }
 
-    /// Returns whether systemd has just restarted a service that ends again within three seconds. Such a service is
-    /// active at most moments, so this waits until its process has ended or is old enough.
-    pub(super) fn is_in_restart_loop(&self, unit: &str) -> Result<bool> {
-        let names = ["NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
-        let [Some(restarts @ 1..), Some(process @ 1..)] = self.optional_properties(unit, names)?.map(into_number)
-        else {
-            return Ok(false);
-        };
-        while let Some(age) = age_of_process(process) {
-            if age >= WATCH_TIME_AFTER_FAILURE {
-                return Ok(false);
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        // A restart by hand resets the count, and a daemon may hand over to another main process.
-        let [restarts_now, process_now] = self.optional_properties(unit, names)?.map(into_number);
-        Ok(process_now == Some(0) || restarts_now > Some(restarts))
-    }
-
-    /// Returns whether systemd is restarting a service that was last active for less than three seconds. With a slow
-    /// start, a service in a loop of restarts is starting at most moments.
-    pub(super) fn restarts_after_early_end(&self, unit: &str) -> Result<bool> {
-        let names = [
-            (SERVICE_INTERFACE, "NRestarts"),
-            (UNIT_INTERFACE, "ActiveEnterTimestampMonotonic"),
-            (UNIT_INTERFACE, "ActiveExitTimestampMonotonic"),
-        ];
-        let [
-            Value::Number(1..),
-            Value::LongNumber(entered @ 1..),
-            Value::LongNumber(left),
-        ] = self.optional_properties(unit, names)?
-        else {
-            return Ok(false);
-        };
-        let active_time = left.checked_sub(entered).map(Duration::from_micros);
-        Ok(active_time.is_some_and(|time| time < WATCH_TIME_AFTER_FAILURE))
+    fn has_exited_cleanly(&self, unit: &str) -> Result<bool> {
+        const EXITED: Value = Value::Number(1);
+        let names = ["Result", "ExecMainCode"].map(|name| (SERVICE_INTERFACE, name));
+        let [result, code] = self.optional_properties(unit, names)?;
+        // The next start resets both, and the count of restarts then shows it.
+        Ok(into_text(result) == "success" && (code == EXITED || code == Value::Number(0)))
     }
 
     /// Returns the services that restart or reload with a unit, as `postgresql@15-main` does with `postgresql`. Each
@@ -384,14 +397,6 @@ impl Systemd {
     }
 }
 
-fn age_of_process(process: u32) -> Option<Duration> {
-    let read = |path: &str| Some(String::from_utf8_lossy(&std::fs::read(path).ok()?).into_owned());
-    let stat = read(&format!("/proc/{process}/stat"))?;
-    let started: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
-    let now: u64 = read("/proc/uptime")?.split(' ').next()?.replace('.', "").parse().ok()?;
-    Some(Duration::from_millis(now.checked_sub(started)? * TICK_MILLISECONDS))
-}
-
 /// Returns the processor time that a process has used.
 fn processor_time(process: u32) -> Option<Duration> {
     let stat = std::fs::read(format!("/proc/{process}/stat")).ok()?;
@@ -401,10 +406,10 @@ fn processor_time(process: u32) -> Option<Duration> {
     Some(Duration::from_millis(ticks * TICK_MILLISECONDS))
 }
 
-/// Returns `false` for a process that works, waits for a processor or a disk, or has ended.
-fn is_sleeping(process: u32) -> bool {
+/// Returns whether a process has a state: `S` if it sleeps, `R` if it works or waits for a processor.
+fn has_state(process: u32, state: char) -> bool {
     let status = std::fs::read(format!("/proc/{process}/status")).unwrap_or_default();
-    String::from_utf8_lossy(&status).contains("\nState:\tS")
+    String::from_utf8_lossy(&status).contains(&format!("\nState:\t{state}"))
 }
 
 fn into_number(value: Value) -> Option<u32> {
