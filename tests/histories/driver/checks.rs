@@ -47,7 +47,7 @@ fn object_of(id: &str) -> String {
     let key = id.split_once('[').map_or("", |(_, key)| key.trim_end_matches(']'));
     match key.starts_with('/') {
         true => key.split([':', ' ']).next().unwrap().replace("/srv/link", "/srv/slot"),
-        false => id.to_owned(),
+        false => id.replace(".service]", "]"),
     }
 }
 
@@ -73,7 +73,7 @@ pub(super) struct Run<'r> {
 pub(super) fn stopped_services<'d>(declared: &[&'d DeclaredResource], state: &HostState) -> Vec<&'d String> {
     let stopped = declared
         .iter()
-        .filter(|it| it.is_running && !state.objects.contains_key(&it.id));
+        .filter(|it| it.is_running && !state.objects.contains_key(&object_of(&it.id)));
     stopped.map(|it| &it.id).collect()
 }
 
@@ -164,6 +164,23 @@ impl Run<'_> {
 
     /// Checks that the declared and the kept objects still exist, run or answer, and still have their owners.
     pub(super) fn kept_objects_work(&self, has_succeeded: bool) -> Verdict {
+        let is_lost = |name: &str| self.before.objects.contains_key(name) && !self.after.objects.contains_key(name);
+        let is_unconfigured = is_lost("/etc/logrotate.conf") && self.after.objects.contains_key("package[logrotate]");
+        forbid(
+            "4: a package keeps its configuration",
+            self.host,
+            is_unconfigured.then_some("logrotate"),
+        )?;
+        let is_pruned = |id: &&String| id.starts_with("service[") && self.declared.iter().all(|it| it.id != **id);
+        let twins = self.results.touched.iter().filter(is_pruned).filter(|id| {
+            is_lost(&object_of(id))
+                && self
+                    .declared
+                    .iter()
+                    .any(|it| it.is_running && object_of(&it.id) == object_of(id))
+        });
+        forbid("4: pruning stops no declared unit", self.host, twins)?;
+
         // A failed run may have stopped a declared service for another reason.
         let declared = self.declared.iter().filter(|it| match it.id.starts_with("service[") {
             true => it.is_running && has_succeeded,
@@ -186,7 +203,6 @@ impl Run<'_> {
             .kept
             .iter()
             .filter(|id| !is_replaced(id) && !is_removed(id));
-        let is_lost = |name: &str| self.before.objects.contains_key(name) && !self.after.objects.contains_key(name);
         let broken = declared.map(|it| &it.id).chain(kept).filter(|id| {
             let object = object_of(id);
             let has_owner = |state: &HostState| {

@@ -29,6 +29,8 @@ pub(crate) enum Step {
     /// Stores data in all directories and databases.
     StoreData,
     StopApp,
+    /// Lets the app fail every eight seconds while `status` runs. Has no effect in sandboxes.
+    SlowCrashes,
     /// Runs a command line that changes no host.
     Read(String),
     Status,
@@ -238,6 +240,7 @@ impl Dice {
                 let broken = self.pick(&[Quality::Unhealthy, Quality::Fatal]);
                 steps.extend([change_app(broken), self.run(), change_app(Quality::Good)]);
             }
+            8 if self.has_real_hosts && !self.pulls => steps.push(Step::SlowCrashes),
             _ => {}
         }
         if self.below(2) == 0 {

@@ -81,6 +81,11 @@ pub(super) fn play(target: &dyn Target, history: &mut History, tally: &mut Tally
     })
 }
 
+const CRASH_SLOWLY: &str = r"mkdir /run/systemd/system/app.service.d
+    printf '[Service]\nRestart=always\nRuntimeMaxSec=8\n' >/run/systemd/system/app.service.d/crash.conf
+    systemctl daemon-reload; systemctl restart app
+    timeout 60 sh -c 'until [ $(systemctl show -P NRestarts app) -ge 2 ]; do sleep 0.2; done'";
+
 /// Exit codes of a command that reaches its hosts.
 const ENDED: &[Option<i32>] = &[Some(0), Some(4)];
 
@@ -91,7 +96,10 @@ impl Player<'_> {
 
     fn step(&mut self, step: &Step) -> Verdict {
         let (target, host) = (self.project.target, HOSTS[0]);
-        self.is_disturbed |= matches!(step, Step::Rotate(_) | Step::Drift(_) | Step::StoreData | Step::StopApp);
+        self.is_disturbed |= matches!(
+            step,
+            Step::Rotate(_) | Step::Drift(_) | Step::StoreData | Step::StopApp | Step::SlowCrashes
+        );
         match step {
             Step::Put(_) | Step::Remove(_) | Step::MoveFirst(_) | Step::Release(_) | Step::Settings(_) => {
                 self.edit(|it| step.edit(it));
@@ -105,6 +113,8 @@ impl Player<'_> {
                 }
             }
             Step::StopApp => target.stop_app(host),
+            Step::SlowCrashes if target.has_real_hosts() => self.check_slow_crashes()?,
+            Step::SlowCrashes => {}
             Step::Read(line) => drop(self.run(line, ENDED)?),
             Step::Status => self.check_status()?,
             Step::Apply(options) => {
@@ -274,6 +284,20 @@ impl Player<'_> {
             }
         }
         Ok(())
+    }
+
+    fn check_slow_crashes(&mut self) -> Verdict {
+        let (target, host) = (self.project.target, HOSTS[0]);
+        target.sh(host, CRASH_SLOWLY);
+        self.run("status --metrics=metrics", ENDED)?;
+        target.sh(
+            host,
+            "rm -r /run/systemd/system/app.service.d; systemctl daemon-reload; systemctl stop app",
+        );
+
+        let metrics = fs::read_to_string(self.project.directory.join("metrics")).unwrap();
+        let claim = metrics.find(&format!("host=\"{host}\",state=\"up_to_date\"}} 1"));
+        forbid("1: a host whose app keeps failing is not up to date", host, claim)
     }
 
     fn read_history(&mut self) -> Result<[Records; 2], Fault> {

@@ -77,6 +77,8 @@ const GENERAL: &[Generator] = table! { General, Resources, |cx, it|
     "logrotate": package("logrotate"), it.option(logrotate(it.name()).path(it.path("log")).rotate(it.value.into()), |b| b.compress());
     "tmpfiles": tmpfiles(it.name()).entry(format!("d /run/{}{} 0750 root root", it.name(), it.word()));
     "service": it.option(service(it.name()).running(), |b| b.enabled()).restart_on((cx.add(own_file(it)), cx.add(own_unit(it))));
+    "spelled-service": own_unit(it), service(it.name() + it.pick(["", ".service", ""])).running();
+    "configured-package": package("logrotate"), file(it.option("/etc/logrotate.conf".to_owned(), |_| it.path("rotation"))).content("daily\n");
     "stopped-service": own_unit(it), service(it.name()).stopped();
     "timer": own_unit(it), timer(it.name()).on_active(Duration::from_secs(it.port().into()));
     "trigger": trigger(it.name()).revision(it.word());
