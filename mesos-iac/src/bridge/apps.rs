@@ -22,6 +22,7 @@ pub(super) struct AppsResponse {
 #[serde(rename_all = "camelCase")]
 struct App {
     id: String,
+    instances: Option<u64>,
     /// Labels of the app. Marathon versions before 0.8 omit this field.
     labels: Option<BTreeMap<String, String>>,
     container: Option<Container>,
@@ -92,6 +93,15 @@ impl AppsResponse {
 
     pub(super) const fn is_empty(&self) -> bool {
         self.apps.is_empty()
+    }
+
+    /// Returns the names of the apps that are scaled to no instances.
+    pub(super) fn suspended(&self) -> Vec<String> {
+        self.apps
+            .iter()
+            .filter(|app| app.instances == Some(0))
+            .map(App::name)
+            .collect()
     }
 
     /// Returns whether a deployment checks the readiness of tasks.

@@ -1,4 +1,5 @@
 use super::config::{BridgeConfig, Routing};
+use super::holders::Holders;
 use super::labels::{HostNames, is_host_name};
 use super::not_served::NotServed;
 use super::options::{Options, Timeout};
@@ -34,7 +35,14 @@ pub struct Rendered {
 /// response are numbers, and names that [`super::parse_tasks`] or [`super::parse_labels`] has validated.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
-    render_with_options(config, &Options::default(), tasks, names, foreign_ports)
+    render_with_options(
+        config,
+        &Options::default(),
+        tasks,
+        names,
+        foreign_ports,
+        &Holders::default(),
+    )
 }
 
 pub(super) fn render_with_options(
@@ -43,10 +51,12 @@ pub(super) fn render_with_options(
     tasks: &Tasks,
     names: &HostNames,
     foreign_ports: &BTreeSet<u16>,
+    holders: &Holders<'_>,
 ) -> Rendered {
     let mut writer = ConfigWriter {
         config,
         options,
+        holders,
         rendered: Rendered {
             text: String::new(),
             ports: BTreeSet::new(),
@@ -71,6 +81,7 @@ pub(super) fn render_with_options(
 struct ConfigWriter<'c> {
     config: &'c BridgeConfig,
     options: &'c Options,
+    holders: &'c Holders<'c>,
     rendered: Rendered,
 }
 
@@ -112,19 +123,21 @@ impl ConfigWriter<'_> {
 
     /// Writes a `listen` section for each service port.
     fn write_listen_sections(&mut self, tasks: &Tasks, lowest: u16, foreign_ports: &BTreeSet<u16>) {
-        let mut owners: BTreeMap<u16, &str> = BTreeMap::new();
+        let held = tasks.services.iter().filter(|service| self.holders.holds_port(service));
+        let mut owners: BTreeMap<u16, &ServicePort> = held.rev().map(|service| (service.port, service)).collect_tree();
+
         for service in &tasks.services {
             let port = service.port;
+            let owner = *owners.entry(port).or_insert(service);
             if port < lowest {
                 self.record_skipped_port(service, format_args!("lower than {lowest}, the lowest served port"));
             } else if self.config.reserved_ports.contains(&port) {
                 self.record_skipped_port(service, "reserved on this host");
             } else if foreign_ports.contains(&port) {
                 self.record_skipped_port(service, "used by another program on this host");
-            } else if let Some(owner) = owners.get(&port) {
-                self.record_skipped_port(service, format_args!("already used by {owner}"));
+            } else if !std::ptr::eq(owner, service) {
+                self.record_skipped_port(service, format_args!("already used by {}", owner.app));
             } else {
-                owners.insert(port, &service.app);
                 self.write_line(format_args!("\nlisten {}-{port}", service.app));
                 let bind = format_bind_address(self.config.bind, port);
                 self.write_line(format_args!("    bind {bind}\n    mode tcp\n    option tcplog"));
@@ -142,20 +155,9 @@ impl ConfigWriter<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // An app without a `HAPROXY_0_VHOST` label gets a default host name, derived from its ID. Record the owner of
-        // each default name, so that another app cannot claim that name in a label.
-        let owners: BTreeMap<String, &ServicePort> = tasks
-            .services
-            .iter()
-            .filter(|service| host_names_from_label(service, names).is_none())
-            .flat_map(|service| {
-                effective_host_names(service, names, domain)
-                    .into_iter()
-                    .map(move |name| (name, service))
-            })
-            .collect_tree();
-        // Record which apps request each host name in a label. If several apps request the same name, no app gets it.
-        // This rule prevents a new app from taking over the traffic of an existing app.
+        let owners = find_host_name_owners(tasks, names, domain, self.holders);
+        // If labels of several apps request a name without an owner, no app gets it: the visitors could reach the wrong
+        // one.
         let mut claims = BTreeMap::<&str, BTreeSet<&str>>::new();
         for service in &tasks.services {
             for name in host_names_from_label(service, names).into_iter().flatten() {
@@ -240,6 +242,35 @@ impl ConfigWriter<'_> {
         self.rendered.services += 1;
         self.rendered.servers += service.servers.len();
     }
+}
+
+/// Returns the owners of host names. An app owns a name that HAProxy already serves for it, as long as it requests that
+/// name. A default name that no app holds, or only a suspended one, belongs to the app from whose ID it is derived.
+fn find_host_name_owners<'t>(
+    tasks: &'t Tasks,
+    names: &HostNames,
+    domain: &str,
+    holders: &Holders<'_>,
+) -> BTreeMap<String, &'t ServicePort> {
+    let mut claims = Vec::new();
+    for service in &tasks.services {
+        for name in effective_host_names(service, names, domain) {
+            let rank = match holders.holds_host_name(service, &name) {
+                true if !holders.is_suspended(service) => 0,
+                _ if host_names_from_label(service, names).is_none() => 1,
+                true => 2,
+                false => continue,
+            };
+            claims.push((rank, name, service));
+        }
+    }
+
+    let mut owners = BTreeMap::new();
+    claims.sort_by_key(|(rank, ..)| *rank);
+    for (_, name, service) in claims {
+        owners.entry(name).or_insert(service);
+    }
+    owners
 }
 
 /// Formats an address for `bind`. IPv6 addresses need no brackets, because HAProxy reads only the text after the last

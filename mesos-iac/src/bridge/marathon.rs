@@ -31,6 +31,7 @@ pub(super) struct QueryResult {
     pub(super) tasks: Tasks,
     pub(super) names: HostNames,
     pub(super) verdicts: Verdicts,
+    pub(super) suspended_apps: Vec<String>,
 }
 
 /// Credentials for a Marathon server, read from a credentials file.
@@ -137,6 +138,7 @@ fn query_marathon(
         tasks,
         names,
         verdicts,
+        suspended_apps: apps.suspended(),
     })
 }
 

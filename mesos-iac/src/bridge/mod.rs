@@ -54,6 +54,7 @@ mod error;
 mod events;
 mod fitness;
 mod haproxy;
+mod holders;
 mod labels;
 mod marathon;
 mod not_served;

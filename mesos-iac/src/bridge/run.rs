@@ -1,5 +1,6 @@
 use super::config::BridgeConfig;
 use super::haproxy::{Rendered, render_with_options};
+use super::holders::Holders;
 use super::not_served::NotServed;
 use super::options::Options;
 use super::state::{
@@ -85,8 +86,15 @@ pub(super) fn update(config: &BridgeConfig, options: &Options) -> Result<(Done, 
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
-    let rendered = render_with_options(config, options, &report.tasks, &report.names, &foreign_ports);
-    let has_changed = install_and_reload(config, &rendered, last.as_ref(), &haproxy_ports)?;
+    let installed = match std::fs::read(config.output.as_path()) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+        Err(error) => return Err(file_error("read", config.output.as_path(), &error)),
+    };
+    let holders = Holders::parse(&installed, &report.suspended_apps);
+
+    let rendered = render_with_options(config, options, &report.tasks, &report.names, &foreign_ports, &holders);
+    let has_changed = install_and_reload(config, &rendered, &installed, last.as_ref(), &haproxy_ports)?;
     let done = Done {
         has_changed,
         by: report.marathon,
@@ -101,16 +109,13 @@ pub(super) fn update(config: &BridgeConfig, options: &Options) -> Result<(Done, 
 fn install_and_reload(
     config: &BridgeConfig,
     rendered: &Rendered,
+    installed: &str,
     last: Option<&State>,
     haproxy_ports: &BTreeSet<u16>,
 ) -> Result<bool, BridgeError> {
     let (path, text) = (config.output.as_path(), rendered.text.as_bytes());
     let digest = hex(&Sha256::digest(text));
-    let is_installed = match std::fs::read(path) {
-        Ok(current) => current == text,
-        Err(error) if error.kind() == ErrorKind::NotFound => false,
-        Err(error) => return Err(file_error("read", path, &error)),
-    };
+    let is_installed = installed == rendered.text;
     if is_installed && last.is_some_and(|last| last.file == digest && last.is_loaded) {
         return Ok(false);
     }

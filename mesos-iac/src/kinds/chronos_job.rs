@@ -1,5 +1,5 @@
 use super::chronos_mark::JobMark;
-use super::chronos_schedule::{is_ahead_without_runs, is_same_period, is_same_schedule};
+use super::chronos_schedule::{describe_immediate_run, is_ahead_without_runs, is_same_period, is_same_schedule};
 use super::http_api::{HttpApi, expect_json, rejection_error, reveal_secrets};
 use super::json_state::{compare, fill_in_current_values, format_for_diff, superseded_fields, to_pretty_json};
 use crate::model::hooks::Verification;
@@ -326,8 +326,21 @@ impl Converge for ChronosJob {
         if let Some(reason) = &self.refusal {
             return Err(Error::message(format!("cannot deploy job {}: {reason}", self.name)));
         }
-        let (_, current) = self.read_current_job(system)?;
-        Ok(self.diff(system, current.as_ref())?.into())
+        let (path, current) = self.read_current_job(system)?;
+        let mut diff = self.diff(system, current.as_ref())?;
+
+        let is_rescheduled = ["job", "schedule", "scheduleTimeZone", "disabled"]
+            .iter()
+            .any(|name| diff.has(name));
+        if let Some(desired) = self.job.as_ref().filter(|_| is_rescheduled) {
+            let job = self.build_request(desired.clone(), current.as_ref())?;
+            let [schedule, zone] = ["schedule", "scheduleTimeZone"].map(|name| job[name].as_str().unwrap_or_default());
+            let run = describe_immediate_run(schedule, !zone.is_empty(), path == SCHEDULER_PATH);
+            if let Some(run) = run.filter(|_| job["disabled"] != true) {
+                diff.push("run", Shown::Absent, run);
+            }
+        }
+        Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {

@@ -71,6 +71,29 @@ pub(super) fn is_ahead_without_runs(desired: &str, current: &str) -> bool {
     compare() == Some(true)
 }
 
+/// Describes the run that Chronos starts as soon as it gets the schedule, if there can be one. `catches_up` is
+/// `true` for Chronos 3, which also makes up for a run that is older than the epsilon.
+pub(super) fn describe_immediate_run(schedule: &str, has_time_zone: bool, catches_up: bool) -> Option<&'static str> {
+    let schedule = Schedule::parse(schedule).filter(|schedule| schedule.repetitions != Some(0))?;
+    if schedule.start.is_empty() {
+        return Some("at once, because the start is empty");
+    }
+
+    let start = Time::parse(schedule.start)?;
+    // The agent has no time zone database. No zone is more than 14 hours from UTC.
+    let (start, margin) = match has_time_zone {
+        true => (start.local, 14 * SECONDS_PER_HOUR),
+        false => (start.unix_timestamp(), 0),
+    };
+    let passed = super::mesos_api::unix_time().as_secs().cast_signed() - start;
+
+    (passed >= -margin).then_some(match catches_up {
+        true if passed >= margin => "at once, because the start is past",
+        true => "at once, if the start is past in its time zone",
+        false => "at once, if a run was due within the epsilon",
+    })
+}
+
 /// Returns whether two periods are equal, such as `PT15M` and `P0DT0H15M0S`.
 pub(super) fn is_same_period(desired: &str, current: &str) -> bool {
     let parsed = Period::parse(desired);

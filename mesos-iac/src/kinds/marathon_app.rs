@@ -40,6 +40,9 @@ const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions"
 /// First Marathon version in which an update can replace the whole app definition, and so remove fields.
 const MIN_VERSION_FOR_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
+/// First Marathon version with the field `networks`.
+const MIN_VERSION_FOR_NETWORKS: (u64, u64) = (1, 5);
+
 /// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.
 const RECREATED_DIFF_TEXT: &str = "deleted and recreated";
 
@@ -210,7 +213,7 @@ impl MarathonApp {
                     diff.push(RESIDENCY_FIELD, format_for_diff(residency), Shown::Absent);
                 }
                 if let Some(name) = removed.first()
-                    && !self.supports_complete_updates(system)?
+                    && self.read_release(system)? < MIN_VERSION_FOR_COMPLETE_UPDATES
                 {
                     self.check_recreatable(name, current)?;
                     diff.push("app", summarize_app(current), RECREATED_DIFF_TEXT);
@@ -226,19 +229,36 @@ impl MarathonApp {
         Ok(diff)
     }
 
-    fn supports_complete_updates(&self, system: &dyn ReadSystem) -> Result<bool> {
+    fn read_release(&self, system: &dyn ReadSystem) -> Result<(u64, u64)> {
         let action = "read the version of Marathon";
         let response = self.api.get(system, "/v2/info")?;
         let info = expect_json(&response, "Marathon", action, system)?;
         let version = info["version"].as_str().unwrap_or_default();
         let mut numbers = version.split(['.', '-']).map_while(|number| number.parse::<u64>().ok());
         match (numbers.next(), numbers.next()) {
-            (Some(major), Some(minor)) => Ok((major, minor) >= MIN_VERSION_FOR_COMPLETE_UPDATES),
+            (Some(major), Some(minor)) => Ok((major, minor)),
             _ => {
                 let version = redact_and_shorten(version, system);
                 Err(Error::message(format!("cannot {action}: invalid version `{version}`")))
             }
         }
+    }
+
+    /// Rejects a network in the format of another release. Marathon 1.5 changed that format: earlier releases drop the
+    /// new fields, and later ones rewrite the old fields.
+    fn check_network_format(&self, app: &Json, system: &dyn ReadSystem) -> Result<()> {
+        let fields = ["/networks", "/container/docker/network", "/ipAddress"];
+        if fields.iter().any(|field| app.pointer(field).is_some())
+            && let Ok((major, minor)) = self.read_release(system)
+            && ((major, minor) >= MIN_VERSION_FOR_NETWORKS) != app.get("networks").is_some()
+        {
+            return Err(Error::message(format!(
+                "cannot deploy app {}: the server is Marathon {major}.{minor}, which has another format for networks; \
+                 set that version in its role",
+                self.id
+            )));
+        }
+        Ok(())
     }
 
     /// Checks that the app can safely be recreated to remove `field`. Returns an error if the app has persistent
@@ -374,7 +394,7 @@ impl MarathonApp {
                 // Keep polling, because requests fail temporarily while Marathon elects a new leader.
                 Err(error) => error.to_string(),
             };
-            if Instant::now() + pause > deadline {
+            if Instant::now() >= deadline {
                 let instances = self.describe_instances(system).unwrap_or_default();
                 return Err(Error::message(format!(
                     "deployment of app {} timed out after {}: {progress}{instances}; Marathon continues the deployment; \
@@ -382,7 +402,7 @@ impl MarathonApp {
                     self.id, self.within
                 )));
             }
-            std::thread::sleep(pause);
+            std::thread::sleep(pause.min(deadline.saturating_duration_since(Instant::now())));
             pause = (pause * 2).min(Duration::from_secs(2));
         }
     }
@@ -569,7 +589,12 @@ impl Converge for MarathonApp {
             return Err(Error::message(format!("cannot deploy app {}: {reason}", self.id)));
         }
         let current = self.read_current_app(system)?;
-        Ok(self.diff(system, current.as_ref())?.into())
+        let diff = self.diff(system, current.as_ref())?;
+
+        if let Some(app) = self.app.as_ref().filter(|_| changes_settings(&diff)) {
+            self.check_network_format(app, system)?;
+        }
+        Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {

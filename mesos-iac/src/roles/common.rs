@@ -2,13 +2,14 @@
 
 use crate::kinds::{FileBuilder, command, directory, file};
 use crate::model::{Content, Cx, Declare as _, Dependencies, Dependency, Error, Family, HostView, Problems, Result};
+use crate::model::{SafeguardBuilder, safeguard};
 use crate::roles::Version;
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText, Flags, Program};
 use crate::words::{AbsPath, Secret};
 
 /// Resources that a daemon depends on, such as its package and files. The daemon restarts when any of these resources
 /// changes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct RestartTriggers(Vec<Dependency>);
 
 impl RestartTriggers {
@@ -21,6 +22,12 @@ impl Dependencies for RestartTriggers {
     fn add_to(self, dependencies: &mut Vec<Dependency>) {
         dependencies.extend(self.0);
     }
+}
+
+/// Returns a safeguard against a new directory that lacks the state of a daemon.
+pub(super) fn moved_state_safeguard(daemon: &str, paths: &[&str]) -> SafeguardBuilder {
+    let question = safeguard(format!("{daemon}-state")).script(include_str!("moved-state.sh"));
+    question.arguments([daemon]).arguments(paths.iter().copied())
 }
 
 /// Returns whether a host uses rpm packages. A host of an unknown Linux family is treated as a Debian host.

@@ -3,12 +3,14 @@
 //! script.
 
 use super::common::{RestartTriggers, check_path_needs_no_quoting, declare_upstart_job, uses_rpm};
-use super::flags::{Flags, Program};
+use super::flags::{CheckedFlag, FlagText, Flags, Program};
 use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
-use crate::model::{Content, Cx, Declare as _, Endpoint, Error, ExposeCx, HostView, Result, by_family, resource};
+use crate::model::{
+    Content, Cx, Declare as _, Endpoint, Error, ExposeCx, HostView, Result, by_family, resource, safeguard,
+};
 use crate::words::Secret;
 use std::net::SocketAddr;
 
@@ -224,6 +226,22 @@ impl Framework<'_> {
         Ok(())
     }
 
+    /// Keeps the files of the framework from changing if it would lose its state in ZooKeeper.
+    fn guard_state(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag], files: &RestartTriggers) {
+        let text_of = |name: &str| match flags.iter().find(|flag| flag.name() == name)?.value() {
+            FlagText::Text(text) => Some(text.clone()),
+            FlagText::Secret(content) if content.as_secret().is_none() => content.redacted(),
+            _ => None,
+        };
+        let url: String = ["zk", "zk_hosts", "zk_path"].into_iter().filter_map(text_of).collect();
+        let place = url.rsplit('@').next().unwrap_or_default().trim_start_matches("zk://");
+
+        if !place.is_empty() {
+            let question = safeguard(format!("{}-state", self.name)).script(include_str!("moved-store.sh"));
+            cx.add(question.arguments([self.name, place]).before(files.clone()));
+        }
+    }
+
     /// Declares the framework's service with its settings. The service restarts when a resource in `changes` changes.
     ///
     /// # Errors
@@ -232,6 +250,7 @@ impl Framework<'_> {
     pub(super) fn declare_service(
         &self,
         cx: &mut Cx<'_>,
+        flags: &[CheckedFlag],
         settings: LaunchSettings,
         mut changes: RestartTriggers,
     ) -> Result<()> {
@@ -271,6 +290,7 @@ impl Framework<'_> {
             let unit = unit_file(format!("{name}.service")).drop_in("variables");
             changes.add(cx.add(unit.service("EnvironmentFile", &variables)));
         }
+        self.guard_state(cx, flags, &changes);
         if self.placement.init == Init::Upstart {
             let exec = match has_variables {
                 // The program's start script might not read the environment file, so the Upstart job exports the file's

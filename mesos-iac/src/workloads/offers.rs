@@ -5,6 +5,7 @@ use super::compile::candidate_agents;
 use super::marathon::{Constraint, placement};
 use crate::kinds::mesos_agent::{Resources, Scalar, Value};
 use crate::words::Location;
+use mesos_iac_core::__private::CollectTree as _;
 use std::collections::BTreeSet;
 use std::slice;
 
@@ -16,11 +17,12 @@ pub(crate) enum Containerizer {
     MesosWithImage,
 }
 
-/// Needs of one instance of a workload.
+/// Needs of each instance of a workload.
 pub(crate) struct Demand {
     /// Description of the workload for messages, such as "app `/web`".
     pub(crate) label: String,
     pub(crate) location: Location,
+    pub(crate) instances: u64,
     pub(crate) constraints: Vec<Constraint>,
     pub(crate) containerizer: Containerizer,
     /// Roles whose resources the workload accepts. `None` if the scheduler's default applies.
@@ -72,6 +74,15 @@ impl Offer {
         Some(usable.filter_map(|resource| resource.value().cloned()).collect())
     }
 
+    /// Returns the usable amount of a scalar resource, unless the agent detects it.
+    fn thousandths(&self, name: &str, roles: &BTreeSet<&str>) -> Option<u64> {
+        let amounts = self.usable(name, roles)?.into_iter().filter_map(|value| match value {
+            Value::Scalar(amount) => Some(amount.thousandths()),
+            _ => None,
+        });
+        Some(amounts.fold(0, u64::saturating_add))
+    }
+
     /// Describes each need of the workload that the agent does not meet with the resources of `roles`.
     fn find_shortages(&self, demand: &Demand, roles: &BTreeSet<&str>) -> Vec<String> {
         let mut shortages = Vec::new();
@@ -87,14 +98,9 @@ impl Offer {
             roles.iter().copied().collect::<Vec<_>>().join("` or `")
         );
         for (name, amount) in &demand.amounts {
-            let (Some(needed), Some(values)) = (Scalar::new(*amount), self.usable(name, roles)) else {
-                continue;
-            };
-            let amounts = values.iter().filter_map(|value| match value {
-                Value::Scalar(amount) => Some(amount.thousandths()),
-                _ => None,
-            });
-            if amounts.fold(0, u64::saturating_add) < needed.thousandths() {
+            if let (Some(needed), Some(offered)) = (Scalar::new(*amount), self.thousandths(name, roles))
+                && offered < needed.thousandths()
+            {
                 shortages.push(format!("{needed} {name} {of_roles}"));
             }
         }
@@ -113,7 +119,60 @@ impl Offer {
     }
 }
 
+/// Returns the first resource of which the workloads together need more than the agents have in all roles, with both
+/// amounts in thousandths.
+pub(crate) fn find_total_shortage(demands: &[Demand], offers: &[Offer]) -> Option<(&'static str, u64, u64)> {
+    ["cpus", "mem", "disk", "gpus"].into_iter().find_map(|name| {
+        let mut offered: u64 = 0;
+        for offer in offers {
+            let reserved = offer
+                .resources
+                .iter()
+                .filter_map(|resource| Some(resource.reserved_for()?.as_str()));
+            let roles = reserved.chain([&*offer.default_role]).collect_tree();
+            offered = offered.saturating_add(
+                offer
+                    .thousandths(name, &roles)?
+                    .saturating_mul(offer.view.agent_count()),
+            );
+        }
+
+        let needs = demands.iter().map(|demand| demand.total(name));
+        let needed = needs.fold(0, u64::saturating_add);
+        (needed > offered).then_some((name, needed, offered))
+    })
+}
+
 impl Demand {
+    /// Returns the amount that all instances need, in thousandths.
+    pub(crate) fn total(&self, name: &str) -> u64 {
+        self.thousandths(name).saturating_mul(self.instances)
+    }
+
+    fn thousandths(&self, name: &str) -> u64 {
+        let amount = self.amounts.iter().find(|(own, _)| *own == name);
+        amount
+            .and_then(|(_, amount)| Scalar::new(*amount))
+            .map_or(0, Scalar::thousandths)
+    }
+
+    fn is_allowed_on(&self, offer: &Offer) -> bool {
+        let view = slice::from_ref(&offer.view);
+        candidate_agents(&placement(&self.constraints, view), view)
+            .next()
+            .is_some()
+    }
+
+    /// Returns the number of instances for which the agents have resources, unless an agent detects all of them.
+    pub(crate) fn count_room(&self, offers: &[Offer], roles: &BTreeSet<&str>) -> Option<u64> {
+        let can_run = |offer: &&Offer| self.is_allowed_on(offer) && offer.find_shortages(self, roles).is_empty();
+        offers.iter().filter(can_run).try_fold(0, |total: u64, offer| {
+            let count = |(name, _): &(&str, f64)| offer.thousandths(name, roles)?.checked_div(self.thousandths(name));
+            let room = self.amounts.iter().filter_map(count).min()?;
+            Some(total.saturating_add(room.saturating_mul(offer.view.agent_count())))
+        })
+    }
+
     /// Returns the agent that comes closest to running the workload, with the things that it lacks. Returns `None` if
     /// an agent can run the workload, or if no agent satisfies the constraints.
     pub(crate) fn find_closest_offer<'o>(
@@ -121,14 +180,8 @@ impl Demand {
         offers: &'o [Offer],
         roles: &BTreeSet<&str>,
     ) -> Option<(&'o str, Vec<String>)> {
-        let is_candidate = |offer: &&Offer| {
-            let view = slice::from_ref(&offer.view);
-            candidate_agents(&placement(&self.constraints, view), view)
-                .next()
-                .is_some()
-        };
         let mut closest: Option<(&str, Vec<String>)> = None;
-        for offer in offers.iter().filter(is_candidate) {
+        for offer in offers.iter().filter(|offer| self.is_allowed_on(offer)) {
             let shortages = offer.find_shortages(self, roles);
             if shortages.is_empty() {
                 return None;

@@ -103,8 +103,9 @@ pub(crate) fn cluster() -> Result<Cluster> {
             continue;
         }
         let mut host = host(name).addr(format!("198.18.0.{number}")).os(Os::debian("12"));
-        if number <= 3 {
+        if number <= 3 && !setup.without_zookeeper.contains(name) {
             let zookeeper = ZooKeeper::new().heap_megabytes(64);
+            let zookeeper = setup.zookeeper_log.iter().fold(zookeeper, ZooKeeper::data_log);
             host = host.set(ZooKeeperHost::ID, number).role(zookeeper);
         }
         if masters.hosts.contains(name) {

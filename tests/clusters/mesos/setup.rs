@@ -21,6 +21,9 @@ pub(crate) struct Setup {
     pub(crate) allowed_lints: Vec<String>,
     /// True if the cluster lacks `m2` and `m3`.
     pub(crate) is_small: bool,
+    /// Hosts that lack ZooKeeper.
+    pub(crate) without_zookeeper: Vec<String>,
+    pub(crate) zookeeper_log: Option<String>,
     /// Name of a pool of further agents.
     pub(crate) pool: Option<String>,
     pub(crate) masters: Masters,

@@ -25,7 +25,8 @@ pub(crate) fn simulate_marathon(arguments: &[String]) -> ExitCode {
         .first()
         .and_then(|argument| argument.parse().ok())
         .expect("the argument is an address");
-    let _serving = FakeMarathon::start_at(addr);
+    // The example `ansible_mesos` declares this release.
+    FakeMarathon::start_at(addr).state().version = (1, 4);
     // Run until the test kills this process.
     loop {
         std::thread::park();

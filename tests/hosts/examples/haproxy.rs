@@ -223,6 +223,9 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(bed: &Bed) -> String {
         times.set(times.get() + 1);
     };
     drop(marathon);
+    program
+        .run(&["status"], 0)
+        .assert_output_contains("no Marathon accepts connections");
     assert_tasks_are_kept("Marathon stopped");
     bed.operate(Lab::reboot, &[PORT_ROUTING_HOST]);
     assert_tasks_are_kept("reboot while Marathon is stopped");

@@ -45,6 +45,8 @@ pub(crate) fn groups() -> Vec<Group> {
             master_refuses_to_stop_an_agent_with_tasks,
             retirement_without_the_api_ends_the_tasks,
         ),
+        with_tests!(Group::new("state", &["m1:java", "a1", "a2"]), on removals: new_directory_needs_the_state),
+        with_tests!(group("ensemble"), on operations: zookeeper_grows_with_its_data),
         with_tests!(group("elections"), on operations:
             update_ends_with_an_elected_master,
             agent_of_one_standby_master_is_refused,

@@ -78,6 +78,7 @@ fn require_logins(cluster: &mut Cluster<'_>) {
     }
     cluster.set_master_flag("http_framework_authenticators", "basic");
     cluster.set_agent_flag("authenticate_http_readonly", "true");
+    cluster.set_agent_flag("authenticate_http_readwrite", "true");
     cluster.apply();
 }
 
@@ -91,6 +92,12 @@ pub(super) fn logins_are_turned_on_and_rotated(bed: &Bed) {
     };
     let old = login("operator", "FIRST_SECRET");
     assert_eq!(statuses(&cluster, None), [401; 5]);
+    assert_eq!(
+        cluster
+            .request("a1", 5051, "/api/v1", r#"{"type":"GET_FLAGS"}"#, None)
+            .0,
+        401
+    );
     assert_eq!(statuses(&cluster, Some(&old)), [200; 5]);
     tasks.assert_running_on(&AGENTS);
 
@@ -120,6 +127,19 @@ pub(super) fn logins_are_turned_on_and_rotated(bed: &Bed) {
     assert_eq!(statuses(&cluster, Some(&operator)), [200; 5]);
     tasks.assert_running_on(&AGENTS);
     cluster.start_tasks();
+
+    // Going back takes three runs.
+    for flags in [&mut cluster.setup.masters.flags, &mut cluster.setup.agents.flags] {
+        flags.retain(|name, _| !name.contains("authenticat"));
+    }
+    cluster.apply();
+    cluster.setup.agents.credential = None;
+    cluster.apply();
+    cluster.setup.masters.credentials.clear();
+    cluster.setup.http_login = None;
+    cluster.apply();
+    assert_eq!(statuses(&cluster, None), [200; 5]);
+    tasks.assert_running_on(&AGENTS);
 }
 
 pub(super) fn master_joins_last_and_leaves_first(bed: &Bed) {
@@ -226,4 +246,29 @@ pub(super) fn agents_restart_by_role(bed: &Bed) {
     cluster.wait_for_agents();
     cluster.start_tasks();
     tasks.assert_running_on(&AGENTS);
+}
+
+pub(super) fn zookeeper_grows_with_its_data(bed: &Bed) {
+    let mut cluster = Cluster::define(bed);
+    cluster.setup.masters.hosts.clear();
+    cluster.setup.agents.hosts.clear();
+    let mut apply_without = |hosts: &[&str], status| {
+        cluster.setup.without_zookeeper = strings(hosts);
+        cluster.run(&["apply"], status)
+    };
+    let client = |host, words| {
+        bed.run_on(
+            host,
+            &format!("timeout 60 sh -c 'until /usr/share/zookeeper/bin/zkCli.sh {words}; do sleep 1; done'"),
+        )
+    };
+    apply_without(&["m2", "m3"], 0);
+    client("m1", "create /apps teapot");
+
+    apply_without(&[], 4).assert_output_contains("grow to 2 voters first");
+    assert!(client("m1", "get /apps").contains("teapot"));
+
+    apply_without(&["m3"], 0);
+    apply_without(&[], 0);
+    assert!(client("m3", "get /apps").contains("teapot"));
 }

@@ -1,4 +1,4 @@
-//! Tests that no task outlives its agent, or the ID of its agent.
+//! Tests that no task outlives its agent, or the ID of its agent, and that daemons keep their state.
 
 use super::cluster::{AGENTS, Cluster, TIME_LIMIT, login, strings};
 use crate::bed::{Bed, eventually};
@@ -108,4 +108,41 @@ pub(super) fn retirement_without_the_api_ends_the_tasks(bed: &Bed) {
         .assert_output_contains("stops the agent and kills its tasks");
     cluster.run(&["apply", "--limit", "a2"], 0);
     tasks.assert_running_on(&["a1"]);
+}
+
+pub(super) fn new_directory_needs_the_state(bed: &Bed) {
+    let mut cluster = start(bed);
+    let tasks = cluster.start_tasks();
+    if super::packages::supplied_package().is_none() {
+        bed.run_on("m1", "install -D /dev/null /var/lib/mesos/replicated_log/CURRENT");
+    }
+    let moves = |cluster: &Cluster<'_>, daemon: &str, files: &str, target: &str| {
+        let pid = || bed.run_on("m1", &format!("systemctl show -p MainPID {daemon}"));
+        let before = pid();
+        cluster
+            .run(&["apply"], 4)
+            .assert_output_contains(&format!("move {files} to {target}"));
+        assert_eq!(pid(), before);
+
+        let script = format!("systemctl stop {daemon} && install -d -o zookeeper {target} && mv {files} {target}");
+        bed.run_on("m1", &script);
+        cluster.apply();
+    };
+
+    cluster.set_master_flag("work_dir", "/srv/mesos");
+    cluster.run(&["plan"], 4);
+    moves(
+        &cluster,
+        "mesos-master",
+        "/var/lib/mesos/replicated_log/*",
+        "/srv/mesos/replicated_log",
+    );
+    cluster.setup.zookeeper_log = Some("/srv/log".to_owned());
+    moves(
+        &cluster,
+        "zookeeper",
+        "/var/lib/zookeeper/version-2/log.*",
+        "/srv/log/version-2",
+    );
+    tasks.assert_running_on(&AGENTS);
 }

@@ -314,6 +314,75 @@ fn host_names_come_from_labels() {
 }
 
 #[test]
+fn served_app_keeps_its_host_name() {
+    let label = |app: &str| format!(r#"{{"id":"/{app}","labels":{{"HAPROXY_0_VHOST":"shop.example.com"}}}}"#);
+    // The app `shop` has the name by default.
+    for (first, second) in [("web-1", "api"), ("api", "web-1"), ("web", "shop"), ("shop", "api")] {
+        let mut bridge = TestBridge::new();
+        bridge.config.routing = Routing::HostNames {
+            domain: "example.com".to_owned(),
+            port: 20003,
+        };
+        let served = |apps: &[&str]| {
+            let labels: Vec<_> = apps
+                .iter()
+                .filter(|app| **app != "shop")
+                .map(|app| label(app))
+                .collect();
+            let tasks: String = apps.iter().flat_map(|app| [app, "\t20001\t10.0.0.1:31000\n"]).collect();
+            bridge.set_marathon_answers(ResponseSettings {
+                apps: format!(r#"{{"apps":[{}]}}"#, labels.join(",")),
+                ..responses_with_tasks(&tasks)
+            });
+
+            assert_eq!(bridge.run().unwrap().skipped.number(), apps.len() - 1);
+            std::fs::read_to_string(bridge.path("marathon.cfg")).unwrap()
+        };
+
+        assert_eq!(served(&[first]), served(&[first, second]));
+        assert!(served(&[second]).contains(&format!("use_backend {second}-")));
+    }
+}
+
+#[test]
+fn suspended_app_yields_a_default_name_and_a_port() {
+    let domain = "example.com".to_owned();
+    for routing in [
+        Routing::Ports { lowest: 1024 },
+        Routing::HostNames { domain, port: 20003 },
+    ] {
+        let mut bridge = TestBridge::new();
+        bridge.config.routing = routing;
+        let both = "api\t20001\t10.0.0.3:31000\nweb\t20001\n";
+
+        for (instances, tasks, served) in [(2, WEB_TASKS, "web"), (2, both, "web"), (0, both, "api")] {
+            let web = serde_json::json!({"id": "/web", "instances": instances, "labels": {"HAPROXY_0_VHOST": "api.example.com"}});
+            bridge.set_marathon_answers(ResponseSettings {
+                apps: format!(r#"{{"apps":[{web}]}}"#),
+                ..responses_with_tasks(tasks)
+            });
+            bridge.run().unwrap();
+
+            let text = std::fs::read_to_string(bridge.path("marathon.cfg")).unwrap();
+            assert!(text.contains(&format!(" {served}-20001\n")), "{text}");
+        }
+    }
+}
+
+#[test]
+fn served_app_keeps_its_service_port() {
+    let bridge = TestBridge::new();
+    bridge.run().unwrap();
+    let api = "api\t20001\t10.0.0.3:31000\n";
+
+    for (tasks, served) in [(&*format!("{api}{WEB_TASKS}"), "web-20001"), (api, "api-20001")] {
+        bridge.set_marathon_answers(responses_with_tasks(tasks));
+        bridge.run().unwrap();
+        assert_eq!(bridge.services(), [served]);
+    }
+}
+
+#[test]
 fn bridge_reads_text_task_list_of_old_marathon() {
     let bridge = TestBridge::new();
     bridge.set_marathon_answers(ResponseSettings {

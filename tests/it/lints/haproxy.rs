@@ -49,19 +49,8 @@ fn cluster_with_conflicting_apps(haproxy: HaProxy, enabled: &str) -> ClusterBuil
     cluster_with_apps(haproxy, [rival("/a"), rival("/b").label("HAPROXY_0_ENABLED", enabled)])
 }
 
-fn cluster_with_shared_name(second_group: &str) -> ClusterBuilder {
-    let apps = [("/a", "external"), ("/b", second_group)];
-    let apps = apps.map(|(id, group)| app_with_vhost(id, "x.org").label("HAPROXY_GROUP", group));
-    cluster_with_apps(HaProxy::new().by_host_name("example.com").groups(["external"]), apps)
-}
-
 pub(super) fn cases() -> Vec<Case> {
     vec![
-        Case {
-            lint: &lints::UNSERVED_HOST_NAME,
-            bad: || cluster_with_shared_name("internal, external"),
-            good: || cluster_with_shared_name("internal"),
-        },
         Case {
             lint: &lints::UNSERVED_PORT,
             bad: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 80)]),
@@ -71,14 +60,6 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::UNSERVED_PORT,
             bad: || cluster_with_apps(HaProxy::new(), [app_on_port("/a", 8080)]),
             good: || cluster_with_apps(HaProxy::new().groups(["external"]), [app_on_port("/a", 8080)]),
-        },
-        Case {
-            lint: &lints::UNSERVED_HOST_NAME,
-            bad: || {
-                let idle = app_with_vhost("/c", "x.org").label("HAPROXY_GROUP", "external");
-                cluster_with_shared_name("internal").workload(idle.instances(0))
-            },
-            good: || cluster_with_shared_name("internal"),
         },
         Case {
             lint: &lints::IGNORED_LABEL,

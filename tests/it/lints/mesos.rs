@@ -227,6 +227,20 @@ fn placement_knows_roles_and_all_resources() {
     check(reserved, "prod/web", sleeper().cpus(2.0), "");
     check(reserved, "test", sleeper().cpus(2.0), "lacks 2 cpus");
     check(reserved, "test", sleeper().port(0).port(0).port(0), "lacks 3 ports");
+    let small = || sleeper().cpus(0.1).mem(400);
+    check("mem:1024", "test", small().instances(2), "");
+    check("mem:1024", "test", small().instances(3), "for 2 of its 3 instances");
+    check(
+        "cpus:0.3;cpus(prod):1",
+        "test",
+        small().instances(4),
+        "for 3 of its 4 instances",
+    );
+    assert_reports(
+        with_app(&[("resources", "mem:500")], &[], small()).workload(app("/other").cmd("true")),
+        &lints::UNPLACEABLE_WORKLOAD,
+        "need 528 mem together, but the declared Mesos agents have 500",
+    );
     check("disk(prod):900;disk:10", "test", sleeper().disk(20), "lacks 20 disk");
     let volume = mesos_container().volume(Volume::persistent("data", 20));
     check(

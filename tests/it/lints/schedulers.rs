@@ -42,6 +42,16 @@ fn with_flag(mesos: Mesos, name: &str, value: &str) -> ClusterBuilder {
         .hosts(master.os(Os::debian("12")))
 }
 
+fn with_logins(switches: &[&str]) -> ClusterBuilder {
+    let set = |flags: Flags<_>, name| flags.set_text(format!("authenticate_{name}"), "true");
+    let flags = Flags::new().set_text("credentials", "/etc/logins");
+    on_debian(mesos().master().flags(switches.iter().fold(flags, set)))
+}
+
+fn with_pin(pin: &str) -> ClusterBuilder {
+    on_debian(with_layout(MesosLayout::clusterd(Version::new(0, 9, 0)).pinned(pin)).master())
+}
+
 fn with_docker(mesos: Mesos, docker: impl Role) -> ClusterBuilder {
     on_debian(docker).role(mesos.agent().flag(agent::CONTAINERIZERS, ["docker"]))
 }
@@ -65,6 +75,41 @@ fn with_app(haproxy: HaProxy) -> ClusterBuilder {
 
 pub(super) fn cases() -> Vec<Case> {
     vec![
+        Case {
+            lint: &lints::PARTIAL_AUTHENTICATION,
+            bad: || with_logins(&["http_readonly"]),
+            good: || with_logins(&["http_readonly", "http_readwrite"]),
+        },
+        Case {
+            lint: &lints::PARTIAL_AUTHENTICATION,
+            bad: || with_logins(&["frameworks"]),
+            good: || with_logins(&["agents"]),
+        },
+        Case {
+            lint: &lints::VERSION_DIFFERS,
+            bad: || with_pin("1.11.0-0.8.1.debian12"),
+            good: || with_pin("1.11.0-0.9.0.debian12"),
+        },
+        Case {
+            lint: &lints::JOB_TIME_ZONE,
+            bad: || with_job(|job| job.time_zone("Europe/Berln")),
+            good: || with_job(|job| job.time_zone("US/Pacific")),
+        },
+        Case {
+            lint: &lints::JOB_TIME_ZONE,
+            bad: || with_job(|job| job.time_zone("europe/berlin")),
+            good: || with_job(|job| job.time_zone("UTC")),
+        },
+        Case {
+            lint: &lints::JOB_TIME_ZONE,
+            bad: || with_job(|job| job.time_zone("+02:00")),
+            good: || with_job(|job| job.time_zone("GMT+02:00")),
+        },
+        Case {
+            lint: &lints::JOB_TIME_ZONE,
+            bad: || with_job(|job| job.time_zone("PDT")),
+            good: || with_job(|job| job.time_zone("PST")),
+        },
         Case {
             lint: &lints::MISSING_JAVA_BINDINGS,
             bad: || on_debian(clusterd(9).master()).role(chronos()),
@@ -149,4 +194,16 @@ pub(super) fn cases() -> Vec<Case> {
             good: || with_app(HaProxy::new().follow_events()),
         },
     ]
+}
+
+#[test]
+fn finding_of_a_library_role_names_the_users_line() {
+    let found = super::findings(&on_debian(mesos().master()).build().unwrap()).found;
+    let finding = found
+        .iter()
+        .find(|finding| finding.lint == &lints::MISSING_SOURCE)
+        .unwrap();
+
+    let place = finding.problem.places.last().unwrap().at.to_string();
+    assert!(place.starts_with(file!()), "{place}");
 }

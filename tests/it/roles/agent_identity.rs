@@ -217,7 +217,7 @@ fn unknown_identity_is_not_assumed_unchanged() {
 fn change_that_loses_tasks_is_rejected() {
     let version = Version::new(1, 11, 0);
     let system = host_with_started_agent(version);
-    let reason = "attribute rack: r1 → r2 (the agent refuses to start: it needs a new ID and loses its tasks); to change it anyway, drain the Mesos agent, then \
+    let reason = "attribute rack: r1 → r2 (the agent refuses to start: it needs a new ID and loses its tasks); to change it anyway, \
                add `.tasks_may_be_lost()` to the definition for this run";
     let plan = plan_identity(&system, mesosphere_agent(version, "r2"));
     assert!(plan.contains(reason), "{plan}");

@@ -88,6 +88,27 @@ fn assert_fails_with(outcome: &Outcome, text: &str) {
 }
 
 #[test]
+fn diff_shows_that_a_job_runs_at_once() {
+    let chronos = FakeChronos::start(NEWEST);
+    let later = || daily("report").schedule("R/2090-01-01T03:00:00Z/P1D");
+    let edits = [
+        (daily("report"), true),
+        (daily("report").mem(64), false),
+        (daily("report").time_zone("UTC"), true),
+        (later(), false),
+        (daily("report").disabled(), false),
+        (daily("report"), true),
+        (later().schedule("R//P1D"), true),
+    ];
+
+    for (job, runs) in edits {
+        let outcome = format!("{:?}", deploy(&chronos, &[job])["report"]);
+        assert!(outcome.starts_with("Changed"), "{outcome}");
+        assert_eq!(outcome.contains("at once, because"), runs, "{outcome}");
+    }
+}
+
+#[test]
 fn update_keeps_progress_and_settings_from_elsewhere() {
     let chronos = FakeChronos::start(NEWEST);
     let report = || {

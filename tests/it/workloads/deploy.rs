@@ -106,6 +106,30 @@ fn shop_apps() -> Vec<App> {
     ]
 }
 
+#[test]
+fn network_of_another_release_fails_in_the_plan() {
+    for (declared, running) in [((1, 4), (1, 8)), ((1, 5), (1, 4))] {
+        let marathon = FakeMarathon::start_with_version(running);
+        let planned = |web: App| {
+            let catalog = &deployment_for_version(marathon.addr, declared, &[web]).catalogs[0].catalog;
+            format!("{:?}", plan(catalog, &PlanningSystem(&fake_host()), &Ledger::default()))
+        };
+
+        for container in [docker("web:1"), docker("web:1").bridge().map(80)] {
+            let text = planned(app("/web").container(container));
+            assert!(
+                text.contains(&format!("the server is Marathon 1.{}", running.1)),
+                "{text}"
+            );
+        }
+        // Later releases store a plain command of the old format unchanged.
+        assert_eq!(
+            planned(app("/web").cmd("./web")).contains("WouldChange"),
+            declared < running
+        );
+    }
+}
+
 fn expect_deploy_error(marathon: &FakeMarathon) -> String {
     expect_deploy_error_on(&fake_host(), marathon)
 }

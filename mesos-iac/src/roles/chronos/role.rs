@@ -173,7 +173,7 @@ impl Declares for Chronos {
         } else {
             declare_flag_directory(cx, "/etc/chronos/conf", &flags, &[], &mut changes)?;
         }
-        framework.declare_service(cx, settings, changes)
+        framework.declare_service(cx, &flags, settings, changes)
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {

@@ -4,6 +4,7 @@ use crate::bridge::{BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, Options, Routin
 use crate::kinds::{TimerBuilder, UnitFileBuilder, directory, file, installed_agent, service, timer, unit_file};
 use crate::model::{
     Cx, Declare as _, Declares, Error, FormedSecret, Gate, MaxDown, Result, Rollout, RolloutOrder, SecretForm,
+    safeguard,
 };
 use crate::roles::Source;
 use crate::words::{AbsPath, CommandLine, HumanDuration, Secret};
@@ -369,16 +370,27 @@ impl Declares for HaProxy {
             cx.add(bridge.restart_on((bridge_service, bridge_config, agent)));
         }
         let bridge_timer = cx.add(bridge_timer(self.every.0));
-        cx.add(
+        let timer = cx.add(
             service(format!("{BRIDGE_UNIT_NAME}.timer"))
                 .enabled()
                 .running()
                 .after((bridge_config, credentials, agent, running))
                 .restart_on((bridge_service, bridge_timer)),
         );
+        let question = safeguard("haproxy-marathon").script(REACHES_MARATHON).only_warns();
+        let addresses = marathons
+            .addresses
+            .iter()
+            .map(|own| format!("{}:{}", own.ip(), own.port()));
+        cx.add(question.arguments(addresses).after(timer));
         Ok(())
     }
 }
+
+/// Script that fails unless one of its arguments, each `ADDRESS:PORT`, accepts connections.
+const REACHES_MARATHON: &str = r#"for one; do timeout 2 bash -c ': <"/dev/tcp/${0%:*}/${0##*:}"' "$one" 2>/dev/null && exit; done
+    echo "no Marathon accepts connections at $*, so HAProxy keeps its last configuration"
+    exit 1"#;
 
 fn is_valid_stats_user(name: &str) -> bool {
     (1..=64).contains(&name.len())

@@ -21,13 +21,12 @@ lints! {
     POLLING_BRIDGE = Warning "polling-bridge": "HAProxy only polls Marathon, so a release can leave an app unreachable for seconds";
     SERVICE_PORT_TWICE = Warning "service-port-twice": "two apps have the same service port, and HAProxy serves only one of them";
     HOST_NAME_TWICE = Warning "host-name-twice": "two apps request the same host name, and HAProxy serves at most one of them";
-    UNSERVED_HOST_NAME = Error "unserved-host-name": "labels of several apps have the same host name, so HAProxy stops serving it";
     UNSERVED_PORT = Warning "unserved-port": "no HAProxy can listen on the service port of an app";
     IGNORED_LABEL = Warning "ignored-label": "an app has a label of marathon-lb that the bridge does not support";
 }
 
 lint_rule!(check_bridge_commands => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
-lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE, &UNSERVED_HOST_NAME, &UNSERVED_PORT, &IGNORED_LABEL]);
+lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE, &UNSERVED_PORT, &IGNORED_LABEL]);
 lint_rule!(check_polling => [&POLLING_BRIDGE]);
 
 fn check_polling(cx: &LintCx<'_>) {
@@ -98,11 +97,11 @@ fn check_marathon_list_comments(cx: &LintCx<'_>, host: &LintHost<'_>) {
 fn check_app_conflicts(cx: &LintCx<'_>) {
     let mut bridges: Vec<Bridge> = cx.hosts().iter().filter_map(read_bridge).collect();
     bridges.dedup();
-    let (mut lowest_ports, mut domains) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
-    for (bridge, options) in &bridges {
+    let (mut lowest_ports, mut domains) = (BTreeSet::new(), BTreeSet::new());
+    for (bridge, _) in &bridges {
         match &bridge.routing {
             Routing::Ports { lowest } => drop(lowest_ports.insert(*lowest)),
-            Routing::HostNames { domain, .. } => domains.entry(domain).or_default().push(options),
+            Routing::HostNames { domain, .. } => drop(domains.insert(domain)),
         }
     }
     let deployments = cx
@@ -113,8 +112,6 @@ fn check_app_conflicts(cx: &LintCx<'_>) {
         .flat_map(|deployment| &deployment.workloads)
         .map(App::new)
         .collect();
-    // If several apps request the same port, the HAProxy bridge gives it to the app whose path sorts first. Sort the
-    // same way, so that the checks below pick the same app.
     apps.sort_by(|one, other| one.joined_path.cmp(&other.joined_path));
     if let Some(lowest) = lowest_ports.first() {
         check_service_port_conflicts(cx, &apps, *lowest);
@@ -122,23 +119,10 @@ fn check_app_conflicts(cx: &LintCx<'_>) {
     let json: Vec<&Value> = apps.iter().map(|app| &app.workload.json).collect();
     let labels =
         parse_labels(&json!({ "apps": json }).to_string()).map_or_else(|_| HostNames::new(), |(names, _)| names);
-    for domain in domains.keys() {
+    for domain in domains {
         check_host_name_conflicts(cx, &apps, &labels, domain);
     }
 
-    let mut unserved = BTreeMap::new();
-    for options in domains.values().flatten() {
-        unserved.extend(contested_host_names(&apps, &labels, options));
-    }
-    for (name, claimants) in unserved {
-        let finding = UNSERVED_HOST_NAME
-            .finding(format!(
-                "HAProxy would forward no request for {name} to the {} apps with that label",
-                claimants.len()
-            ))
-            .hint("give the name to one app only; the bridge cannot route by path");
-        cx.report(add_app_locations(finding, &claimants));
-    }
     for app in &apps {
         check_ports(cx, app, &bridges);
         check_labels(cx, app, &bridges);
@@ -154,28 +138,6 @@ fn read_bridge(host: &LintHost<'_>) -> Option<Bridge> {
         .reserved_ports
         .extend(read_listeners(host).into_iter().flat_map(|listener| listener.ports));
     Some((bridge, options))
-}
-
-/// Returns the host names that several apps request from one bridge. The bridge also counts apps without tasks.
-fn contested_host_names<'a>(
-    apps: &'a [App<'a>],
-    labels: &'a HostNames,
-    options: &Options,
-) -> BTreeMap<&'a String, Vec<&'a App<'a>>> {
-    let mut claims = BTreeMap::<_, Vec<_>>::new();
-    for app in apps {
-        let is_served = |index| index < app.ports.len() && selects_port(options, &app.workload.json, index);
-        let ports = labels.get(&app.joined_path).into_iter().flatten();
-        let names: BTreeSet<_> = ports
-            .filter(|(index, _)| is_served(**index))
-            .flat_map(|(_, names)| names)
-            .collect_tree();
-        for name in names {
-            claims.entry(name).or_default().push(app);
-        }
-    }
-    claims.retain(|_, claimants| claimants.len() > 1);
-    claims
 }
 
 fn check_ports(cx: &LintCx<'_>, app: &App<'_>, bridges: &[Bridge]) {
@@ -311,7 +273,7 @@ fn check_service_port_conflicts(cx: &LintCx<'_>, apps: &[App<'_>], lowest: u16) 
                     app.workload.name
                 ),
                 false => format!(
-                    "apps `{}` and `{}` have the same service port {port}, and HAProxy serves only the first",
+                    "apps `{}` and `{}` have the same service port {port}, and HAProxy serves only one of them",
                     owner.workload.name, app.workload.name
                 ),
             };
@@ -351,21 +313,21 @@ fn check_host_name_conflicts(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNam
         let (message, owner) = match names_by_path.get(name) {
             Some(owner) if claimants.iter().any(|app| app.joined_path != owner.joined_path) => (
                 format!(
-                    "host name {name} belongs to app `{}` because of its path, but is also requested by labels of \
+                    "host name {name} is the default name of app `{}`, but is also requested by labels of \
                      {list}",
                     owner.workload.name
                 ),
                 Some(*owner),
             ),
             None if claimants.len() > 1 => (
-                format!("host name {name} is requested by labels of {list}, so HAProxy gives it to none of them"),
+                format!("host name {name} is requested by labels of {list}, so a new HAProxy gives it to none of them"),
                 None,
             ),
             _ => continue,
         };
         let finding = HOST_NAME_TWICE
             .finding(message)
-            .hint("give each of these apps a different host name");
+            .hint("give each of these apps a different host name; the bridge cannot route by path");
         let apps: Vec<_> = owner.into_iter().chain(claimants).collect();
         cx.report(add_app_locations(finding, &apps));
     }

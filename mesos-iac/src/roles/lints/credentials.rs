@@ -12,9 +12,10 @@ lints! {
     CREDENTIALS_INVALID = Error "credentials-invalid": "a Mesos daemon doesn't start, because its credentials file is invalid";
     PLAIN_TEXT_CREDENTIALS = Warning "plain-text-credentials": "Mesos credentials are in the deprecated text format";
     CREDENTIALS_READABLE = Warning "credentials-readable": "users other than root can read Mesos credentials";
+    PARTIAL_AUTHENTICATION = Warning "partial-authentication": "Mesos requires a login in one place, but accepts the same clients without one in another";
 }
 
-lint_rule!(check_credential_files => [&CREDENTIALS_INVALID, &PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE]);
+lint_rule!(check_credential_files => [&CREDENTIALS_INVALID, &PLAIN_TEXT_CREDENTIALS, &CREDENTIALS_READABLE, &PARTIAL_AUTHENTICATION]);
 
 fn check_credential_files(cx: &LintCx<'_>) {
     for host in cx.hosts() {
@@ -23,6 +24,31 @@ fn check_credential_files(cx: &LintCx<'_>) {
                 check_credential_file(cx, host, &mesos, flag);
             }
             check_http_login(cx, host, &mesos);
+            check_open_apis(cx, host, &mesos);
+        }
+    }
+}
+
+fn check_open_apis(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
+    if !mesos.release.is_some_and(|release| release.is_at_least(1, 0)) {
+        return;
+    }
+
+    for (closed, open, path) in [
+        ("authenticate_http_readonly", "authenticate_http_readwrite", "/api/v1"),
+        (
+            "authenticate_frameworks",
+            "authenticate_http_frameworks",
+            "/api/v1/scheduler",
+        ),
+    ] {
+        if let Some(setting) = mesos.get(closed).filter(|setting| setting.is_on())
+            && mesos.get(open).is_none()
+        {
+            let message = format!("the {} has `--{closed}`, but {path} needs no login", mesos.daemon);
+            cx.report(
+                finding(&PARTIAL_AUTHENTICATION, host, setting.id, message).hint(format!("set the flag `{open}`")),
+            );
         }
     }
 }

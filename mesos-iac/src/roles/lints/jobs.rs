@@ -12,10 +12,11 @@ lints! {
     OLD_JOB_START = Warning "old-job-start": "Chronos 3.0.0 rejects a job whose schedule starts more than a year ago";
     REJECTED_JOB = Warning "rejected-job": "`deploy` refuses a job, because the release of Chronos lacks one of its settings";
     JOB_COMMAND = Warning "job-command": "Chronos stores a job, but does not run the intended command";
+    JOB_TIME_ZONE = Warning "job-time-zone": "Chronos does not know the time zone of a job, and uses UTC";
 }
 
 lint_rule!(check_job_starts => [&OLD_JOB_START]);
-lint_rule!(check_jobs => [&REJECTED_JOB, &JOB_COMMAND]);
+lint_rule!(check_jobs => [&REJECTED_JOB, &JOB_COMMAND, &JOB_TIME_ZONE]);
 
 const SECONDS_PER_YEAR: i64 = 365 * 24 * 3600;
 
@@ -53,6 +54,14 @@ fn check_jobs(cx: &LintCx<'_>) {
         };
         if let Some((reason, hint)) = versions.iter().find_map(|version| job.find_refusal(*version)) {
             report(&REJECTED_JOB, &reason, &hint);
+        }
+        if let Some(zone) = job.unknown_time_zone() {
+            let reason = format!("unknown time zone {zone:?}, so Chronos uses UTC");
+            report(
+                &JOB_TIME_ZONE,
+                &reason,
+                "use a name such as `Europe/Berlin` or `GMT+02:00`",
+            );
         }
         if let Some(reason) = job.find_command_fault() {
             report(

@@ -11,7 +11,7 @@ use crate::words::Location;
 use crate::workloads::AgentView;
 use crate::workloads::chronos::Job;
 use crate::workloads::marathon::{App, declared_apps, find_placement_problems};
-use crate::workloads::offers::{Demand, Offer};
+use crate::workloads::offers::{Demand, Offer, find_total_shortage};
 use mesos_iac_core::__private::CollectTree as _;
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -37,13 +37,12 @@ fn check_workloads(cx: &LintCx<'_>) {
     let jobs: Vec<&Job> = jobs.filter_map(|job| (job as &dyn Any).downcast_ref()).collect();
     let reported = check_constraints(cx, &apps, &jobs);
     let check = |demand: &Demand, framework| {
-        if !reported.contains(&demand.location) {
-            check_demand(cx, demand, find(framework), &offers);
-        }
+        !reported.contains(&demand.location) && check_demand(cx, demand, find(framework), &offers)
     };
+    let mut placeable = Vec::new();
     for app in &apps {
         let Some(demand) = app.demand() else { continue };
-        check(&demand, "Marathon");
+        let is_placeable = check(&demand, "Marathon");
         if let Some(marathon) = find("Marathon").filter(|_| app.has_persistent_volume()) {
             check_reservation(cx, &demand, marathon);
         }
@@ -52,13 +51,38 @@ fn check_workloads(cx: &LintCx<'_>) {
                 "{} has the port {port} on the host's network, but its health check asks a random port",
                 demand.label
             );
-            let finding = PORT_NOT_REQUIRED.finding(message).at("declared", demand.location);
+            let finding = PORT_NOT_REQUIRED
+                .finding(message)
+                .at("declared", demand.location.clone());
             cx.report(finding.hint("add `.require_ports()`, or make the app listen on `$PORT0`"));
         }
+        placeable.extend(is_placeable.then_some(demand));
     }
     for job in jobs {
         check(&job.demand(), "Chronos");
     }
+
+    if !offers.is_empty()
+        && has_all_hosts(cx)
+        && let Some((name, needed, offered)) = find_total_shortage(&placeable, &offers)
+    {
+        #[expect(clippy::cast_precision_loss, reason = "only shown")]
+        let [needed, offered] = [needed, offered].map(|thousandths| thousandths as f64 / 1000.0);
+        let message = format!("the apps need {needed} {name} together, but the declared Mesos agents have {offered}");
+        let mut finding = UNPLACEABLE_WORKLOAD.finding(message).hint(ROOM_HINT);
+        if let Some(largest) = placeable.iter().max_by_key(|demand| demand.total(name)) {
+            finding = finding.at("the largest app declared", largest.location.clone());
+        }
+        cx.report(finding);
+    }
+}
+
+const ROOM_HINT: &str = "request fewer or smaller instances, or add agents";
+
+/// Returns whether all hosts are compiled. Otherwise the agents would seem to have too little room.
+fn has_all_hosts(cx: &LintCx<'_>) -> bool {
+    let named = cx.hosts().iter().filter(|host| host.view().pool_name().is_none());
+    named.count() >= cx.cluster().hosts().len()
 }
 
 /// Reports the flags that keep Marathon from reserving the resources of an app with a persistent volume.
@@ -85,9 +109,7 @@ fn check_reservation(cx: &LintCx<'_>, demand: &Demand, marathon: &FrameworkConfi
 /// Reports the workloads that only the flags `attributes`, `resources` and `domain` of agents keep from running, and
 /// returns their locations. All other findings of these checks are errors of the compilation.
 fn check_constraints(cx: &LintCx<'_>, apps: &[App], jobs: &[&Job]) -> Vec<Location> {
-    // If only some hosts are compiled, their agents would seem to have too little room.
-    let named = cx.hosts().iter().filter(|host| host.view().pool_name().is_none());
-    if named.count() < cx.cluster().hosts().len() {
+    if !has_all_hosts(cx) {
         return Vec::new();
     }
     let agents = read_agent_views(cx);
@@ -138,7 +160,8 @@ fn read_offer(host: &LintHost<'_>, endpoint: &MesosAgentAt) -> Option<Offer> {
     })
 }
 
-fn check_demand(cx: &LintCx<'_>, demand: &Demand, framework: Option<&FrameworkConfig<'_>>, offers: &[Offer]) {
+/// Returns whether the workload gets no finding.
+fn check_demand(cx: &LintCx<'_>, demand: &Demand, framework: Option<&FrameworkConfig<'_>>, offers: &[Offer]) -> bool {
     let report = |message: String, hint: String| {
         let finding = UNPLACEABLE_WORKLOAD.finding(format!("{}: {message}", demand.label));
         cx.report(finding.at("declared", demand.location.clone()).hint(hint));
@@ -179,5 +202,18 @@ fn check_demand(cx: &LintCx<'_>, demand: &Demand, framework: Option<&FrameworkCo
             ),
             "change the flags or the resources of a Mesos agent, or the needs of the workload".to_owned(),
         );
+    } else if demand.instances > 1
+        && has_all_hosts(cx)
+        && let Some(room) = demand.count_room(offers, &usable)
+        && (1..demand.instances).contains(&room)
+    {
+        let message = format!(
+            "the declared Mesos agents have resources for {room} of its {} instances",
+            demand.instances
+        );
+        report(message, ROOM_HINT.to_owned());
+    } else {
+        return true;
     }
+    false
 }

@@ -88,7 +88,7 @@ fn check_sources(cx: &LintCx<'_>, host: &LintHost<'_>, repositories: &[&str]) {
                 "mesos" => "use `MesosLayout::clusterd(…)`, or set `.source(…)` of the layout",
                 _ => "set `.source(…)` of the layout, with a mirror or an archive",
             };
-            cx.report(finding(&MISSING_SOURCE, host, None, message).hint(hint));
+            cx.report(finding(&MISSING_SOURCE, host, Some(&id), message).hint(hint));
         }
     }
 }

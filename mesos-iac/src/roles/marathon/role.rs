@@ -209,7 +209,7 @@ impl Declares for Marathon {
                 ..LaunchSettings::default()
             },
         };
-        framework.declare_service(cx, settings, changes)
+        framework.declare_service(cx, &flags, settings, changes)
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {

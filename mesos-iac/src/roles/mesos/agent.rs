@@ -651,6 +651,7 @@ impl Declares for MesosAgent {
             address_program,
             gate,
             credential_files,
+            safeguard: None,
         }
         .declare(cx)?;
         if !cx.has_role::<MesosMaster>() {

@@ -3,6 +3,8 @@
 use crate::kinds::{apt_pin, apt_repository, directory, download, package, service};
 use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Endpoint, Error, Result};
 use crate::prelude::safeguard;
+use crate::roles::pins::check_pin;
+use crate::roles::version::leading_numbers;
 use crate::roles::{Repository, Source, Version};
 
 pub(in crate::roles) const PACKAGE: &str = "aventer-mesos";
@@ -68,7 +70,20 @@ impl Clusterd {
             false => source.for_host(cx)?,
         };
         let earlier = remove_mesos(cx, &source)?;
+        self.compare_pin(cx, &source);
         Ok((source, earlier))
+    }
+
+    /// Reports a package of another release. Its version has the form `1.11.0-RELEASE.SYSTEM`.
+    fn compare_pin(self, cx: &mut Cx<'_>, source: &Source) {
+        if let Ok(Some(pin)) = source.pinned_version_of(cx, PACKAGE)
+            && let Some((_, release)) = pin
+                .split_once('-')
+                .filter(|(_, release)| leading_numbers(release).len() > 1)
+            && let Some(finding) = check_pin(source.package_names(), Some(release), "ClusterD", self.release)
+        {
+            cx.report(finding);
+        }
     }
 
     fn add_repository(self, cx: &mut Cx<'_>, source: &Source) -> Result<Source> {

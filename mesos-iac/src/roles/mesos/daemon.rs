@@ -4,7 +4,7 @@ use super::layout::{FlagStorage, Init, MesosLayout};
 use super::lints::IGNORED_UNIT_SETTING;
 use super::{Attributes, Mesos, Resources};
 use crate::kinds::{UnitFileBuilder, directory, file, service, unit_file};
-use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result};
+use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result, SafeguardBuilder};
 use crate::roles::Version;
 use crate::roles::common::{
     RestartTriggers, check_path_needs_no_quoting, check_port_flag, declare_disabled_upstart_job,
@@ -57,6 +57,8 @@ pub(super) struct DaemonSetup<'a> {
     pub(super) gate: Vec<Dependency>,
     /// Files with credentials, which the daemon reads only at its start.
     pub(super) credential_files: Vec<Dependency>,
+    /// Question to ask before any file of the daemon changes.
+    pub(super) safeguard: Option<SafeguardBuilder>,
 }
 
 impl DaemonSetup<'_> {
@@ -383,6 +385,9 @@ impl DaemonSetup<'_> {
         let name = layout.service_name(self.daemon, *version);
         if let Some(unit) = unit.or_else(|| self.prepare_drop_in(cx, name)) {
             changes.add(cx.add(unit.after(self.gate.clone())));
+        }
+        if let Some(safeguard) = self.safeguard {
+            cx.add(safeguard.before(changes.clone()));
         }
         match layout.init {
             Init::Systemd => {

@@ -12,7 +12,7 @@ use crate::model::{
     Cx, Declares, Dependencies as _, ExposeCx, Gate, MaxDown, MaxUnavailable, Result, RollingUpdate, Rollout,
     RolloutOrder,
 };
-use crate::roles::common::check_flags;
+use crate::roles::common::{check_flags, moved_state_safeguard};
 use crate::roles::flags::{Flag, FlagValue, Flags, Master, master};
 use crate::roles::updates::DaemonChecks;
 use crate::roles::zookeeper::ZooKeeper;
@@ -225,6 +225,7 @@ impl Declares for MesosMaster {
             defaults = defaults.set_at(master::ACLS, acls.json(self.mesos.version), location.clone());
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), self.mesos.version)?;
+        let work_dir = self.flags.value_as_text("work_dir").unwrap_or(&self.mesos.work_dir);
         DaemonSetup {
             mesos: &self.mesos,
             daemon: Daemon::Master,
@@ -237,6 +238,7 @@ impl Declares for MesosMaster {
             address_program: None,
             gate: credentials_file.clone(),
             credential_files: credentials_file,
+            safeguard: Some(moved_state_safeguard("mesos-master", &[work_dir])),
         }
         .declare(cx)?;
         if !cx.has_role::<MesosAgent>() {

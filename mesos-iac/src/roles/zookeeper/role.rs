@@ -4,8 +4,10 @@ use crate::kinds::{command, directory, file, package, service};
 use crate::model::{
     ByFamily, Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, FormedSecret, Gate, HostView,
     MaxDown, MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder, SecretForm, by_family,
+    safeguard,
 };
 use crate::roles::Source;
+use crate::roles::common::moved_state_safeguard;
 use crate::roles::java::{self, JavaPackages};
 use crate::roles::updates::{DaemonChecks, LOOPBACK};
 use crate::words::Secret;
@@ -582,6 +584,13 @@ impl Declares for ZooKeeper {
             None => layout.id_file.clone(),
         };
         let id = cx.add(file(id_file).content(format!("{}\n", server.id)));
+        let (zoo_cfg, data) = (format!("{}/zoo.cfg", layout.config), self.data_directory(layout));
+        let logs = self.data_log.as_deref().unwrap_or(data);
+        let voters = servers.iter().filter(|server| !server.observer);
+        cx.add(moved_state_safeguard("zookeeper", &[&zoo_cfg, data, logs]).before(config));
+        let growth = safeguard("zookeeper-voters").script(include_str!("new-majority.sh"));
+        let growth = growth.arguments([&*zoo_cfg, logs, &self.client_port.to_string()]);
+        cx.add(growth.arguments(voters.map(|server| &server.address)).before(config));
         let java = cx.add(file(java_options).content(JavaOptions {
             variable,
             heap_megabytes: self.heap_megabytes,

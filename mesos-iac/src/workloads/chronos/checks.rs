@@ -6,12 +6,26 @@ use crate::kinds::iso8601::{Period, Time};
 use crate::model::{Code, Problem, Problems};
 use crate::workloads::checks::{find_field_with_nul, is_user_name, is_variable_name, is_word};
 use mesos_iac_core::internal::visible;
+use regex::Regex;
 
 impl Job {
     /// Returns the start of the schedule in Unix seconds, if the job has one.
     pub(crate) fn start_timestamp(&self) -> Option<i64> {
         let start = self.schedule.as_ref()?.parse::<Schedule>().ok()?.start?;
         Some(Time::parse(&start)?.unix_timestamp())
+    }
+
+    /// Returns the time zone if Java's `TimeZone.getTimeZone` does not know it, and so falls back to UTC.
+    pub(crate) fn unknown_time_zone(&self) -> Option<&str> {
+        /// Names from Java's `ZoneId.SHORT_IDS` that the time zone database lacks.
+        const SHORT_NAMES: &str =
+            "ACT AET AGT ART AST BET BST CAT CNT CST CTT EAT ECT IET IST JST MIT NET NST PLT PNT PRT PST SST VST";
+        let name = self.time_zone.as_deref()?;
+
+        let is_offset = Regex::new("^GMT[+-]([01]?[0-9]|2[0-3])(:?[0-5][0-9])?$").is_ok_and(|form| form.is_match(name));
+        // Java does not ignore the case.
+        let is_listed = jiff::tz::TimeZone::get(name).is_ok_and(|zone| zone.iana_name() == Some(name));
+        (!is_offset && !is_listed && !SHORT_NAMES.split(' ').any(|short| short == name)).then_some(name)
     }
 
     /// Returns all reasons why Chronos would reject the job.
@@ -136,7 +150,7 @@ impl Job {
 }
 
 /// Returns whether `name` looks like a time zone: either a name from the time zone database or an offset such as
-/// `+02:00`.
+/// `GMT+02:00`.
 fn is_time_zone(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "/_+-:".contains(c))
 }

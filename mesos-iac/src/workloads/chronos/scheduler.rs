@@ -129,6 +129,7 @@ impl Job {
         Demand {
             label: format!("job `{}`", self.name),
             location: self.location.clone(),
+            instances: 1,
             constraints: self.constraints.iter().map(|each| each.same().clone()).collect(),
             containerizer: match self.container {
                 Some(_) => Containerizer::Docker,

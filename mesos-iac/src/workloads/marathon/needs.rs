@@ -50,6 +50,7 @@ impl App {
         Some(Demand {
             label: format!("app `{}`", self.id),
             location: self.location.clone(),
+            instances: self.instances.unwrap_or(1).into(),
             constraints: self.constraints.clone(),
             containerizer: match &self.container {
                 Some(container) if container.runtime == Runtime::Docker => Containerizer::Docker,
