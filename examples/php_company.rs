@@ -23,12 +23,12 @@ struct Base;
 /// A site with a pool and a database of the same name. A deployment replaces its first page.
 #[derive(Role, Clone)]
 #[role(name = "company-site", instance = name)]
-#[include(PhpPool::new(self.name).maria_database(self.name).redis().setting("upload_max_filesize", "16M"))]
+#[include(PhpPool::new(self.name).maria_database(self.name).redis().setting("upload_max_filesize", "16M").setting("post_max_size", "16M"))]
 #[include(Site::new(format!("{}.example.org", self.name)).root(self.root()).php(self.name).acme().http2().gzip())]
 #[resource(directory(self.root()).owner(self.name).mode(0o755))]
 #[resource(file(format!("{}/index.php", self.root())).content(FIRST_PAGE).mode(0o644).only_if_missing())]
-struct PhpSite {
-    name: &'static str,
+pub(crate) struct PhpSite {
+    pub(crate) name: &'static str,
 }
 
 impl PhpSite {

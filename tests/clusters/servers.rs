@@ -8,9 +8,8 @@ use mesos_iac::servers::{
     SecurityUpdates, Site, SshHardening, SshSettings, StrictHardening, TimeSync,
 };
 
-#[expect(dead_code, unreachable_pub, reason = "the example has its own `main`")]
-#[path = "../../examples/php_company.rs"]
-mod php_company;
+#[path = "company.rs"]
+mod company;
 
 /// An HTTP server that answers with the headers of the request, and with the variable `TOKEN`.
 const ECHO: &str = r#"use IO::Socket::INET;
@@ -37,6 +36,12 @@ struct Published;
 #[role(name = "legacy")]
 #[resource(service("legacy").running())]
 struct Legacy;
+
+#[derive(Role, Clone)]
+#[role(name = "ssh-service")]
+#[resource(service("ssh").enabled().running())]
+#[resource(service("ssh.socket").disabled().stopped())]
+struct SshService;
 
 #[derive(Role, Clone)]
 #[role(name = "helpful")]
@@ -94,6 +99,8 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "carl" => cluster.role(account("carl").uid(4711).sudo_with_password(password).sudo_on("*")),
         "client" => cluster.role(App::new("client", login).database("shop").env("PGSSLMODE", "require")),
         "database" => cluster.role(Database::new("shop", password)),
+        "database-blog" => cluster.role(Database::new("blog", password).extension("pg_trgm")),
+        "blog-elsewhere" => cluster.hosts(host("other").os(Os::debian("13")).role(Database::new("blog", password))),
         "database-users" => cluster.role(
             Database::new("shop", password)
                 .user("admin", other.clone())
@@ -130,6 +137,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
                 .role(pool.secret_env("TOKEN", password))
                 .role(site().php("shop").directive(variable("DIRECTIVES")))
         }
+        "php-uploads" => cluster.role(PhpPool::new("shop").setting("upload_max_filesize", "16M")),
         "php-typo" => cluster.role(PhpPool::new("shop").setting("memory_limt", "1G")),
         "prometheus" => cluster.role(Prometheus),
         "proxy" => cluster.role(site().proxy_to("echo").directive(variable("DIRECTIVES"))),
@@ -147,6 +155,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
             )
             .role(Site::new("*.b.test").root("/srv/a").gzip()),
         "ssh" => cluster.role(SshHardening),
+        "ssh-service" => cluster.role(SshService),
         "strict" => cluster.role(StrictHardening),
         "time" => cluster.role(TimeSync),
         "tls" => cluster.role(site().tls(variable("CERTIFICATE"), Secret::from_env("TLS_KEY"))),
@@ -182,7 +191,7 @@ pub(crate) fn cluster() -> Result<Cluster> {
     let (hosts, roles) = (variable("TESTBED_HOSTS"), variable("ROLES"));
     let release = &variable("DEBIAN");
     if roles == "company" {
-        return php_company::cluster(release);
+        return company::cluster(release, &variable("LAYOUT"));
     }
     let names = hosts.split(' ').filter_map(|host| host.split(':').next());
     let cluster = names.fold(Cluster::new("servers"), |cluster, name| {

@@ -38,14 +38,7 @@ impl Bed {
     /// Creates hosts, each given as `NAME` or `NAME:SYSTEM`.
     pub(crate) fn create(hosts: &[String], image_of: Option<ImageMaker>) -> Result<Self> {
         let testbed = Testbed::open()?;
-        let lab = testbed.lab(&unique_lab_name())?;
-        let mut bed = Self {
-            scratch: tempfile::tempdir()?,
-            key: lab.key_file().display().to_string(),
-            known_hosts: lab.known_hosts_file(),
-            addresses: BTreeMap::new(),
-            lab,
-        };
+        let mut bed = Self::around(testbed.lab(&unique_lab_name())?, &[])?;
         if !hosts.is_empty() {
             let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
             match image_of {
@@ -58,6 +51,20 @@ impl Bed {
                 .insert(host.to_owned(), bed.describe_host(host).address.to_string());
         }
         Ok(bed)
+    }
+
+    /// Takes over a lab whose hosts have these names and addresses.
+    pub(crate) fn around(lab: Lab, hosts: &[(&str, &str)]) -> Result<Self> {
+        Ok(Self {
+            scratch: tempfile::tempdir()?,
+            key: lab.key_file().display().to_string(),
+            known_hosts: lab.known_hosts_file(),
+            addresses: hosts
+                .iter()
+                .map(|&(name, address)| (name.to_owned(), address.to_owned()))
+                .collect(),
+            lab,
+        })
     }
 
     /// Returns a path in the group's temporary directory.

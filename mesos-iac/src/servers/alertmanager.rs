@@ -111,7 +111,8 @@ fn render(cx: &Cx<'_>) -> Result<Content> {
             json!(settings.mail_to.join(", ")),
             json!(settings.mail_from.as_ref().unwrap_or(first)),
             json!(server),
-            settings.smtp_requires_tls,
+            // This port has TLS from the start, and so offers no STARTTLS.
+            settings.smtp_requires_tls && !server.ends_with(":465"),
             user.unwrap_or_default(),
         )));
         if let Some(password) = &settings.smtp_password {

@@ -179,7 +179,7 @@ pub(super) fn expose_cluster_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
 }
 
 /// Returns the file with the rules of all visible hosts. Texts are quoted as in JSON, which is also valid YAML.
-pub(super) fn render_rules(cx: &Cx<'_>) -> Result<String> {
+pub(super) fn render_rules(cx: &mut Cx<'_>) -> Result<String> {
     let (delay, muted) = (check_duration(cx, AlertSettings::DELAY)?, cx.get(AlertSettings::MUTED)?);
     let mut hosts = BTreeMap::<Alert, Vec<String>>::new();
     for (host, alert) in cx.endpoints::<Alert>() {
@@ -188,6 +188,14 @@ pub(super) fn render_rules(cx: &Cx<'_>) -> Result<String> {
             .or_default()
             .push(regex::escape(host.name().as_str()).replace(r"\-", "-"));
     }
+    for name in muted
+        .iter()
+        .filter(|name| hosts.keys().all(|alert| alert.name != **name))
+    {
+        let finding = UNHEARD_ALERT.finding(format!("`servers.alerts.muted` names the unknown alert {name:?}"));
+        cx.report(finding.hint("correct the name, or remove it"));
+    }
+
     let mut text = "# Managed by mesos-iac.\ngroups:\n  - name: mesos-iac\n    rules:\n".to_owned();
     for (alert, mut hosts) in hosts.into_iter().filter(|(alert, _)| !muted.contains(&alert.name)) {
         let name = check_word("name of an alert", &alert.name, "_")?;

@@ -136,6 +136,7 @@ impl Declares for App {
             .environment
             .to_file(cx, self.port.map(|port| ("PORT", port.to_string())))?;
         let variables = cx.add(file(&path).content(variables).mode(0o600));
+        self.environment.guard_databases(cx, name, &path, variables)?;
         let mut unit = service_unit(name, name, &self.command)
             .service("EnvironmentFile", path)
             .service("StateDirectory", name)

@@ -251,7 +251,7 @@ impl Declares for Backups {
         let secret_file =
             |name: &str, content: Content| file(format!("/etc/host-backup/{name}")).content(content).mode(0o600);
         let secret = |secret: &Secret| Content::secret(secret.source().clone());
-        let tools = ["restic", "jq"].map(|name| cx.add(package(name).install_recommends(false)));
+        let tools = ["restic", "jq", "acl"].map(|name| cx.add(package(name).install_recommends(false)));
         let state = cx.add(directory("/var/lib/host-backup").mode(0o700));
         cx.add(directory("/etc/host-backup").mode(0o700));
         let mut login = vec![
@@ -273,7 +273,7 @@ impl Declares for Backups {
                 .content(include_str!("scripts/host-backup.sh"))
                 .mode(0o755),
         );
-        let prepare = command([PROGRAM, "prepare"]).name("prepare the backup repository");
+        let prepare = command([PROGRAM, "prepare", "unasked"]).name("prepare the backup repository");
         let prepare = prepare.timeout(Duration::from_secs(180)).refresh_only().rerun_on(login);
         let prepare = cx.add(prepare.after((tools, client, state, items, program)));
 
@@ -296,7 +296,7 @@ impl Declares for Backups {
             cx.add(last_run_safeguard(name).after(running));
         }
         let is_restored = "[ ! -e /var/lib/host-backup/awaits-restore ] && exit
-            echo 'the repository has the backups of an earlier host, so this host makes none until you run `host-backup restore` or `host-backup continue` there'
+            echo 'the repository has the backups of an earlier host, so this host makes none until you run `host-backup continue` there if its data is current, or else `host-backup restore`'
             exit 1";
         cx.add(
             safeguard("backups-restore")
@@ -304,6 +304,8 @@ impl Declares for Backups {
                 .only_warns()
                 .after(prepare),
         );
+        let notes = safeguard("backups-omissions").script(format!("! {PROGRAM} notes 2>/dev/null | grep ."));
+        cx.add(notes.only_warns().after(prepare));
         Ok(())
     }
 

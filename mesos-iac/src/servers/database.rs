@@ -16,6 +16,9 @@ const LOST_RIGHTS: &str = "SELECT format('the user %s is a superuser, and would 
     SELECT format('the database %s belongs to %s, who would lose it; change its owner first', datname, datdba::regrole) \
     FROM pg_database WHERE datname = :'name' AND pg_get_userbyid(datdba) NOT IN (datname, 'postgres')";
 
+const NEW_DATABASE: &str = "SELECT 'it starts empty; if it had another host or name, load its data' \
+    WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'name')";
+
 const OWNED_OBJECTS: &str = "SELECT DISTINCT format('the reader %s owns objects, and can change them; run `REASSIGN OWNED`', rolname) \
     FROM pg_shdepend JOIN pg_roles ON refobjid = pg_roles.oid \
     WHERE rolname = :'name' AND deptype = 'o' AND classid <> 'pg_default_acl'::regclass";
@@ -186,6 +189,12 @@ impl Declares for Database {
             .try_for_each(|user| self.declare_user(cx, user, &layout))?;
         let database = postgres_database(name).port(port).owner(name);
         let database = cx.add(database.encoding("UTF8").locale("C.UTF-8"));
+        cx.add(
+            layout
+                .query(format!("postgres-empty/{name}"), NEW_DATABASE, name)
+                .only_warns()
+                .before(database),
+        );
         for extension in &self.extensions {
             cx.add(postgres_extension(extension, name).port(port));
         }

@@ -127,6 +127,33 @@ impl Environment {
         roles
     }
 
+    /// Stops or warns before the file at `path` sends the service `unit` to another database.
+    pub(super) fn guard_databases(
+        &self,
+        cx: &mut Cx<'_>,
+        unit: &str,
+        path: &str,
+        variables: Handle<File>,
+    ) -> Result<()> {
+        let text = self.to_file(cx, None)?.redacted().unwrap_or_default();
+        let is_place = |line: &&str| {
+            let name = line.split('=').next().unwrap_or_default();
+            ["PGHOST", "PGDATABASE", "DB_HOST", "DB_NAME", "REDIS_HOST"].contains(&name)
+                && !self.variables.contains_key(name)
+        };
+        let places: Vec<&str> = text.lines().filter(is_place).collect();
+
+        if !places.is_empty() {
+            let ask = |name: &str, running: &str| {
+                let question = safeguard(format!("{name}/{unit}")).script(include_str!("safeguards/other-database.sh"));
+                question.arguments([running, path]).arguments(places.iter().copied())
+            };
+            cx.add(ask("moved-database", unit).before(variables));
+            cx.add(ask("other-database", "").only_warns().before(variables));
+        }
+        Ok(())
+    }
+
     /// Returns the content of the environment file. `first` has variables that the others override.
     pub(super) fn to_file(&self, cx: &Cx<'_>, first: Option<(&str, String)>) -> Result<Content> {
         let text = |name: &str, value: String| (name.to_owned(), Variable::Text(value));

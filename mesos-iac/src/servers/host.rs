@@ -30,7 +30,7 @@ pub(super) fn release_of<'w>(host: &HostView<'w>) -> Option<(&'w str, &'w str)> 
     let os = host.os()?;
     let version = os.version.as_deref()?;
     // Ubuntu's interim releases have other packages than the release of the same year.
-    let is_interim = os.id == "ubuntu" && version != "22.04" && version != "24.04";
+    let is_interim = os.id == "ubuntu" && !["22.04", "24.04", "26.04"].contains(&version);
     Some((
         &os.id,
         if is_interim {
@@ -39,6 +39,10 @@ pub(super) fn release_of<'w>(host: &HostView<'w>) -> Option<(&'w str, &'w str)> 
             version.split('.').next()?
         },
     ))
+}
+
+pub(super) fn is_amazon_2023(host: &HostView<'_>) -> bool {
+    release_of(host) == Some(("amzn", "2023"))
 }
 
 /// Returns whether a host has the server role with this name.

@@ -13,6 +13,17 @@ use std::net::{IpAddr, Ipv4Addr};
 const CONFIG: &str = "/etc/mysql/mariadb.conf.d/99-mesos-iac.cnf";
 const SNAPSHOT_SCRIPT: &str = "/usr/local/sbin/mariadb-snapshot";
 
+/// Options that the server rejects without a value, so that the empty text must be their value.
+const MAY_BE_EMPTY: [&str; 7] = [
+    "ft_stopword_file",
+    "init_connect",
+    "log_disabled_statements",
+    "log_slow_filter",
+    "old_mode",
+    "secure_file_priv",
+    "sql_mode",
+];
+
 /// Settings of [`MariaDb`].
 #[derive(Debug, Attributes)]
 #[attributes(prefix = "servers.mariadb")]
@@ -20,7 +31,7 @@ pub struct MariaDbSettings {
     /// TCP port.
     #[attr(default = 3306)]
     port: u16,
-    /// Options of the server, with unquoted values. An option without a value has the empty text. A change restarts the
+    /// Options of the server, with unquoted values. An option without a value has the empty text, and `''` is an empty value. A change restarts the
     /// server.
     #[attr(default = BTreeMap::new())]
     options: BTreeMap<String, String>,
@@ -98,9 +109,10 @@ fn render_config(cx: &Cx<'_>, port: u16) -> Result<String> {
             check_line("value", &value)?.replace('\\', "\\\\").replace('"', "\\\""),
         );
     }
-    let line = |(name, value): (String, String)| match value.is_empty() {
-        true => format!("{name}\n"),
-        false => format!("{name} = \"{value}\"\n"),
+    let line = |(name, value): (String, String)| match value.as_str() {
+        "" if !MAY_BE_EMPTY.contains(&name.as_str()) => format!("{name}\n"),
+        "''" => format!("{name} = \"\"\n"),
+        _ => format!("{name} = \"{value}\"\n"),
     };
     let lines: String = options.into_iter().map(line).collect();
     Ok(format!("# Managed by mesos-iac.\n[mariadbd]\n{lines}"))
@@ -194,6 +206,11 @@ impl Declares for MariaDatabase {
             .script(include_str!("safeguards/mariadb-data.sh"))
             .arguments([name]);
         cx.add(moved.before(database));
+        let exists = r#"mariadb -D "$1" -e '' 2>/dev/null || { echo 'it starts empty; if it had another host or name, load its data'; exit 1; }"#;
+        let empty = safeguard(format!("mariadb-empty/{name}"))
+            .script(exists)
+            .arguments([name]);
+        cx.add(empty.only_warns().before(database));
         for user in &self.users {
             let mut accounts = Vec::new();
             for host in &hosts {

@@ -61,6 +61,22 @@ struct NginxConf {
     /// The text before the port in each `listen` directive of a site.
     addresses: &'static [&'static str],
     sites: Vec<ServerBlock>,
+    /// Puts `conf.d` before the sites. The first server of a port is its default, so this happens only if nginx needs it.
+    includes_first: bool,
+}
+
+/// Returns whether a site logs in a format that only a file of `conf.d` can define.
+fn needs_foreign_format(site: &Site, options: &[String]) -> bool {
+    let may_define = |name: &str| {
+        let defines = |line: &String| line.starts_with("include ") || line.contains(&format!("log_format {name} "));
+        name == "combined" || options.iter().any(defines)
+    };
+    let mut parts = site
+        .directives
+        .iter()
+        .flat_map(|text| text.split([';', '{', '}', '\n']));
+
+    parts.any(|part| matches!(part.split_whitespace().collect::<Vec<_>>()[..], ["access_log", _, name, ..] if !may_define(name)))
 }
 
 /// Returns the options as directives. nginx needs a log format before its use.
@@ -125,6 +141,7 @@ fn render(cx: &Cx<'_>, sites: &[Site]) -> Result<NginxConf> {
     let block = |site| ServerBlock::of(site, cx, &options);
     Ok(NginxConf {
         sites: sites.iter().map(block).collect::<Result<_>>()?,
+        includes_first: sites.iter().any(|site| needs_foreign_format(site, &options)),
         main: with_options(&own_main, main),
         events: with_options(
             &[format!("worker_connections {};", settings.worker_connections)],

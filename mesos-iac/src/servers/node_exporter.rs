@@ -96,6 +96,16 @@ impl Declares for NodeExporter {
         let running = service(name).enabled().running().listens_on(port);
         let running = cx.add(running.after(metrics).restart_on((installation, unit)));
         daemon.declare_safeguards(cx, unit, running);
+
+        let has_no_files = "ls /var/lib/prometheus/node-exporter/*.prom 2>/dev/null || exit 0
+            echo 'will no longer be published; write them to /var/lib/node-exporter'; exit 1";
+        cx.add(
+            safeguard("exporter-files")
+                .script(has_no_files)
+                .only_on_takeover()
+                .only_warns()
+                .before(unit),
+        );
         Ok(())
     }
 }

@@ -25,6 +25,7 @@ fn version_of_distribution(host: &HostView<'_>) -> Result<String> {
         Some(("debian", "13")) => "8.4",
         Some(("ubuntu", "22")) => "8.1",
         Some(("ubuntu", "24")) => "8.3",
+        Some(("ubuntu", "26")) => "8.5",
         _ => {
             return Err(Error::message(
                 "unknown version of PHP for this operating system: set `servers.php.version`",
@@ -112,6 +113,29 @@ impl PhpPool {
         format!("/var/lib/php-pools/{}", self.name)
     }
 
+    fn guard_settings(&self, cx: &mut Cx<'_>, program: &str, pool: Handle<Service>) {
+        if !self.settings.is_empty() {
+            let are_known = r#"known=$("$1" -i); shift; for name; do
+                echo "$known" | grep -q "^$name =>" || { echo "PHP ignores the unknown setting $name"; exit 1; }; done"#;
+            let question = safeguard(format!("php-settings/{}", self.name)).script(are_known);
+            cx.add(
+                question
+                    .arguments([program])
+                    .arguments(self.settings.keys())
+                    .after(pool),
+            );
+        }
+
+        if let Some(upload) = self.settings.get("upload_max_filesize") {
+            let question =
+                safeguard(format!("php-uploads/{}", self.name)).script(include_str!("safeguards/php-uploads.sh"));
+            let question = question
+                .arguments([program, upload])
+                .arguments(self.settings.get("post_max_size"));
+            cx.add(question.only_warns().after(pool));
+        }
+    }
+
     fn render(&self, served: &ServedPool) -> Result<String> {
         let (name, socket) = (&self.name, served.socket());
         let mut text = format!(
@@ -178,6 +202,8 @@ impl Declares for PhpPool {
                 .into_iter()
                 .filter_map(|(name, is_needed)| is_needed.then_some(name)),
         );
+        // PHP 8.5 has this extension built in.
+        names.retain(|name| *name != "opcache" || version.as_str() < "8.5");
         let install = |name| cx.add(package(format!("php{version}-{name}")).install_recommends(false));
         let packages: Vec<_> = names.into_iter().map(install).collect();
 
@@ -220,23 +246,25 @@ impl Declares for PhpPool {
         let running = running.after((home, self.environment.local_servers(cx)));
         let running = cx.add(running.restart_on((packages, variables, unit)).reload_on(config));
 
+        declare_restart_after_update(cx, &version);
+        self.environment
+            .guard_databases(cx, &served.unit(), &format!("/etc/php-pools/{name}.env"), variables)?;
         cx.add(
             safeguard(format!("php-restart/{name}"))
                 .restores_files()
                 .before(running),
         );
         cx.add(drop_in_safeguard(&served.unit()).after(running));
-        if !self.settings.is_empty() {
-            let are_known = r#"known=$("$1" -i); shift; for name; do
-                echo "$known" | grep -q "^$name =>" || { echo "PHP ignores the unknown setting $name"; exit 1; }; done"#;
-            let arguments = [&program].into_iter().chain(self.settings.keys());
-            cx.add(
-                safeguard(format!("php-settings/{name}"))
-                    .script(are_known)
-                    .arguments(arguments)
-                    .after(running),
-            );
-        }
+        self.guard_settings(cx, &program, running);
         Ok(())
     }
+}
+
+/// Restarts the pools with Debian's own service, which is the only one that an update of PHP restarts.
+fn declare_restart_after_update(cx: &mut Cx<'_>, version: &str) {
+    let unit = format!("php{version}-fpm.service");
+    let restart = "-/bin/systemctl --no-block try-restart php-pool-*.service";
+
+    cx.add(directory(format!("/etc/systemd/system/{unit}.d")));
+    cx.add(unit_file(unit).drop_in("pools").service("ExecStartPost", restart));
 }

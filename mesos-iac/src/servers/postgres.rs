@@ -3,11 +3,11 @@
 use super::alerts::Alert;
 use super::checks::{check_line, check_port, check_word, report_lost_defaults};
 use super::endpoints::{Clients, Port};
-use super::host::{is_debian, release_of};
+use super::host::{is_amazon_2023, is_debian, release_of};
 use super::logins::ServedDatabase;
 use crate::Dependency;
 use crate::prelude::*;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const SERVICE: &str = "postgres";
 
@@ -28,13 +28,28 @@ const OVERRIDDEN_SETTINGS: &str = "SELECT format('%s is %s instead of %s; %s', o
     FROM pg_file_settings own LEFT JOIN pg_settings live ON lower(live.name) = lower(own.name), LATERAL \
         (SELECT * FROM pg_file_settings WHERE lower(name) = lower(own.name) ORDER BY seqno DESC LIMIT 1) last \
     WHERE own.sourcefile = current_setting('config_file') AND own.sourceline BETWEEN :first AND :last \
-        AND (last.setting <> own.setting OR live.pending_restart OR live.source = 'command line')";
+        AND (last.setting <> own.setting OR live.pending_restart OR live.source = 'command line' \
+            OR live.sourcefile <> last.sourcefile)";
+
+/// Finds the existing databases that lose the role's rules in `pg_hba.conf`. `name` lists the declared databases.
+const LOST_DATABASES: &str = "SELECT DISTINCT format('clients lose their access to the database %s; to rename or move it, \
+    declare both databases until the data is copied', datname) FROM pg_hba_file_rules JOIN pg_database ON database = ARRAY[datname::text] \
+    WHERE address = 'samehost' AND user_name = database AND datname <> ALL (string_to_array(:'name', ' '))";
+
+/// Finds the databases among `name` that still admit the role's clients.
+const MOVED_DATABASES: &str = "SELECT DISTINCT format('the database %s moves to another host, and its clients would lose their \
+    access; stop them, copy the data, and run ALTER DATABASE %1$I CONNECTION LIMIT 0 here', datname) \
+    FROM pg_hba_file_rules JOIN pg_database ON database = ARRAY[datname::text] \
+    WHERE address = 'samehost' AND user_name = database AND datconnlimit <> 0 AND datname = ANY (string_to_array(:'name', ' '))";
+
+const WITH_NEW_DATABASE: &str =
+    " AND NOT string_to_array(:'name', ' ') <@ ARRAY(SELECT datname::text FROM pg_database)";
 
 /// Settings of [`Postgres`] and of the backups of each [`Database`](super::Database).
 #[derive(Debug, Attributes)]
 #[attributes(prefix = "servers.postgres")]
 pub struct PostgresSettings {
-    /// Major version on the Debian family. Defaults to the version of the distribution. A run stops instead of
+    /// Major version on the Debian family and Amazon Linux 2023. Defaults to the version of the distribution. A run stops instead of
     /// starting an empty server of another version: first move the data with `pg_upgradecluster`.
     #[attr(default_with = version_of_distribution)]
     version: u8,
@@ -61,10 +76,11 @@ pub struct PostgresSettings {
 fn version_of_distribution(host: &HostView<'_>) -> Result<u8> {
     match release_of(host) {
         Some(("debian", "11")) => Ok(13),
-        Some(("debian", "12")) => Ok(15),
+        Some(("debian", "12") | ("amzn", "2023")) => Ok(15),
         Some(("debian", "13")) => Ok(17),
         Some(("ubuntu", "22")) => Ok(14),
         Some(("ubuntu", "24")) => Ok(16),
+        Some(("ubuntu", "26")) => Ok(18),
         _ => Err(Error::message(
             "unknown version of PostgreSQL for this operating system: set `servers.postgres.version`",
         )),
@@ -91,7 +107,10 @@ impl Layout {
     pub(super) fn of(host: &HostView<'_>) -> Result<Self> {
         if !is_debian(host)? {
             return Ok(Self {
-                package: "postgresql-server".to_owned(),
+                package: match is_amazon_2023(host) {
+                    true => format!("postgresql{}-server", host.get(PostgresSettings::VERSION)?),
+                    false => "postgresql-server".to_owned(),
+                },
                 config_directory: "/var/lib/pgsql/data".to_owned(),
                 unit: "postgresql".to_owned(),
                 program: "/usr/bin/postgres".to_owned(),
@@ -141,7 +160,7 @@ impl Declares for Postgres {
         let server = cx.add(package(&layout.package).provides_user("postgres"));
         // Debian's package initializes the data directory itself.
         let data = (!is_debian(cx)?).then(|| {
-            let extensions = cx.add(package("postgresql-contrib"));
+            let extensions = cx.add(package(layout.package.replace("-server", "-contrib")));
             let initdb = command(["postgresql-setup", "--initdb"]).creates("/var/lib/pgsql/data/PG_VERSION");
             cx.add(initdb.after((server, extensions)))
         });
@@ -197,6 +216,7 @@ impl Declares for Postgres {
             cx.add(data.only_on_takeover().before((server, config, access, unit)));
         }
         cx.add(clients_safeguard(cx, &layout, rules).before((config, access)));
+        guard_removed_databases(cx, &layout, access);
         if cx
             .get(PostgresSettings::OPTIONS)?
             .get("listen_addresses")
@@ -220,6 +240,41 @@ impl Declares for Postgres {
         cx.add(layout.query("postgres-settings", OVERRIDDEN_SETTINGS, "").after(unit));
         Ok(())
     }
+}
+
+/// Warns about a database that loses its clients, and stops if a new one seems to take its place.
+fn guard_removed_databases(cx: &mut Cx<'_>, layout: &Layout, access: Handle<File>) {
+    let names: Vec<_> = ServedDatabase::here(cx, SERVICE)
+        .into_iter()
+        .map(|database| database.name)
+        .collect();
+    let elsewhere = super::endpoints::reachable_endpoints::<ServedDatabase>(cx)
+        .into_iter()
+        .map(|(_, database)| database);
+    let elsewhere = elsewhere.filter(|database| database.server == SERVICE && !names.contains(&database.name));
+    let elsewhere: BTreeSet<_> = elsewhere.map(|database| database.name).collect();
+    let (names, elsewhere) = (names.join(" "), Vec::from_iter(elsewhere).join(" "));
+
+    cx.add(
+        layout
+            .query("postgres-moved", MOVED_DATABASES, &elsewhere)
+            .before(access),
+    );
+    cx.add(
+        layout
+            .query(
+                "postgres-renamed",
+                &[LOST_DATABASES, WITH_NEW_DATABASE].concat(),
+                &names,
+            )
+            .before(access),
+    );
+    cx.add(
+        layout
+            .query("postgres-removed", LOST_DATABASES, &names)
+            .only_warns()
+            .before(access),
+    );
 }
 
 /// Returns a safeguard for the clients of an existing server. `rules` is the new `pg_hba.conf`.

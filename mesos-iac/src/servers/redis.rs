@@ -164,6 +164,7 @@ impl Declares for Redis {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         require_debian(cx)?;
         let (port, content) = (cx.get(RedisSettings::PORT)?, self.render(cx)?);
+        let public_text = content.redacted().unwrap_or_default();
         let server = cx.add(package("redis-server").provides_user("redis"));
         let config = cx.add(file(CONFIG).content(content).group("redis").mode(0o640).after(server));
         let include = cx.add(
@@ -179,8 +180,12 @@ impl Declares for Redis {
         }
 
         super::firewall::report_unused_networks(cx, RedisSettings::NETWORKS)?;
-        let has_no_password = "! grep -qs '^requirepass' /etc/redis/redis.conf && exit
-            echo 'the server has a password, and clients that use another one than the declared one are locked out'
+        let has_no_password = "if grep -qs '^requirepass' /etc/redis/redis.conf; then
+                echo 'the server has a password, and clients that use another one than the declared one are locked out'
+            else
+                find /var/lib/redis -type f -size +100c 2>/dev/null | grep -q . || exit 0
+                echo 'the server has data, and its clients now need the declared password'
+            fi
             exit 1";
         cx.add(
             safeguard("redis-password")
@@ -194,9 +199,13 @@ impl Declares for Redis {
             .script(include_str!("safeguards/redis-server.sh"))
             .arguments(decisions);
         cx.add(existing.only_on_takeover().before(config));
-        let restart = safeguard("redis-restart")
-            .script(include_str!("safeguards/redis-persistence.sh"))
-            .arguments([CONFIG]);
+        // The first question lets a plan show the refusal of the second one.
+        let keeps_keys = include_str!("safeguards/redis-persistence.sh");
+        let planned = safeguard("redis-keys")
+            .script(keeps_keys)
+            .arguments([CONFIG, &public_text]);
+        cx.add(planned.only_warns().before(config));
+        let restart = safeguard("redis-restart").script(keeps_keys).arguments([CONFIG]);
         cx.add(restart.restores_files().keeps_dependencies().before(unit));
         let settings = include_str!("safeguards/redis-settings.sh");
         cx.add(

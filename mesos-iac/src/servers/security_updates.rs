@@ -1,7 +1,7 @@
 //! Daily installation of security updates.
 
 use super::checks::{check_line, check_word};
-use super::host::is_debian;
+use super::host::{is_amazon_2023, is_debian};
 use crate::prelude::*;
 
 const APT_CONFIG: &str = "/etc/apt/apt.conf.d/60security-updates";
@@ -86,8 +86,7 @@ impl Declares for SecurityUpdates {
             let patterns = excluded.iter().map(to_pattern).collect();
             let others = safeguard("update-origins")
                 .script(include_str!("safeguards/update-origins.sh"))
-                .arguments([APT_CONFIG, &cx.is_set(UpdateSettings::REBOOTS).to_string()])
-                .arguments(&origins);
+                .arguments([APT_CONFIG, &cx.is_set(UpdateSettings::REBOOTS).to_string()]);
             let config = cx.add(file(APT_CONFIG).content(AptConf {
                 reboots,
                 reboot_time,
@@ -103,7 +102,36 @@ impl Declares for SecurityUpdates {
         } else {
             let tool = cx.add(package("dnf-automatic"));
             let config = file("/etc/dnf/automatic.conf").content(DnfConf { reboots, excluded });
-            ((tool, cx.add(config.after(tool))), &["dnf-automatic.timer"][..])
+            let config = cx.add(config.after(tool));
+            let own = safeguard("update-config").script(include_str!("safeguards/unedited.sh"));
+            let own = own.arguments(["/etc/dnf/automatic.conf", "amend the file to keep them"]);
+            cx.add(own.only_on_takeover().only_warns().before(config));
+
+            if reboots {
+                let can_reboot =
+                    "grep -sL reboot /usr/lib/python3*/site-packages/dnf/automatic/main.py | grep -q . || exit 0
+                    echo 'this release of dnf-automatic never reboots; update it, or schedule the reboots'; exit 1";
+                cx.add(
+                    safeguard("update-reboots")
+                        .script(can_reboot)
+                        .only_warns()
+                        .after(config),
+                );
+            }
+            if is_amazon_2023(cx) {
+                // Otherwise the repositories stay at the release of the image, and never offer an update.
+                cx.add(directory("/etc/dnf/vars"));
+                let release = cx.add(file("/etc/dnf/vars/releasever").content("latest\n"));
+                let is_unset =
+                    "! grep -sHvx latest /etc/dnf/vars/releasever || { echo 'the role would end this lock'; exit 1; }";
+                cx.add(
+                    safeguard("update-release")
+                        .script(is_unset)
+                        .only_on_takeover()
+                        .before(release),
+                );
+            }
+            ((tool, config), &["dnf-automatic.timer"][..])
         };
         for timer in timers {
             cx.add(service(*timer).unmasked().enabled().running().after(installed));

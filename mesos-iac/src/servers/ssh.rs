@@ -80,6 +80,13 @@ pub(super) fn ports(host: &HostView<'_>) -> Result<Vec<Port>> {
     numbers.into_iter().map(port).collect()
 }
 
+/// Returns a safeguard that runs `sshd -T`. That needs `/run/sshd`, which `ssh.socket` creates only at the first login.
+fn sshd_safeguard(name: &str, script: &str) -> crate::SafeguardBuilder {
+    safeguard(name).script(format!(
+        "[ -d /run/sshd ] || [ ! -e /etc/debian_version ] || install -d /run/sshd\n{script}"
+    ))
+}
+
 impl Declares for SshHardening {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         ports(cx)?.into_iter().for_each(|port| cx.expose(port));
@@ -124,10 +131,19 @@ impl Declares for SshHardening {
         let unit = cx.add(unit.restart_on((config, include)).immediately());
         cx.add(settings.assertion_of_effect().after((unit, config, include)));
 
-        // Without `.user(…)`, the login may come from the SSH configuration.
-        if let Some(login) = cx.login() {
-            let works = safeguard("ssh-login").script(include_str!("safeguards/ssh-login.sh"));
-            cx.add(works.arguments([CONFIG, &text, login]).before(config));
+        let works = concat!(
+            include_str!("safeguards/ssh-session.sh"),
+            include_str!("safeguards/ssh-login.sh")
+        );
+        let works = sshd_safeguard("ssh-login", works).arguments([CONFIG, &text]);
+        cx.add(works.arguments(cx.login()).before(config));
+        if settings.ports.is_empty() && settings.option("ListenAddress").is_none() {
+            let stays = sshd_safeguard("ssh-port", include_str!("safeguards/ssh-port.sh")).arguments([CONFIG]);
+            cx.add(
+                stays
+                    .arguments(cx.ssh_port().map(|port| port.to_string()))
+                    .before(config),
+            );
         }
         let restart = safeguard("ssh-restart").restores_files();
         // Without the role's file, the server would leave the ports that people and firewalls know.
@@ -137,9 +153,8 @@ impl Declares for SshHardening {
             restart.keeps_dependencies()
         };
         cx.add(restart.before(unit));
-        let server = safeguard("ssh-server")
-            .script(include_str!("safeguards/ssh-server.sh"))
-            .arguments([name, CONFIG, login]);
+        let server =
+            sshd_safeguard("ssh-server", include_str!("safeguards/ssh-server.sh")).arguments([name, CONFIG, login]);
         cx.add(server.after(unit));
         if settings
             .option("PasswordAuthentication")
@@ -148,17 +163,20 @@ impl Declares for SshHardening {
             let matches = safeguard("ssh-matches").script(include_str!("safeguards/ssh-matches.sh"));
             cx.add(matches.only_warns().after(unit));
             let declared = accounts.into_iter().map(|account| account.0);
-            let passwords = safeguard("ssh-passwords")
-                .script(include_str!("safeguards/ssh-passwords.sh"))
-                .arguments(declared);
+            let passwords =
+                sshd_safeguard("ssh-passwords", include_str!("safeguards/ssh-passwords.sh")).arguments(declared);
             cx.add(passwords.only_on_takeover().before(config));
         }
+        if settings
+            .option("AllowUsers")
+            .or(settings.option("AllowGroups"))
+            .is_some()
+        {
+            let allowed = sshd_safeguard("ssh-allowed", include_str!("safeguards/ssh-allowed.sh"));
+            cx.add(allowed.arguments([CONFIG]).only_warns().after(unit));
+        }
         if is_strict {
-            let has_key = "! keys=$(/usr/sbin/sshd -T 2>/dev/null) || echo \"$keys\" | sed -n 's/^hostkey //p' |
-                xargs -n 1 ssh-keygen -lf 2>/dev/null | grep -qE '(ED25519|RSA).$' && exit
-                echo 'the server has only an ECDSA key, which the strict level rejects; run `ssh-keygen -A`, and trust the new key'
-                exit 1";
-            cx.add(safeguard("ssh-host-keys").script(has_key).before(config));
+            cx.add(sshd_safeguard("ssh-host-keys", include_str!("safeguards/ssh-host-keys.sh")).before(config));
         }
         Ok(())
     }

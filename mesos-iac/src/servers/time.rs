@@ -104,6 +104,15 @@ impl Declares for TimeSync {
             .script(script)
             .arguments([are_sources_decided.to_string()]);
         cx.add(existing.only_on_takeover().before((other, chrony, config)));
+        let is_plain = r"! grep -RqsE '^(pool|server) .* (nts|key)\b' /etc/chrony.conf /etc/chrony && exit
+            echo 'the host authenticates its sources of time, and the role does not'; exit 1";
+        cx.add(
+            safeguard("time-authentication")
+                .script(is_plain)
+                .only_on_takeover()
+                .only_warns()
+                .before(config),
+        );
         cx.add(safeguard("time-restart").restores_files().before(unit));
         cx.add(in_force.after(unit));
         Ok(())

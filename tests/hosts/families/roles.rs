@@ -37,6 +37,24 @@ fn wait_for_daemon(host: &Host<'_>, name: &str) {
     );
 }
 
+/// Gives the schedulers other earlier places in ZooKeeper. Only a shared server with the same path has their state.
+fn assert_schedulers_keep_their_state(host: &Host<'_>) {
+    for (file, edit, status) in [
+        ("marathon/conf/zk", "s,$,-old,", 4),
+        ("marathon/conf/zk", "s,//[^/]*,//user:sesame@192.0.2.1:2181,", 4),
+        ("marathon/conf/zk", "s|//|//192.0.2.1:2181,|", 0),
+        ("chronos/conf/zk_path", "s,.*,/old,", 4),
+    ] {
+        host.sh(&format!("cp /etc/{file} /root/flag && sed -i '{edit}' /etc/{file}"));
+        let output = host.program("1").run(&["apply"], status).stdout;
+        assert!(
+            status == 0 || output.contains("starts empty") && !output.contains("sesame"),
+            "{output}"
+        );
+        host.sh(&format!("cp /root/flag /etc/{file}"));
+    }
+}
+
 fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     build_fixture_rpms(host, "/srv/fixtures 1.11.0 24.0.7");
     assert!(
@@ -68,6 +86,7 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
         wait_until_script_succeeds(host, &format!("bash -c '{request}' | grep -q 200"));
     }
 
+    assert_schedulers_keep_their_state(host);
     host.sh("rm /run/mesos-fixture/mesos-*");
     let upgrade = host.apply("2");
     let restarted = upgrade.refreshed_resources(host.name);

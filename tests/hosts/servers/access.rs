@@ -135,7 +135,9 @@ fn passwords_end_in_the_running_server(host: &Host<'_>) {
     program.fails("still accepts passwords");
     host.sh("sed -i 1d /etc/ssh/sshd_config");
     assert!(accepts_passwords());
-    program.converge();
+    program.stops("and restart ssh");
+    host.sh("systemctl restart ssh");
+    program.apply();
     assert!(!accepts_passwords());
 
     host.sh("echo 'SSHD_OPTS=\"-o X11Forwarding=yes\"' >/etc/default/ssh && systemctl restart ssh");

@@ -134,9 +134,9 @@ fn trial_and_restore_lose_no_rows(host: &Host<'_>) {
     host.sh("host-backup restore-unsaved mariadb-shop");
     assert_eq!(sql("INSERT INTO t VALUES (1); SELECT a FROM v"), "2\n");
     host.roles("maria")
-        .run(&["apply", "--prune"], 4)
+        .run(&["apply", "--prune"], 0)
         .assert_output_contains("/var/lib/host-backup");
-    host.sh("ls /mnt/server/config");
+    host.sh("ls /mnt/server/config && test ! -e /var/lib/host-backup");
 }
 
 fn data_returns_from_s3(host: &Host<'_>) {
@@ -155,7 +155,7 @@ fn data_returns_from_s3(host: &Host<'_>) {
         .set(&format!("backups.access_key={key}"))
         .set("backups.secret_key=env:S3_KEY");
     let wrong = program.clone().with_env_var("S3_KEY", "wrong-key");
-    wrong.fails("`/usr/local/sbin/host-backup prepare` failed");
+    wrong.fails("`/usr/local/sbin/host-backup prepare unasked` failed");
     program.with_env_var("S3_KEY", secret).converge();
     host.sh("echo teapot >/var/lib/echo/item && systemctl start host-backup && systemctl start host-backup-trial");
     assert_eq!(

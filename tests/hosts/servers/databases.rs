@@ -65,7 +65,9 @@ fn postgres_keeps_data_and_clients(host: &Host<'_>) {
     let tuned = program.entries("postgres work_mem=8MB");
     tuned.fails("work_mem is 9MB instead of 8MB; run `ALTER SYSTEM RESET work_mem`");
     as_postgres(host, "ALTER SYSTEM RESET work_mem");
-    tuned.converge();
+    tuned.stops("work_mem is 9MB instead of 8MB; restart the server");
+    host.sh("systemctl restart 'postgresql@*'");
+    tuned.apply();
     assert_eq!(as_postgres(host, "SHOW work_mem"), "8MB\n");
 
     // The other release of Debian has this version.
@@ -201,7 +203,12 @@ fn mariadb_keeps_data_and_clients(host: &Host<'_>) {
     let tuned =
         program.entries("mariadb wait_timeout=600\nmariadb innodb_buffer_pool_size=64M\nmariadb character_set_server=utf8\nmariadb collation_server=utf8_general_ci\nmariadb log_bin=bin\nmariadb open_files_limit=100\nmariadb skip-name-resolve=");
     tuned.fails("wait_timeout is 11 instead of 600; remove it from /etc/mysql/mariadb.conf.d/zz-own.cnf");
+    let pid = host.pid_of("mariadb");
+    tuned.stops("and restart mariadb");
+    assert_eq!(host.pid_of("mariadb"), pid);
     host.sh("rm /etc/mysql/mariadb.conf.d/zz-own.cnf");
+    program.entries("mariadb sql_mode=\nmariadb init_slave=''").converge();
+    assert_eq!(host.sh("mariadb -NBe 'SELECT @@sql_mode, @@init_slave'"), "\t\n");
     tuned.converge();
     program
         .entries("mariadb datadir=/srv")
@@ -223,6 +230,12 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
     with_sesame(host, "redis")
         .stops("listens on port 6380")
         .assert_output_contains("without a password");
+    host.sh("systemctl stop redis-server");
+    let stopped = with_sesame(host, "redis").set("redis.port=6380");
+    stopped
+        .run(&["plan"], 0)
+        .assert_output_contains("clients now need the declared password");
+    host.sh("systemctl start redis-server");
     host.sh("cp /etc/redis/redis.conf /srv && printf 'bind 192.0.2.1\nrequirepass own\n' >>/etc/redis/redis.conf");
     let protected = with_sesame(host, "redis").set("redis.port=6380");
     protected
@@ -238,6 +251,7 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
     host.sh("redis-cli -p 6380 get item | grep NOAUTH");
 
     let logged = program.entries("redis appendonly=yes\nredis maxmemory=64mb");
+    logged.run(&["plan"], 0).assert_output_contains("it has no log yet");
     logged.fails("would start without its keys");
     for option in ["redis dbfilename=other.rdb", "redis dir=/var/lib"] {
         program.entries(option).fails("would start without its keys");

@@ -4,10 +4,13 @@
 mod access;
 mod backups;
 mod company;
+mod company_life;
 mod databases;
 mod monitoring;
 mod outside;
+mod restores;
 mod system;
+mod upkeep;
 mod web;
 
 use crate::families::upstream::converge;
@@ -26,17 +29,20 @@ const CASES: Cases = Cases {
 };
 
 pub(crate) fn groups() -> Vec<Group> {
-    let single: [(&str, &str, &[Test]); 6] = [
+    let single: [(&str, &str, &[Test]); 7] = [
         ("access-12", "access-13", access::TESTS),
         ("databases-12", "databases-13", databases::TESTS),
         ("web-12", "web-13", web::TESTS),
         ("monitoring-12", "monitoring-13", monitoring::TESTS),
         ("system-12", "system-13", system::TESTS),
         ("backups-12", "backups-13", backups::TESTS),
+        ("restores-12", "restores-13", restores::TESTS),
     ];
     let mut groups = vec![
         CASES.group("company-12", company::HOSTS_12, company::TESTS).timed(),
         CASES.group("company-13", company::HOSTS_13, company::TESTS).timed(),
+        Group::without_hosts("company_life").test("company_loses_no_order", company_life::company_loses_no_order),
+        CASES.group("upkeep-13", &["server:servers13"], upkeep::TESTS),
     ];
     for (old, new, tests) in single {
         groups.push(CASES.group(old, &["server:servers12", "outside:servers12"], tests));

@@ -15,8 +15,8 @@ pub(super) const TESTS: &[Test] = &[
     ("time_sources_are_kept", time_sources_are_kept),
     ("failed_start_names_its_cause", failed_start_names_its_cause),
     (
-        "dead_daemon_of_an_init_script_is_named",
-        dead_daemon_of_an_init_script_is_named,
+        "dead_daemon_of_an_init_script_restarts",
+        dead_daemon_of_an_init_script_restarts,
     ),
 ];
 
@@ -102,13 +102,13 @@ fn updates_are_in_force(host: &Host<'_>) {
     host.sh(r#"echo 'Unattended-Upgrade::Automatic-Reboot "true";' >/etc/apt/apt.conf.d/53reboots"#);
     host.roles("updates").stops("the host reboots after updates");
     host.sh("rm /etc/apt/apt.conf.d/53reboots");
-    host.roles("updates").stops("origin=Vendor");
     let program = host
         .roles("updates")
-        .set(r#"updates.origins=["origin=Vendor"]"#)
+        .set(r#"updates.origins=["origin=Other"]"#)
         .set(r#"updates.excluded=["vendor-*"]"#);
     let program = program.set("updates.reboot_time=04:30");
     program.converge();
+    host.sh("apt-config dump | grep origin=Other && apt-config dump | grep 'codename},label=Debian\";'");
     let versions = host.sh("/usr/lib/apt/apt.systemd.daily; cat /etc/edited.conf; dpkg-query -W edited vendor-held");
     assert_eq!(versions, "own\nedited\t2\nvendor-held\t1\n");
     host.sh("apt-config dump | grep 'Automatic-Reboot-Time \"04:30\"' && cd /etc/apt/apt.conf.d && mv 02periodic 99periodic");
@@ -119,6 +119,10 @@ fn updates_are_in_force(host: &Host<'_>) {
 
 fn time_sources_are_kept(host: &Host<'_>) {
     host.start_with("chrony");
+    host.sh("mkdir -p /run/chrony-dhcp && echo 'server 192.0.2.4' >/run/chrony-dhcp/eth0.sources");
+    host.roles("time").stops("server 192.0.2.4");
+    host.sh("echo 'pool ntp-bootstrap.ubuntu.com iburst nts certset 1' >/run/chrony-dhcp/eth0.sources");
+    host.roles("time").run(&["plan"], 0);
     host.sh("echo 'server 192.0.2.5' >/etc/chrony/sources.d/own.sources");
     host.sh("echo 'pool ntp.corp.test' >/etc/chrony/sources.d/pool.sources");
     host.roles("time")
@@ -152,14 +156,16 @@ fn failed_start_names_its_cause(host: &Host<'_>) {
     host.roles("legacy").fails("more than one ExecStart=");
 }
 
-fn dead_daemon_of_an_init_script_is_named(host: &Host<'_>) {
+fn dead_daemon_of_an_init_script_restarts(host: &Host<'_>) {
     host.start_with("");
     host.sh(r"printf '%s\n' '#!/bin/sh' 'case $1 in start) sleep 7777 & ;; status) pgrep -fx sleep.7777 || exit 3 ;; esac' >/etc/init.d/legacy
         chmod 755 /etc/init.d/legacy && systemctl daemon-reload");
     let program = host.roles("legacy");
     assert!(!program.apply().stdout.contains("finds no daemon"));
     host.sh("pkill -fx sleep.7777");
-    program
-        .apply()
-        .assert_output_contains("`/etc/init.d/legacy status` finds no daemon");
+    program.run(&["status", "--drift-exitcode"], 2);
+    program.converge();
+
+    host.sh("pkill -fx sleep.7777 && sed -i 's/sleep 7777/true/' /etc/init.d/legacy");
+    program.fails("`/etc/init.d/legacy status` finds no daemon");
 }

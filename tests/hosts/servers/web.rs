@@ -217,7 +217,7 @@ fn pool_runs_beside_existing_php(host: &Host<'_>) {
     }
     host.sh("runuser -u shop -- touch /var/lib/php-pools/shop/upload");
     host.roles("")
-        .run(&["apply", "--prune"], 4)
+        .run(&["apply", "--prune"], 0)
         .assert_output_contains("/var/lib/php-pools/shop");
     host.sh("ls /var/lib/php-pools/shop/upload /srv/a/index.php");
     assert_eq!(host.pid_of(&own), pid);
@@ -248,11 +248,32 @@ fn failed_challenge_leaves_the_site_alone(host: &Host<'_>) {
         "{answer}"
     );
 
+    let live = host.sh("cat /etc/nginx/acme/a.test.pem");
+    host.roles("acme")
+        .set(&format!("acme.server={server}?staging"))
+        .fails("certificate of a.test");
+    assert_eq!(host.sh("cat /etc/nginx/acme/a.test.pem"), live);
+
     let aliased = host.roles("acme-alias").set(&format!("acme.server={server}"));
     aliased.fails("Detail:");
     host.sh(
         "rm /etc/nginx/acme/*.redirects-http; ! systemctl start acme-a.test && ls /etc/nginx/acme/*.redirects-http",
     );
+
+    // After a restart, pebble has another root.
+    host.bed.write_file(
+        host.name,
+        "/usr/local/share/ca-certificates/root.crt",
+        "644",
+        outside.sh("cat /srv/root.pem").as_bytes(),
+    );
+    outside.sh("systemctl restart pebble && curl -sk --retry 9 --retry-connrefused https://127.0.0.1:15000/roots/0");
+    host.sh("update-ca-certificates");
+    host.roles("acme")
+        .set(&format!("acme.server={server}?other"))
+        .fails("a.test keeps its certificate");
+    assert_eq!(host.sh("cat /etc/nginx/acme/a.test.pem"), live);
+
     host.roles("site").run(&["apply", "--prune"], 0);
     assert_eq!(get(host, "a.test", "/"), "site a\n");
 }

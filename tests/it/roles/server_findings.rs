@@ -270,3 +270,52 @@ fn sudo_can_be_limited_to_some_hosts() {
     };
     assert!(has_rule("web-1") && !has_rule("db"));
 }
+
+#[test]
+fn misspelled_muted_alert_is_reported() {
+    let monitor = || {
+        one()
+            .role(Prometheus)
+            .role(Alertmanager)
+            .role(NodeExporter)
+            .role(Firewall)
+            .set(AlertSettings::WEBHOOKS, vec![secret()])
+    };
+    assert_findings(monitor().set(AlertSettings::MUTED, ["DiskFull"]), &[]);
+    assert_findings(monitor().set(AlertSettings::MUTED, ["DiskFul"]), &["unheard-alert"]);
+}
+
+#[test]
+fn amendment_that_misses_another_port_is_reported() {
+    let other = debian("two", "12").addr("10.0.0.2").set(PostgresSettings::PORT, 5433);
+    let cluster = one().hosts(other).role(Database::new("shop", secret()));
+    assert_findings(
+        cluster.amend(postgres_user("shop"), |user| user.createdb(true), "tests"),
+        &["amendment-misses-host"],
+    );
+}
+
+#[test]
+fn roles_know_current_systems() {
+    let on = |os| {
+        Cluster::new("lab")
+            .hosts(host("one").addr("10.0.0.1").os(os))
+            .role(Postgres)
+            .role(SecurityUpdates)
+    };
+    for (cluster, names) in [
+        (
+            on(Os::ubuntu("26.04")).role(PhpPool::new("shop").extension("opcache")),
+            ["postgresql-18", "php8.5-fpm"],
+        ),
+        (
+            on(Os::amazon("2023")),
+            ["postgresql15-contrib", "/etc/dnf/vars/releasever"],
+        ),
+        (on(Os::rocky("10.1")), ["postgresql-server", "dnf-automatic.timer"]),
+    ] {
+        let text = snapshot(cluster);
+        assert!(names.iter().all(|name| text.contains(name)), "{text}");
+        assert!(!text.contains("php8.5-opcache"));
+    }
+}

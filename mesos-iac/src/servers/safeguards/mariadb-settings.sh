@@ -21,7 +21,7 @@ echo "$rows" | awk -F '\t' -v file="$1" '
     # The server reports other origins for values that it has derived or raised.
     $2 !~ /^(CONFIG|SQL|COMMAND-LINE)$/ || $2 == "CONFIG" && $3 == file || plain($4) == plain(declared[$1]) { next }
     {
-        cause = $2 == "CONFIG" ? "remove it from " $3 : $2 == "SQL" ? "it was changed with SET GLOBAL: restart mariadb" : \
+        cause = $2 == "CONFIG" ? "remove it from " $3 ", and restart mariadb" : $2 == "SQL" ? "it was changed with SET GLOBAL: restart mariadb" : \
             "remove it from the command line, and restart mariadb"
         print $1 " is " $4 " instead of " declared[$1] "; " cause
         found = 1

@@ -1,19 +1,21 @@
 # Fails if the running server has keys that it would not load after a restart with the settings in a file.
-# usage: FILE
+# usage: FILE [FUTURE-CONTENT]
 systemctl -q is-active redis-server || exit 0
 pid=$(systemctl show -p MainPID --value redis-server)
 port=$(tr '\0' ' ' <"/proc/$pid/cmdline" | sed -n 's/.*:\([0-9][0-9]*\).*/\1/p')
+address=$(tr '\0' ' ' <"/proc/$pid/cmdline" | sed -n 's/^[^ ]* \([^ *-]*\):[0-9].*/\1/p')
 config=/etc/redis/redis.conf directory=$(readlink "/proc/$pid/cwd")
-lines=$(sed "\\|^include $1|r $1" $config)
+lines=$({ cat $config; grep -q "^include $1" $config || echo "include $1"; } |
+    OWN=${2-$(cat "$1")} awk -v file="$1" '$1 == "include" && $2 == file { $0 = ENVIRON["OWN"] } 1')
 new() { { echo "$1 $2"; echo "$lines"; } | sed -n "s/^$1  *\"\\{0,1\\}\\([^\"]*\\).*/\\1/p" | tail -n 1; }
-ask() { timeout 5 redis-cli -p "$port" "$@" 2>/dev/null | tr -d '\r'; }
+ask() { timeout 5 redis-cli -h "${address:-127.0.0.1}" -p "$port" "$@" 2>/dev/null | tr -d '\r'; }
 old() { ask config get "$1" | tail -n +2; }
 refuse() {
     echo "the server would start without its keys, because $1"
     exit 1
 }
 move='stop the server, move the data, and apply again'
-for REDISCLI_AUTH in "$(sed -n 's/^requirepass "\(.*\)"$/\1/p' "$1" | sed 's/\\\(.\)/\1/g')" "$(sed -n 's/^requirepass *//p' $config | tail -n 1 | tr -d '"')"; do
+for REDISCLI_AUTH in "$(sed -n 's/^requirepass "\(.*\)"$/\1/p' "$1" 2>/dev/null | sed 's/\\\(.\)/\1/g')" "$(sed -n 's/^requirepass *//p' $config | tail -n 1 | tr -d '"')"; do
     export REDISCLI_AUTH
     [ -z "$(old dir)" ] || break
 done

@@ -19,7 +19,7 @@ if [ "$2" = true ] && setting bind | tr ' ' '\n' | grep -qvxE -- '-?(127\.0\.0\.
     echo "the server listens only on $(setting bind), but the role would open all addresses; set the entry \`bind\` of \`servers.redis.options\`"
     status=1
 fi
-if [ -z "$password" ] && ! grep -q '^include /etc/redis/mesos-iac.conf' $config; then
+if [ -z "$password" ] && systemctl -q is-active redis-server && ! grep -q '^include /etc/redis/mesos-iac.conf' $config; then
     echo 'the server is in use without a password, and the role would lock out clients that do not send one'
     status=1
 fi

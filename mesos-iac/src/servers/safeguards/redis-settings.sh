@@ -2,13 +2,15 @@
 # usage: FILE PORT
 REDISCLI_AUTH=$(sed -n 's/^requirepass "\(.*\)"$/\1/p' "$1" | sed 's/\\\(.\)/\1/g')
 export REDISCLI_AUTH
-answer=$(timeout 5 redis-cli -p "$2" ping 2>&1)
+address=$(sed -n 's/^bind  *-\{0,1\}//p' /etc/redis/redis.conf "$1" | tail -n 1 |
+    sed -E 's/"//g; s/(.* |^)-?(127\.0\.0\.1|0\.0\.0\.0|\*)( .*|$)//; s/ .*//; s/^::\*$/::1/')
+answer=$(timeout 5 redis-cli -h "${address:-127.0.0.1}" -p "$2" ping 2>&1)
 case $answer in PONG | LOADING*) ;; *)
     echo "the server does not accept the declared password on port $2: $answer"
     echo 'remove `requirepass` and `user default` from the end of /etc/redis/redis.conf, and restart redis-server'
     exit 1
 esac
-settings=$(timeout 5 redis-cli -p "$2" config get '*')
+settings=$(timeout 5 redis-cli -h "${address:-127.0.0.1}" -p "$2" config get '*')
 echo "$settings" | awk -v file="$1" '
     function plain(value,    unit) {
         gsub(/"/, "", value)

@@ -1,7 +1,7 @@
 # Fails if the server would reject the keys of a user once it reads the role's file with a new text.
-# usage: FILE TEXT USER
-file=$1 text=$2 user=$3
-[ -x /usr/sbin/sshd ] || exit 0
+# usage: FILE TEXT [USER]
+file=$1 text=$2 user=${3:-$(of_session LOGNAME)}
+[ -x /usr/sbin/sshd ] && [ -n "$user" ] || exit 0
 others=$(ls /etc/ssh/sshd_config.d/*.conf 2>/dev/null | grep -vxF "$file" | sed 's/^/Include /')
 settings=$({ printf '%s\n' "$text" "$others"; grep -v '^Include /etc/ssh/sshd_config.d/\*.conf' /etc/ssh/sshd_config; } |
     /usr/sbin/sshd -T -f /dev/stdin -C "user=$user,host=,addr=" 2>/dev/null) || exit 0

@@ -10,7 +10,7 @@ elif [ "${pid:-0}" != 0 ]; then
     listeners=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null |
         awk -v own=" $inodes " '$4 == "0A" && index(own, " " $10 " ") { sub(/.*:/, "0x", $2); print $2 }' |
         xargs -r printf '%d\n')
-    advice="remove the other \`Port\` and \`ListenAddress\` lines in /etc/ssh, or list their ports in \`servers.ssh.ports\`"
+    advice="remove the other \`Port\` and \`ListenAddress\` lines in /etc/ssh and restart $unit, or list their ports in \`servers.ssh.ports\`"
 else
     exit 0
 fi
@@ -25,7 +25,7 @@ fi
 if [ "${pid:-0}" != 0 ]; then
     for keyword in $(tr '\0' ' ' <"/proc/$pid/cmdline" | grep -oE -- ' -o *[A-Za-z0-9]+' | sed 's/ -o *//'); do
         if grep -qi "^$keyword " "$config"; then
-            echo "the command line of the server overrides $keyword; remove that option from its unit or /etc/default/ssh"
+            echo "the command line of the server overrides $keyword; remove that option from its unit or /etc/default/ssh, and restart $unit"
             exit 1
         fi
     done

@@ -15,6 +15,25 @@ install_pem() {
     mv "$pem.new" "$pem"
 }
 
+# Arguments: DIRECTORY OPTION...
+request() {
+    certbot certonly --quiet --non-interactive --agree-tos --server "$server" --cert-name "$site" --domains "$names" \
+        --renew-with-new-domains --webroot --webroot-path "$state/challenges" --work-dir "$state/work" \
+        --logs-dir /var/log/acme --max-log-backups 50 --config-dir "$@" >&2
+}
+
+is_trusted() { openssl verify -untrusted "$1" "$1" >/dev/null 2>&1; }
+
+# Before another server replaces a trusted certificate, a trial request shows whether the host trusts that server's too.
+keeps_trust() (
+    [ "${issued% *}" != "$server" ] && is_trusted "$pem" || exit 0
+    trap 'rm -rf "$state/trial"' EXIT
+    request "$state/trial" "$@" || exit 1
+    is_trusted "$state/trial/live/$site/fullchain.pem" && exit 0
+    echo "$site keeps its certificate, because the host does not trust those of $server" >&2
+    exit 1
+)
+
 [ "$1" = is-issued ] || install -d -m 755 /etc/nginx/acme "$state" "$state/challenges"
 case $1 in
     prepare)
@@ -50,12 +69,10 @@ case $1 in
         if [ "$issued" = "$server $names" ]; then
             set -- "$@" --keep-until-expiring
         else
-            set -- "$@" --force-renewal --break-my-certs
+            set -- "$@" --force-renewal
         fi
         # A directory of its own keeps these certificates away from the host's own certbot and its timer.
-        certbot certonly --quiet --non-interactive --agree-tos --server "$server" --cert-name "$site" --domains "$names" \
-            --renew-with-new-domains --webroot --webroot-path "$state/challenges" --config-dir "$state/certbot" \
-            --work-dir "$state/work" --logs-dir /var/log/acme --max-log-backups 50 "$@" >&2 || {
+        keeps_trust "$@" && request "$state/certbot" "$@" || {
             grep -s '^ *Detail:' /var/log/acme/letsencrypt.log | sort -u >&2
             # A new name that fails must not end the renewals of the current certificate.
             exec 9>&-
