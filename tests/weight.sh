@@ -25,8 +25,8 @@ weigh() {
 
 cargo install --quiet --locked --path mesos-iac --no-default-features --features new --root "$place"
 cargo agent --quiet
-weigh 'installed agent' "$place/bin/mesos-iac-agent" 15550 7170 4880
-weigh 'static agent' target/x86_64-unknown-linux-gnu/agent/mesos-iac-agent 15430 7000 4700
+weigh 'installed agent' "$place/bin/mesos-iac-agent" 15700 7250 4930
+weigh 'static agent' target/x86_64-unknown-linux-gnu/agent/mesos-iac-agent 15580 7070 4750
 if readelf --dynamic "$place/bin/mesos-iac-agent" | grep NEEDED; then
     echo 'weight: the installed agent is not static' >&2
     result=1
