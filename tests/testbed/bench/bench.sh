@@ -13,7 +13,7 @@
 #             the static agent
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
-#   release   on five hosts each: runs that change nothing, with release 0.1.2 and with the checkout. Also after the hosts
+#   release   on five hosts each: runs that change nothing, with release 0.1.3 and with the checkout. Also after the hosts
 #             have held 100 secrets. Uses debug builds, as `cargo run` does, with static agents. Needs the Git history
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
@@ -259,12 +259,12 @@ figure_peers() {
     done
 }
 
-# Builds today's workload and the agent with release 0.1.2, and sets APPLY_RELEASE. The tests of upgrades use the same
+# Builds today's workload and the agent with release 0.1.3, and sets APPLY_RELEASE. The tests of upgrades use the same
 # checkout.
 build_release() {
-    local checkout=target/tmp/releases/1ed8d685 program agent
+    local checkout=target/tmp/releases/4bb67a21 program agent
     mkdir -p $checkout
-    git archive 1ed8d685 | tar -x -C $checkout
+    git archive 4bb67a21 | tar -x -C $checkout
     cp -p "$SOURCE" $checkout/tests/testbed/bench
     program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --example reference_workload)
     # Cargo would join the aliases `agent` of both checkouts.
@@ -298,7 +298,7 @@ figure_release() {
         fi
         sync
         for ((run = 1; run <= 4 * IDLE_RUNS; run++)); do
-            measure "$case" 0.1.2 0 "${old[@]}" --detailed-exitcode
+            measure "$case" 0.1.3 0 "${old[@]}" --detailed-exitcode
             measure "$case" checkout 0 "${new[@]}" --detailed-exitcode
         done
     done
