@@ -61,6 +61,18 @@ pub(super) const STORIES: &[Story] = &[
         define![directory("/srv/jo").owner("jo")],
         PRUNE,
     ]),
+    ("new_user_gets_no_home_of_a_pruned_one", &[
+        define![user("leaver").create_home()],
+        Apply,
+        NOTHING,
+        PRUNE,
+        define![user("joiner").create_home()],
+        Apply,
+        Sh("stat -c %U:%G /home/leaver | grep -x UNKNOWN:UNKNOWN"),
+        define![user("joiner").create_home(), user("leaver").create_home()],
+        Apply,
+        Sh("stat -c %U:%G /home/leaver | grep -x leaver:leaver"),
+    ]),
     ("lasting_membership_is_named", &[
         Sh("useradd -G sudo kim"),
         define![group_member("sudo", "kim"), package("hello").absent()],

@@ -6,6 +6,8 @@ use super::convert::command;
 use super::process::Call;
 use crate::model::{AccountChange, SystemError};
 use crate::words::check_account_name;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -34,6 +36,12 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
     }
     if change.system {
         tool.add_flag("--system");
+    } else if change.uid.is_none() {
+        let home = change
+            .home
+            .as_ref()
+            .map_or_else(|| format!("/home/{name}"), ToString::to_string);
+        avoid_ids_of_removed_users(&mut tool, accounts, Path::new(&home));
     }
     tool.add_flag(if change.create_home {
         "--create-home"
@@ -41,6 +49,34 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
         "--no-create-home"
     });
     tool.run(name)
+}
+
+/// Keeps a new user from owning the home that a removed user has left. A user who returns to `home` gets the old ID.
+fn avoid_ids_of_removed_users(tool: &mut ToolCommand, accounts: &Accounts, home: &Path) {
+    let settings = std::fs::read_to_string("/etc/login.defs").unwrap_or_default();
+    let setting = |name| {
+        settings
+            .lines()
+            .rev()
+            .find_map(|line| line.trim().strip_prefix(name)?.trim().parse().ok())
+    };
+    let range = setting("UID_MIN").unwrap_or(1000)..setting("UID_MAX").unwrap_or(60_000);
+    let removed_owner = |path: &Path| {
+        let uid = path.symlink_metadata().ok()?.uid();
+        (range.contains(&uid) && accounts.user_name(uid).ok()? == uid.to_string()).then_some(uid)
+    };
+
+    let parents = home
+        .parent()
+        .filter(|parent| *parent != "/home")
+        .into_iter()
+        .chain([Path::new("/home")]);
+    let homes = parents.flat_map(std::fs::read_dir).flatten().flatten();
+    if let Some(uid) = removed_owner(home) {
+        tool.add_option("--uid", &uid.to_string());
+    } else if let Some(highest) = homes.filter_map(|entry| removed_owner(&entry.path())).max() {
+        tool.add_option("--key", &format!("UID_MIN={}", highest + 1));
+    }
 }
 
 /// Changes a user. Doesn't create or move the home directory.
