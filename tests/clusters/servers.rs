@@ -100,6 +100,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "client" => cluster.role(App::new("client", login).database("shop").env("PGSSLMODE", "require")),
         "database" => cluster.role(Database::new("shop", password)),
         "database-blog" => cluster.role(Database::new("blog", password).extension("pg_trgm")),
+        "blog-remote" => cluster.role(Database::new("blog", password).open_to(["192.0.2.0/24"])),
         "blog-elsewhere" => cluster.hosts(host("other").os(Os::debian("13")).role(Database::new("blog", password))),
         "database-users" => cluster.role(
             Database::new("shop", password)
@@ -124,6 +125,11 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
             cluster.role(App::new("analyst", ["/bin/sh", "-c", query]).maria_database_as("shop", "reports"))
         }
         "maria-remote" => cluster.role(MariaDatabase::new("shop", password).open_to(["192.0.2.0/24"])),
+        "maria-elsewhere" => cluster.hosts(
+            host("other")
+                .os(Os::debian("13"))
+                .role(MariaDatabase::new("shop", password)),
+        ),
         "ops" => cluster
             .role(account("ops").sudo())
             .hosts_matching("*", |host| host.user("ops")),

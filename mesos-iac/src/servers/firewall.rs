@@ -4,6 +4,7 @@ use super::checks::{check_line, parse_network};
 use super::docker::DockerHost;
 use super::endpoints::{Clients, Exporter, Port};
 use super::host::is_debian;
+use super::logins::ServedDatabase;
 use super::ssh::{self, SshHardening};
 use crate::Dependencies as _;
 use crate::lint::{Level, Lint, LintCx};
@@ -69,6 +70,7 @@ impl Declares for Firewall {
             open.extend((!own.is_empty()).then(|| port.number.to_string()));
             rules.extend(own);
         }
+        let moved = database_safeguard(cx, &rules);
         let nftables = cx.add(package("nftables"));
         let listening = cx.add(ssh_assertion(&ports).after(role::<SshHardening>().if_any()));
         let table = nftables_table("firewall").rules(Rules {
@@ -77,8 +79,8 @@ impl Declares for Firewall {
             covers_containers,
         });
         let table = cx.add(table.after((nftables, listening)));
-        if let Some(source) = source {
-            cx.add(source.before(table));
+        for question in source.into_iter().chain(moved) {
+            cx.add(question.before(table));
         }
         let mut last = Vec::new();
         match is_debian(cx)? {
@@ -170,6 +172,19 @@ fn source_safeguard(
     // A rule of the user may admit the address.
     let may_admit = rules.iter().any(|rule| rule.contains("accept"));
     Ok(Some(if may_admit { source.only_warns() } else { source }))
+}
+
+/// Returns the safeguard for the clients of a database that moves away, if another host has a database.
+fn database_safeguard(cx: &Cx<'_>, rules: &[String]) -> Option<crate::SafeguardBuilder> {
+    let services: BTreeSet<_> = ServedDatabase::elsewhere(cx)
+        .map(|database| database.service())
+        .collect();
+    let of_databases = rules
+        .iter()
+        .filter(|rule| rule.contains("# postgres/") || rule.contains("# mariadb/"));
+
+    let question = safeguard("firewall-databases").script(include_str!("safeguards/moved-databases.sh"));
+    (!services.is_empty()).then(|| question.arguments(of_databases).arguments(["--"]).arguments(services))
 }
 
 /// Returns an assertion that the host listens on an open SSH port. The definition may not know the real port, for

@@ -60,7 +60,7 @@ impl ServedDatabase {
         Ok(())
     }
 
-    fn service(&self) -> String {
+    pub(super) fn service(&self) -> String {
         format!("{}/{}", self.server, self.name)
     }
 
@@ -69,6 +69,13 @@ impl ServedDatabase {
         let mut all = cx.endpoints_here::<Self>();
         all.retain(|database| database.server == server);
         all
+    }
+
+    /// Returns the databases that only other hosts have.
+    pub(super) fn elsewhere(cx: &Cx<'_>) -> impl Iterator<Item = Self> {
+        let own: BTreeSet<_> = cx.endpoints_here::<Self>().iter().map(Self::service).collect();
+        let all = cx.endpoints::<Self>().into_iter().map(|(_, database)| database);
+        all.filter(move |database| !own.contains(&database.service()))
     }
 
     /// Returns the networks of the clients on other hosts, each as an address and a prefix length.

@@ -248,10 +248,7 @@ fn guard_removed_databases(cx: &mut Cx<'_>, layout: &Layout, access: Handle<File
         .into_iter()
         .map(|database| database.name)
         .collect();
-    let elsewhere = super::endpoints::reachable_endpoints::<ServedDatabase>(cx)
-        .into_iter()
-        .map(|(_, database)| database);
-    let elsewhere = elsewhere.filter(|database| database.server == SERVICE && !names.contains(&database.name));
+    let elsewhere = ServedDatabase::elsewhere(cx).filter(|database| database.server == SERVICE);
     let elsewhere: BTreeSet<_> = elsewhere.map(|database| database.name).collect();
     let (names, elsewhere) = (names.join(" "), Vec::from_iter(elsewhere).join(" "));
 

@@ -11,6 +11,10 @@ pub(super) const TESTS: &[Test] = &[
         "pool_follows_updates_and_keeps_data",
         pool_follows_updates_and_keeps_data,
     ),
+    (
+        "firewall_waits_for_a_moved_database",
+        firewall_waits_for_a_moved_database,
+    ),
     ("ssh_survives_socket_activation", ssh_survives_socket_activation),
     ("login_of_the_run_stays_possible", login_of_the_run_stays_possible),
     ("reader_of_later_tables_is_pruned", reader_of_later_tables_is_pruned),
@@ -49,6 +53,36 @@ fn kept_database_keeps_its_backups(host: &Host<'_>) {
     host.sh("runuser -u postgres -- dropdb blog");
     host.prune();
     host.sh("runuser -u postgres -- psql by_hand -c '' && ls /var/backups/postgres/blog/*.dump && test ! -e /var/lib/host-backup");
+}
+
+fn firewall_waits_for_a_moved_database(host: &Host<'_>) {
+    host.start_with("");
+    let roles = |names: &str| {
+        host.roles(&format!("firewall {names}"))
+            .with_options(["--limit", host.name])
+    };
+    let is_open = |port: &str| host.sh("nft list table inet firewall").contains(port);
+    roles("blog-remote maria-remote").apply();
+
+    for (names, port, closing) in [
+        (
+            "blog-remote maria-elsewhere",
+            "dport 3306",
+            "mariadb -e 'DROP DATABASE shop'",
+        ),
+        (
+            "blog-elsewhere",
+            "dport 5432",
+            "runuser -u postgres -- psql -c 'ALTER DATABASE blog CONNECTION LIMIT 0'",
+        ),
+    ] {
+        roles(names).stops("the firewall would block its clients");
+        assert!(is_open(port));
+
+        host.sh(closing);
+        roles(names).apply();
+        assert!(!is_open(port));
+    }
 }
 
 fn pool_follows_updates_and_keeps_data(host: &Host<'_>) {
