@@ -68,6 +68,8 @@ pub(super) fn groups() -> Vec<Group> {
 const INSTALL_PACKAGES: &str = "apt-get install -y -qq --no-install-recommends busybox-static crun";
 
 pub(crate) const CONFIGURE_DOCKER: &str = r#"mkdir -p /etc/docker
+# Docker turns IPv6 off for each container. These parameters belong to the network namespaces of the test host.
+mountpoint -q /proc/sys/net || { mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net; }
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
     "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
 cat >/usr/local/bin/runtime <<'END'

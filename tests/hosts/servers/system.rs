@@ -48,7 +48,6 @@ fn published_ports_pass_the_firewall(host: &Host<'_>) {
     host.start_with("busybox-static crun");
     let outside = host.outside();
     host.sh(&CONFIGURE_DOCKER.replace(r#""ip-forward": false, "iptables": false, "#, ""));
-    host.sh("mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net");
     host.install("docker.io $(apt-cache pkgnames docker-cli)");
     host.roles("docker")
         .set(r#"docker.packages=["jq"]"#)

@@ -5,6 +5,8 @@ export DEBIAN_FRONTEND=noninteractive
 mkdir -p /etc/bench /etc/docker /srv/bench /tmp/work
 cd /tmp/work
 
+# Docker turns IPv6 off for each container.
+mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net
 # Test hosts have no kernel keyrings, no cgroup controllers and no writable /proc/sys. Configure Docker to need none of
 # these.
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
