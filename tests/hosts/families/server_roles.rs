@@ -182,7 +182,8 @@ fn check_debian_updates(host: &Host<'_>) {
         systemctl is-active apt-daily.timer apt-daily-upgrade.timer
         /usr/lib/apt/apt.systemd.daily"#);
     let versions = host.sh("dpkg-query -W -f '${Package} ${Version}\\n' c++-excluded ordinary urgent");
-    assert_eq!(versions, UPDATED_VERSIONS);
+    // Debian's own settings also select the base release, from which a security update may need a package.
+    assert_eq!(versions, UPDATED_VERSIONS.replace("ordinary 1", "ordinary 2"));
 }
 
 fn check_rocky_updates(host: &Host<'_>) {
