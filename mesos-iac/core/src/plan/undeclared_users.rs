@@ -7,9 +7,11 @@ use crate::model::{Kind as _, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 
 /// Prints `SOURCE PACKAGE PATH` for each package that has one of the paths as its file, or whose scripts name it.
+/// After a local diversion, the package's file has another path.
 const FIND_PACKAGES: &str = r#"
 if cd /var/lib/dpkg/info && command -v dpkg >/dev/null; then
-    paths=$(printf '%s\n' "$@")
+    diverted=$(awk 'NR % 3 == 1 { path = $0 } $0 == ":" { print path }' ../diversions)
+    paths=$(printf '%s\n' "$@" | grep -vxF "$diverted") || exit 0
     grep -sHxF "$paths" *.list | sed 's/^\([^:]*\).*\.list:/file \1 /'
     grep -sHF "$paths" *.postinst *.postrm | grep -v dpkg-maintscript-helper | tr "\"';=" ' ' |
         awk '{ name = $1; sub(/(:[^:]*)?\.post(inst|rm):.*/, "", name); for (i = 2; i <= NF; i++) print "script", name, $i }'
