@@ -72,9 +72,12 @@ fn avoid_ids_of_removed_users(tool: &mut ToolCommand, accounts: &Accounts, home:
         .into_iter()
         .chain([Path::new("/home")]);
     let homes = parents.flat_map(std::fs::read_dir).flatten().flatten();
-    if let Some(uid) = removed_owner(home) {
+    let others = homes.map(|entry| entry.path()).filter(|path| path != home);
+    let taken: Vec<u32> = others.filter_map(|path| removed_owner(&path)).collect();
+
+    if let Some(uid) = removed_owner(home).filter(|uid| !taken.contains(uid)) {
         tool.add_option("--uid", &uid.to_string());
-    } else if let Some(highest) = homes.filter_map(|entry| removed_owner(&entry.path())).max() {
+    } else if let Some(highest) = taken.iter().max() {
         tool.add_option("--key", &format!("UID_MIN={}", highest + 1));
     }
 }
