@@ -1,6 +1,7 @@
 //! Tests of `unmanaged` and `import hosts`. `planted` has scripts that turn a test host into an old server, each with a list
 //! of its changes.
 
+mod living;
 mod old_servers;
 mod planting;
 mod project;

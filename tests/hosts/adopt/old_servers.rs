@@ -15,6 +15,11 @@ pub(super) const GROUPS: &[(&str, &[&str], &[Test])] = &[
         &[("two_servers_become_one_project", two_servers_become_one_project)],
     ),
     (
+        "living",
+        &["shop-1:old12", "shop-2:old12"],
+        &[("imported_servers_live_on", super::living::imported_servers_live_on)],
+    ),
+    (
         "second",
         &["old:servers12"],
         &[("other_changes_are_imported", |host| {
@@ -176,7 +181,7 @@ fn two_servers_become_one_project(host: &Host<'_>) {
         project.read("templates/etc/shop/shop.env.j2"),
         "node={{ host.name }}\nworkers={{ shop_workers }}\ndb_password={{ shop_db_password }}\n"
     );
-    assert!(project.read("src/roles/nginx.rs").contains(".reload_on("));
+    assert!(project.read("src/roles/nginx.rs").contains(".restart_on("));
     project.rebuild_and_compare(hosts, FIRST.check, &[]);
 }
 
@@ -210,7 +215,7 @@ fn odd_pasts_are_rebuilt_or_left_over(host: &Host<'_>) {
     let project = Project::import_with_conflicts("odd", hosts, &[], true);
     for name in [
         "toor",
-        "/opt/tool/.git",
+        "/opt/tool",
         "the expiry of leaver",
         "edit[/etc/hosts: host db]",
         "authorized-keys[anna",

@@ -1,6 +1,6 @@
 //! Imports hosts, builds the project, and rebuilds the hosts with it.
 
-use super::survey::assert_items;
+use super::survey::survey;
 use crate::builds;
 use crate::host::Host;
 use crate::program::Program;
@@ -88,6 +88,9 @@ pub(super) struct Project<'b> {
     pub(super) program: Program<'b>,
     /// The names of the items that the import has left over.
     pub(super) left_over: BTreeSet<String>,
+    pub(super) report: Value,
+    /// An archive of each host, with the trees and files that the import has left to a backup.
+    backups: Vec<Vec<u8>>,
 }
 
 impl<'b> Project<'b> {
@@ -157,21 +160,47 @@ impl<'b> Project<'b> {
             directory,
             program,
             left_over,
+            backups: hosts.iter().map(|host| back_up(host, &report)).collect(),
+            report,
         }
+    }
+
+    /// Replaces a text in each of some files, and builds the project again.
+    pub(super) fn edit(&self, edits: &[(&str, &str, &str)]) {
+        for (path, old, new) in edits {
+            let text = self.read(path);
+            assert!(text.contains(old), "{path}: {text}");
+            std::fs::write(self.directory.join(path), text.replace(old, new)).unwrap();
+        }
+        build(&self.directory);
     }
 
     pub(super) fn read(&self, path: &str) -> String {
         std::fs::read_to_string(self.directory.join(path)).unwrap()
     }
 
-    /// Resets the hosts, and applies the project once. `check` must then succeed.
+    /// Resets the hosts, restores their backups, and applies the project once. `check` must then succeed.
     pub(super) fn rebuild(&self, hosts: &[Host<'_>], check: &str) {
         let names: Vec<_> = hosts.iter().map(|host| host.name).collect();
         hosts[0].bed.operate(Lab::reset, &names);
+        for (host, backup) in hosts.iter().zip(&self.backups) {
+            assert!(host.bed.try_exec(host.name, "tar -xP", backup).status.success());
+        }
+
         self.program.run(&["apply"], 0);
         self.program.run(&["plan", "--detailed-exitcode"], 0);
         hosts.iter().for_each(|host| drop(host.sh(check)));
-        assert_items(&self.program, &[]);
+
+        for (host, mut survey) in survey(&self.program, &[]) {
+            survey.items.retain(|item| {
+                !self
+                    .left_over
+                    .iter()
+                    .any(|name| Path::new(item).starts_with(format!("path:{name}")))
+            });
+            assert_eq!(survey.items, [""; 0], "{host}: {}", survey.json);
+            assert_eq!(survey.json["gaps"], serde_json::json!([]), "{host}");
+        }
     }
 
     /// Rebuilds the hosts, and asserts that they differ only in what is left over, and in `expected`: paths, or
@@ -204,6 +233,24 @@ impl<'b> Project<'b> {
             assert!(differences.is_empty(), "{}:\n{}", host.name, differences.concat());
         }
     }
+}
+
+/// Saves what the report leaves to a backup. No check of a rebuilt host needs homes, or the data of daemons.
+fn back_up(host: &Host<'_>, report: &Value) -> Vec<u8> {
+    let items = report["left_over"].as_array().unwrap().iter();
+    let items = items.filter(|item| item["reason"].as_str().unwrap().contains("from a backup"));
+    let paths = items.map(|item| item["name"].as_str().unwrap());
+    let paths: Vec<_> = paths
+        .filter(|path| !path.starts_with("/home/") && !path.starts_with("/var/lib/"))
+        .collect();
+
+    host.bed
+        .try_exec(
+            host.name,
+            "tar -cP --ignore-failed-read -T -",
+            paths.join("\n").as_bytes(),
+        )
+        .stdout
 }
 
 /// Lets a program find `rustfmt` and `age`.

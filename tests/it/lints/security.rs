@@ -33,6 +33,11 @@ pub(super) fn cases() -> Vec<Case> {
             good: || cluster_with_secret_file(None),
         },
         Case {
+            lint: &lint::STATE_ENFORCED,
+            bad: || cluster_with_files([("/etc/letsencrypt/live/shop/fullchain.pem", "old\n")]),
+            good: || cluster_with_files([("/etc/letsencrypt/renewal-hooks/deploy/README", "hooks\n")]),
+        },
+        Case {
             lint: &lint::PRIVATE_KEY_IN_DEFINITION,
             bad: || cluster_with_files([("/etc/mesos/tls.key", "-----BEGIN PRIVATE KEY-----\nMIG\n")]),
             good: || cluster_with_files([("/etc/mesos/tls.pem", "-----BEGIN CERTIFICATE-----\nMIG\n")]),
@@ -129,4 +134,39 @@ pub(super) fn cases() -> Vec<Case> {
 /// Returns a cluster whose only host has a firewall script with these lines.
 fn cluster_with_firewall_script(lines: &str) -> ClusterBuilder {
     one_host_cluster(by_hand().file_with_mode("/usr/local/sbin/rules", "0755", &format!("#!/bin/sh\n{lines}")))
+}
+
+#[test]
+fn imported_databases_and_links_of_certbot_are_found() {
+    #[derive(Role, Clone)]
+    #[role(name = "imported-state")]
+    #[resource(synchronized_directory("/var/www").from(&self.0))]
+    #[resource(file("/srv/orders").content(std::fs::read(self.0.join("orders")).unwrap()))]
+    #[resource(file("/srv/closed.db").content(Secret::<String>::from_env("DATABASE")))]
+    #[resource(file("/srv/seed.sqlite").content("").only_if_missing())]
+    #[resource(symlink("/etc/letsencrypt/live/shop/cert.pem", "../../archive/shop/cert1.pem"))]
+    struct Imported(std::path::PathBuf);
+
+    let tree = tempfile::tempdir().unwrap();
+    std::fs::write(tree.path().join("orders"), format!("{:\0<512}", "SQLite format 3")).unwrap();
+    let cluster = Cluster::new("lab")
+        .hosts(host("a").role(Imported(tree.path().into())))
+        .build()
+        .unwrap();
+
+    let findings = lint::check(&cluster, &cluster.compile().unwrap()).found;
+    let mut messages: Vec<_> = findings
+        .iter()
+        .filter_map(|one| one.problem.message.strip_prefix("each run resets "))
+        .collect();
+    messages.sort_unstable();
+    assert_eq!(
+        messages,
+        [
+            "/etc/letsencrypt/live/shop/cert.pem, which certbot writes",
+            "the database /srv/closed.db",
+            "the database /srv/orders",
+            "the database /var/www/orders",
+        ]
+    );
 }

@@ -26,6 +26,7 @@ use std::net::IpAddr;
 
 /// The arguments of `import hosts` that concern the hosts.
 #[derive(Debug, clap::Args)]
+#[command(arg = clap::Arg::new("lab").long("lab").action(clap::ArgAction::SetTrue).hide(true))]
 pub struct HostImport {
     /// Hosts to read; NAME defaults to the first label of the address
     #[arg(required = true, value_name = "[NAME=][USER@]ADDRESS[:PORT]")]
@@ -138,9 +139,7 @@ impl HostImport {
             false => exit_code::INCOMPLETE,
         };
         let files = project.files.into_iter();
-        let mut files: Vec<_> = files
-            .map(|file| (file.path, file.content, file.is_executable))
-            .collect();
+        let mut files: Vec<_> = files.map(|file| (file.path, file.content, false)).collect();
         if let Some((path, text)) = project.secrets_file {
             files.push((path.to_owned(), self.encrypt(&text)?, false));
         }

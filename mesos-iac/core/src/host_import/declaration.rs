@@ -3,15 +3,20 @@
 use crate::code::Built;
 use crate::kinds::{File, Locale, Package, User, command, service};
 use crate::model::{Add, Cx, Declare, Dependencies, Dependency, HostView, Kind as _, Result, resource};
+use crate::survey::names::is_within;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// Paths whose changes take effect by themselves.
+const READ_ON_USE: &str = "/etc/apt /etc/cron.d /etc/cron.daily /etc/cron.hourly /etc/cron.monthly /etc/cron.weekly /etc/crontab \
+    /etc/dnf /etc/logrotate.conf /etc/logrotate.d /etc/sudoers /etc/sudoers.d /etc/yum.repos.d /usr/share/keyrings";
 
 /// The way in which a service depends on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Link {
     After,
-    Reload,
+    /// A reload would be a guess, because daemons ignore some settings in it.
     Restart,
     /// A command instead of a service depends on the resource.
     Rerun,
@@ -21,7 +26,6 @@ impl Link {
     pub(super) const fn method(self) -> &'static str {
         match self {
             Self::After => "after",
-            Self::Reload => "reload_on",
             Self::Restart => "restart_on",
             Self::Rerun => "rerun_on",
         }
@@ -96,6 +100,12 @@ pub(super) struct Statement {
 }
 
 impl Statement {
+    /// Returns whether the statement writes a file that a running program may keep using in its old version.
+    pub(super) fn restarts_nothing(&self) -> bool {
+        let has_content = self.section == Section::Files && self.code.contains(").content(");
+        has_content && !is_within(READ_ON_USE, &self.name) && self.services.values().all(|link| *link == Link::After)
+    }
+
     /// Returns whether the statement takes an ID that the account of a package could take too.
     pub(super) fn reserves_id(&self) -> bool {
         let gid = self
@@ -113,8 +123,6 @@ pub(super) struct Declaration {
     pub(super) statement: Statement,
     pub(super) id: ResourceId,
     add: Adder,
-    /// Resources that stand for the entries of a tree, whose files do not exist yet.
-    pub(super) entries: Vec<Self>,
 }
 
 impl Declaration {
@@ -138,7 +146,6 @@ impl Declaration {
                 topic: String::new(),
             },
             id: Declare::identity(&value)?,
-            entries: Vec::new(),
             add: Arc::new(move |cx, statement| {
                 let package = statement.package.as_deref().map(resource::<Package>);
                 let tools: Vec<_> = statement.tools.iter().map(resource::<Package>).collect();
@@ -148,7 +155,6 @@ impl Declaration {
                     let unit = service(short_unit(name));
                     match link {
                         Link::After => drop(cx.add(unit.after(own))),
-                        Link::Reload => drop(cx.add(unit.reload_on(own))),
                         Link::Restart => drop(cx.add(unit.restart_on(own))),
                         Link::Rerun => drop(
                             cx.add(
@@ -165,9 +171,6 @@ impl Declaration {
 
     pub(super) fn add_to(&self, cx: &mut Cx<'_>) {
         (self.add)(cx, &self.statement);
-        for entry in &self.entries {
-            entry.add_to(cx);
-        }
     }
 }
 

@@ -15,6 +15,7 @@ use crate::survey::named_paths::paths_in;
 use crate::survey::names::{file_name, is_at_or_below, is_listed, is_within, parent};
 use crate::survey::secrets::WITHHELD_REASON;
 use crate::words::ResourceId;
+use crate::words::program_state::find_writer;
 use std::collections::{BTreeMap, BTreeSet};
 
 const REPOSITORIES: &str = "/etc/apt /etc/dnf /etc/pki/rpm-gpg /etc/yum.repos.d /etc/zypp /usr/share/keyrings";
@@ -44,8 +45,6 @@ pub(super) struct Drafter<'d, 'h> {
     units: BTreeMap<String, String>,
     /// The text of the changed settings of each service.
     settings: BTreeMap<String, String>,
-    /// The text of all units and jobs.
-    pub(super) jobs: String,
     topics: BTreeSet<String>,
     pub(super) draft: Draft,
 }
@@ -86,7 +85,6 @@ pub(super) fn draft_host<'h>(
         sources,
         units: BTreeMap::new(),
         settings: BTreeMap::new(),
-        jobs: String::new(),
         topics: BTreeSet::new(),
         draft: Draft::default(),
     };
@@ -135,7 +133,7 @@ impl Draft {
 }
 
 impl<'h> Drafter<'_, 'h> {
-    /// Collects the texts of settings, units and jobs, and the topics of the host.
+    /// Collects the texts of settings and units, and the topics of the host.
     fn read_job(&mut self, item: &Item, details: &Details) {
         if let State::Paths(nodes) = &details.state
             && let Some(NodeKind::File(body)) = nodes.last().map(|node| &node.kind)
@@ -147,12 +145,7 @@ impl<'h> Drafter<'_, 'h> {
             }
         }
         let body = match &details.state {
-            State::Crontab(body) => Some(body),
-            State::Paths(nodes)
-                if item.name.starts_with("/etc/cron")
-                    || is_within(UNITS, &item.name)
-                    || unit_of_file(&item.name).is_some() =>
-            {
+            State::Paths(nodes) if is_within(UNITS, &item.name) || unit_of_file(&item.name).is_some() => {
                 nodes.last().and_then(|node| {
                     if let NodeKind::File(body) = &node.kind {
                         Some(body)
@@ -166,7 +159,6 @@ impl<'h> Drafter<'_, 'h> {
         let text = body
             .and_then(bytes_of)
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        self.jobs.extend(text.iter().map(|text| format!("{text}\n")));
         if let Some(unit) = unit_of_file(&item.name).filter(|_| item.sort == Sort::File && item.change == Change::Added)
         {
             self.topics.insert(topic_of(&unit));
@@ -243,14 +235,7 @@ impl<'h> Drafter<'_, 'h> {
     }
 
     pub(super) fn push(&mut self, declaration: Option<Declaration>) {
-        let is_new = |new: &Declaration| {
-            let mut known = self
-                .draft
-                .declarations
-                .iter()
-                .flat_map(|old| old.entries.iter().chain([old]));
-            known.all(|old| old.id != new.id)
-        };
+        let is_new = |new: &Declaration| self.draft.declarations.iter().all(|old| old.id != new.id);
         let declaration = declaration.filter(is_new);
         self.draft.declarations.extend(declaration);
     }
@@ -274,7 +259,7 @@ impl<'h> Drafter<'_, 'h> {
         match (item.sort, &details.state) {
             _ if self.belongs_to_left_over_user(item) => self.leave(name, "its user is left over"),
             (Sort::Password, State::LeftOver(reason)) => self.leave(&format!("the password of {name}"), reason),
-            (_, State::LeftOver(reason)) => self.leave(name, reason),
+            (_, State::LeftOver(reason)) => self.leave(find_writer(name).map_or(name, |(top, _)| top), reason),
             (Sort::Package | Sort::Hold, _) => self.add_package(name),
             (Sort::User | Sort::Password, _) => self.add_user(name),
             (_, State::Group(gid)) => self.add(Section::Accounts, "", call!(built!(group(name)), gid(*gid))),
@@ -375,7 +360,7 @@ impl<'h> Drafter<'_, 'h> {
         }
     }
 
-    /// Returns the active services that depend on an item.
+    /// Returns the services that depend on an item.
     fn find_services(&self, item: &Item, details: &Details) -> BTreeMap<String, Link> {
         let mut links = BTreeMap::from_iter(details.command.clone().map(|line| (line, Link::Rerun)));
         for service in &self.host.survey.services {
@@ -384,14 +369,6 @@ impl<'h> Drafter<'_, 'h> {
             let is_read = details.readers.contains(&service.unit);
             let is_related = texts[0].is_some() && item.name.split('/').any(|word| word == topic_of(&service.unit));
             let link = match item.sort {
-                _ if is_read
-                    && service.can_reload
-                    && !is_within(UNITS, &item.name)
-                    && unit_of_file(&item.name).is_none()
-                    && !is_within("/etc/default /etc/sysconfig", &item.name) =>
-                {
-                    Link::Reload
-                }
                 _ if is_read => Link::Restart,
                 Sort::File | Sort::Link | Sort::Directory if is_named => Link::Restart,
                 Sort::Data if is_named || is_related => Link::After,
@@ -400,7 +377,6 @@ impl<'h> Drafter<'_, 'h> {
                 {
                     Link::Restart
                 }
-                Sort::File | Sort::Link if is_configured && service.can_reload => Link::Reload,
                 Sort::File | Sort::Link if is_configured => Link::Restart,
                 Sort::Directory | Sort::Data if is_configured => Link::After,
                 _ => continue,
@@ -484,7 +460,10 @@ impl<'h> Drafter<'_, 'h> {
             let attribute = self
                 .sources
                 .add_attribute(&format!("{name} password hash"), name, true, hashes);
-            own = call!(own, password_hash(self.sources.secret(&attribute, &self.host.name)));
+            own = call!(
+                own,
+                initial_password_hash(self.sources.secret(&attribute, &self.host.name))
+            );
         }
         self.add(Section::Accounts, &format!("{name} 1"), own);
     }
@@ -582,16 +561,13 @@ impl<'h> Drafter<'_, 'h> {
                 if options != "defaults" {
                     own = call!(own, options(options));
                 }
-                let is_mounted = self.host.survey.not_examined.contains(&format!("{name} ({kind})"));
-                self.add(
-                    Section::Settings,
-                    name,
-                    if is_mounted && *kind == "tmpfs" {
-                        own
-                    } else {
-                        call!(own, fstab_only())
-                    },
-                );
+                if options
+                    .split(',')
+                    .any(|option| is_listed("noauto x-systemd.automount", option))
+                {
+                    own = call!(own, fstab_only());
+                }
+                self.add(Section::Settings, name, own);
             }
             (Sort::Mount, _) => self.leave(name, "its device belongs to this machine; declare `mount` or `swap`"),
             (Sort::HostsEntry, [address, first, aliases @ ..]) => {
@@ -671,7 +647,7 @@ impl<'h> Drafter<'_, 'h> {
             let is_masked = self
                 .find(Sort::Unit, unit)
                 .is_some_and(|(item, _)| item.change == Change::Masked);
-            let own = if running.is_some() && !is_masked {
+            let own = if running.is_some_and(|service| !service.is_stopped && !service.starts_on_demand) && !is_masked {
                 call!(own, running())
             } else {
                 own

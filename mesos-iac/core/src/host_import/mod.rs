@@ -40,7 +40,7 @@ impl SurveyedHost {
 const RESERVED: &str = "abstract alternative as async authorized_key await become box break caller cluster command const continue crate \
     crontab cx debconf debug dict directory do dpkg_divert dyn else enum extern facts false file final fn for gen group group_member host \
     hosts hosts_entry if impl in is let locale loop macro main match mod mount move mut namespace none not or and override package packages \
-    priv pub range ref resource result return role self service settings static struct super symlink synchronized_directory trait \
+    priv pub range ref resource result return role safeguard self service settings static struct super symlink trait \
     true try type typeof unsafe unsized use user virtual where while yield declares secret ok err some option read field fields";
 
 /// Returns an identifier in snake case that is neither reserved nor taken.

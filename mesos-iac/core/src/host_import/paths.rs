@@ -1,18 +1,22 @@
-//! Declares files, links, directories and trees.
+//! Declares files, links and directories.
 
 use super::declaration::{Declaration, Section};
 use super::draft::Drafter;
-use super::sources::is_plain_name;
 use crate::code::{Built, built, call};
 use crate::kinds::{directory, file, symlink};
 use crate::survey::item::{Body, Change, Item, Node, NodeKind, Permissions, Sort, State};
 use crate::survey::known::SUDO;
-use crate::survey::names::{ancestors, is_at_or_below, is_within};
+use crate::survey::names::is_within;
 use crate::survey::secrets::WITHHELD_REASON;
-use std::collections::BTreeSet;
 
-/// Number of files from which a tree is one resource.
-const MIN_TREE_FILES: usize = 4;
+/// Paths in which a mistake locks people out, each with the command that finds it.
+const VERIFIERS: [(&str, [&str; 4]); 2] = [
+    (SUDO, ["visudo", "-c", "-f", "{}"]),
+    (
+        "/etc/ssh/sshd_config /etc/ssh/sshd_config.d",
+        ["sshd", "-t", "-f", "{}"],
+    ),
+];
 
 /// Limit on the declarations for one item.
 const MAX_DECLARATIONS: usize = 60;
@@ -47,32 +51,20 @@ impl Drafter<'_, '_> {
                 _ => self.add(Section::Files, path, call!(built!(file(path)), absent())),
             };
         };
-        let in_home = path.splitn(4, '/').nth(3).unwrap_or(path);
-        let spellings = [
-            path.to_owned(),
-            format!("~/{in_home}"),
-            format!("HOME/{in_home}"),
-            format!("%h/{in_home}"),
-        ];
-        let is_needed = spellings.iter().any(|spelling| self.jobs.contains(spelling));
-        if is_within("/home", path) && !is_needed && !self.sources.is_inline {
+        let has_file = nodes.iter().any(|node| node.kind != NodeKind::Directory);
+        if is_within("/home", path) && !has_file && !self.sources.is_inline {
             return self.leave(path, "it belongs to a person's home; restore it from a backup");
         }
         let (above, own) = nodes.split_at(nodes.iter().position(|node| node.path == path).unwrap_or_default());
         let Some((top, below)) = own.split_first() else { return };
-        let plain = self.find_plain_entries(top, below);
-        let others: Vec<&Node> = below
-            .iter()
-            .filter(|node| !plain.contains(node.path.as_str()))
-            .collect();
-        let is_data = item.sort == Sort::Data || others.len() > MAX_DECLARATIONS;
+        let is_data = item.sort == Sort::Data || below.len() > MAX_DECLARATIONS;
         for node in above {
             let declaration = self.declare_node(node, false);
             self.push(declaration);
         }
-        let mut declaration = self.declare_node(top, item.change == Change::Permissions);
+        let declaration = self.declare_node(top, item.change == Change::Permissions);
+        self.push(declaration);
         if is_data {
-            self.push(declaration);
             if item.evidence == "no files" {
                 return;
             }
@@ -81,81 +73,10 @@ impl Drafter<'_, '_> {
                 &format!("it is data ({}); restore it from a backup", item.evidence),
             );
         }
-        if let Some(declaration) = declaration.as_mut().filter(|_| !plain.is_empty()) {
-            self.make_tree(
-                declaration,
-                top,
-                below.iter().filter(|node| plain.contains(node.path.as_str())),
-            );
-        }
-        self.push(declaration);
-        for node in others {
+        for node in below {
             let declaration = self.declare_node(node, false);
             self.push(declaration);
         }
-    }
-
-    /// Returns the entries that `synchronized_directory` would rebuild from a Git repository.
-    fn find_plain_entries<'n>(&self, top: &Node, below: &'n [Node]) -> BTreeSet<&'n str> {
-        let is_usual = |node: &Node| {
-            let (own, usual) = (&node.permissions, &top.permissions);
-            let name = crate::survey::names::file_name(&node.path);
-            let has_mode = own.mode == 0o755 || own.mode == 0o644 && node.kind != NodeKind::Directory;
-            has_mode
-                && !node.has_extra_rights
-                && (&own.owner, &own.group) == (&usual.owner, &usual.group)
-                && is_plain_name(name)
-        };
-        let (mut unusual, mut names) = (Vec::<&str>::new(), BTreeSet::new());
-        let (mut plain, mut count) = (BTreeSet::new(), 0);
-        for node in below {
-            // Some file systems cannot tell `a` from `A`.
-            if !is_usual(node)
-                || !names.insert(node.path.to_lowercase())
-                || unusual.iter().any(|above| is_at_or_below(above, &node.path))
-            {
-                unusual.push(&node.path);
-            } else if matches!(node.kind, NodeKind::File(_)) && self.sources.plain_content(&node.path).is_some() {
-                plain.extend(
-                    ancestors(&node.path)
-                        .take_while(|above| *above != top.path)
-                        .chain([node.path.as_str()]),
-                );
-                count += 1;
-            }
-        }
-        if count < MIN_TREE_FILES || top.permissions.mode != 0o755 || self.sources.is_inline {
-            plain.clear();
-        }
-        plain
-    }
-
-    /// Turns the declaration of a directory into that of a tree.
-    fn make_tree<'n>(&mut self, declaration: &mut Declaration, top: &Node, nodes: impl Iterator<Item = &'n Node>) {
-        let mut files = Vec::new();
-        for node in nodes {
-            let (path, permissions) = (node.path.as_str(), &node.permissions);
-            declaration.entries.extend(match self.sources.plain_content(path) {
-                Some(content) => {
-                    files.push((
-                        path[top.path.len() + 1..].to_owned(),
-                        content.clone(),
-                        permissions.mode == 0o755,
-                    ));
-                    let own = Built::new(file(path).content(content), "");
-                    self.build(Section::Files, path, with_permissions!(own, permissions, None, true))
-                }
-                None => self.declare_node(node, true),
-            });
-        }
-        let source = format!("/{}", self.sources.add_tree(&top.path, files));
-        let code = &mut declaration.statement.code;
-        *code = code.replacen("directory(", "synchronized_directory(", 1);
-        code.extend([
-            ".from(concat!(env!(\"CARGO_MANIFEST_DIR\"), ",
-            &format!("{source:?}"),
-            "))",
-        ]);
     }
 
     /// `is_complete` declares the permissions even if they are the defaults.
@@ -217,8 +138,8 @@ impl Drafter<'_, '_> {
                 if node.replaces_entry {
                     own = call!(own, replace_existing());
                 }
-                if is_within(SUDO, path) && *body != Body::Packaged {
-                    let words = ["visudo", "-c", "-f", "{}"];
+                let verifier = VERIFIERS.into_iter().find(|(places, _)| is_within(places, path));
+                if let Some((_, words)) = verifier.filter(|_| *body != Body::Packaged) {
                     own = call!(own, verify(Built::new(words, format!("{words:?}"))));
                 }
                 self.build(Section::Files, path, own)

@@ -1,7 +1,7 @@
 //! Writes the source files of a project.
 
 use super::draft::{Draft, LeftOver, draft_host};
-use super::roles::{DraftedRole, HostSet, find_hosts, find_roles, write_body};
+use super::roles::{DraftedRole, HostSet, find_hosts, find_roles, write_body, write_safeguards};
 use super::sources::{Attribute, ProjectFile, SECRETS_FILE, Sources};
 use super::{SurveyedHost, trial};
 use crate::code::{MethodChain, format_as_comment};
@@ -49,6 +49,8 @@ pub(crate) struct Project {
     /// Each role with its number of resources.
     pub(crate) roles: Vec<(String, usize)>,
     pub(crate) left_over: Vec<LeftOverItem>,
+    /// The files whose change restarts no service, and reruns no command.
+    pub(crate) restarts_nothing: BTreeSet<String>,
     /// The definition that the files describe.
     pub(crate) cluster: Cluster,
     pub(crate) compiled: Compiled,
@@ -120,7 +122,7 @@ pub(crate) fn write_statements(hosts: &[SurveyedHost]) -> Result<String, Problem
     for (having, statements) in groups {
         let (names, body) = (
             fold_names(having.iter().map(|index| &hosts[*index].name)),
-            write_body(&statements),
+            write_body(&statements, false),
         );
         parts.push(format!("// {names}\n{}{body}", write_constants(&sources, &body)));
     }
@@ -186,14 +188,13 @@ pub(crate) fn write_project(
     ));
     code.push((
         ".gitattributes".to_owned(),
-        "/files/** -text\n/templates/** -text\n/trees/** -text\n".to_owned(),
+        "/files/** -text\n/templates/** -text\n".to_owned(),
     ));
     let (secrets, secrets_file) = (sources.secrets(), write_secrets(&sources));
     let mut files = sources.files;
     files.extend(code.into_iter().map(|(path, text)| ProjectFile {
         path,
         content: text.into_bytes(),
-        is_executable: false,
     }));
     Ok(Project {
         files,
@@ -204,6 +205,12 @@ pub(crate) fn write_project(
             .map(|role| (role.name.replace('_', "-"), role.statements.len()))
             .collect(),
         left_over,
+        restarts_nothing: roles
+            .iter()
+            .flat_map(|role| &role.statements)
+            .filter(|statement| statement.restarts_nothing())
+            .map(|statement| statement.name.clone())
+            .collect(),
         cluster,
         compiled,
     })
@@ -224,7 +231,10 @@ fn type_name(role: &DraftedRole<'_>) -> String {
 }
 
 fn write_role(role: &DraftedRole<'_>, sources: &Sources<'_>) -> String {
-    let (body, own) = (write_body(&role.statements), type_name(role));
+    let (body, own) = (
+        write_body(&role.statements, true) + &write_safeguards(role),
+        type_name(role),
+    );
     // A path in a string may contain `Settings` too.
     let outside_strings: String = body
         .replace("\\\\", "")

@@ -112,8 +112,8 @@ fn variable_stem(statement: &Statement, all: &BTreeSet<&Statement>) -> String {
     unique.next().unwrap_or(&words).join(" ")
 }
 
-/// Writes the statements of a role, in paragraphs.
-pub(super) fn write_body(statements: &BTreeSet<&Statement>) -> String {
+/// Writes the statements of a role, in paragraphs. `marks_files` adds a comment to those that restart nothing.
+pub(super) fn write_body(statements: &BTreeSet<&Statement>, marks_files: bool) -> String {
     let mut variables = BTreeMap::<&Statement, String>::new();
     let mut links = BTreeMap::<&str, BTreeMap<Link, Vec<String>>>::new();
     for statement in statements {
@@ -166,9 +166,14 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>) -> String {
             code += &write_links(&links.remove(statement.name.as_str()).unwrap_or_default());
         }
         let binding = variable.map(|name| format!("let {name} = ")).unwrap_or_default();
+        let remark = if marks_files && statement.restarts_nothing() {
+            "// A change restarts nothing.\n"
+        } else {
+            ""
+        };
         let _infallible = writeln!(
             sections.entry(statement.section).or_default(),
-            "{binding}cx.add({code});"
+            "{remark}{binding}cx.add({code});"
         );
     }
     for (options, names) in packages {
@@ -188,6 +193,26 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>) -> String {
         let _infallible = writeln!(text, "cx.add({target}{});", write_links(&links));
     }
     sections.into_values().collect::<Vec<_>>().join("\n")
+}
+
+/// Writes a safeguard for each service that a role restarts, so that a mistake in a file leaves the service running.
+pub(super) fn write_safeguards(role: &DraftedRole<'_>) -> String {
+    let links = role.statements.iter().flat_map(|statement| &statement.services);
+    let units = links
+        .filter(|(_, link)| **link == Link::Restart)
+        .map(|(unit, _)| short_unit(unit));
+
+    let write = |unit| {
+        let name = format!("{}/{unit}", role.name.replace('_', "-"));
+        // nginx cannot test one of its files alone, so `.verify(…)` does not serve it.
+        let test = if unit == "nginx" {
+            r#".command(["nginx", "-t"])"#
+        } else {
+            ""
+        };
+        format!("cx.add(safeguard({name:?}){test}.restores_files().before(resource::<Service>({unit:?})));\n")
+    };
+    units.collect::<BTreeSet<_>>().into_iter().map(write).collect()
 }
 
 fn write_links(links: &BTreeMap<Link, Vec<String>>) -> String {

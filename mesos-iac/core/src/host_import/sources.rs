@@ -7,7 +7,7 @@ use crate::model::Content;
 use crate::model::password_clues::{is_secret_name, merge_overlapping_ranges};
 use crate::survey::item::{Body, NodeKind, State};
 use crate::survey::names::file_name;
-use crate::survey::secrets::{find_secrets, find_values};
+use crate::survey::secrets::{find_secrets, find_values, is_one_value};
 use crate::words::{HostName, Secret, SecretSource, SecretText};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -26,11 +26,7 @@ fn is_distinct(secret: &str) -> bool {
 pub(crate) struct ProjectFile {
     pub(crate) path: String,
     pub(crate) content: Vec<u8>,
-    pub(crate) is_executable: bool,
 }
-
-/// The relative path and the content of a file, and whether it is executable.
-type TreeFile = (String, Vec<u8>, bool);
 
 #[derive(PartialEq, Eq)]
 pub(super) struct Attribute {
@@ -80,7 +76,6 @@ pub(super) struct Sources<'h> {
     pub(super) files: Vec<ProjectFile>,
     /// The files and directories of the project in lower case, each with whether it is a directory.
     taken: BTreeMap<String, bool>,
-    trees: BTreeMap<(String, Vec<TreeFile>), String>,
     pub(super) attributes: BTreeMap<String, Attribute>,
     /// The name of each SSH key.
     pub(super) constants: BTreeMap<String, String>,
@@ -98,7 +93,7 @@ pub(super) fn bytes_of(body: &Body) -> Option<Vec<u8>> {
 }
 
 /// Returns whether a name is safe in a repository on any system.
-pub(super) fn is_plain_name(name: &str) -> bool {
+fn is_plain_name(name: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-@+".contains(c);
     let lower = name.to_ascii_lowercase();
     let is_special =
@@ -173,16 +168,6 @@ impl<'h> Sources<'h> {
             .any(|secret| memchr::memmem::find(bytes, secret.as_bytes()).is_some())
     }
 
-    /// Returns the content of a file that is public, equal on all hosts, and needs no template.
-    pub(super) fn plain_content(&self, key: &str) -> Option<Vec<u8>> {
-        let versions = self.bodies.get(key)?;
-        let (host, first) = versions.first().filter(|(_, body)| matches!(body, Body::Public(_)))?;
-        let bytes = bytes_of(first).filter(|bytes| !self.has_known_secret(bytes))?;
-        let has_address =
-            |address: &str| versions.len() == 1 && memchr::memmem::find(&bytes, address.as_bytes()).is_some();
-        (versions.iter().all(|(_, body)| body == first) && !host.ip_address().is_some_and(has_address)).then_some(bytes)
-    }
-
     /// Returns the content of a host's file. Returns `None` if it is not available.
     pub(super) fn content(&mut self, key: &str, host: &HostName) -> Option<Built<Content>> {
         let place = (key.to_owned(), host.clone());
@@ -209,6 +194,8 @@ impl<'h> Sources<'h> {
             let mut secrets = self.find_secrets(text);
             if is_closed {
                 secrets.extend(find_values(text, host.name.as_str())?);
+            } else if !secrets.iter().all(|range| is_one_value(text, range)) {
+                return None;
             }
             let secrets = merge_overlapping_ranges(secrets);
             Some(Version { host, text, secrets })
@@ -426,25 +413,8 @@ impl<'h> Sources<'h> {
         self.files.push(ProjectFile {
             path: path.clone(),
             content,
-            is_executable: false,
         });
         path
-    }
-
-    /// Adds the files of a tree, and returns their directory.
-    pub(super) fn add_tree(&mut self, top: &str, files: Vec<TreeFile>) -> String {
-        let key = (top.to_owned(), files);
-        if !self.trees.contains_key(&key) {
-            let directory = self.reserve(&format!("trees{top}"));
-            self.files
-                .extend(key.1.iter().map(|(path, content, is_executable)| ProjectFile {
-                    path: format!("{directory}/{path}"),
-                    content: content.clone(),
-                    is_executable: *is_executable,
-                }));
-            self.trees.insert(key.clone(), directory);
-        }
-        self.trees[&key].clone()
     }
 }
 

@@ -151,7 +151,7 @@ fn mask_change(Change { property, from, to }: &mut Change, declared: &DeclaredTe
     // A gap in a declared line would give the secret away to a reader of the definition.
     let mask = |side: &mut Shown| {
         let text = shown_text(side)?;
-        *text = redactor.replace_words(text, |line| declared.has_line(line))?;
+        *text = redactor.replace_words(text, |line| declared.has_line(line), |part| declared.has_part(part))?;
         Some(())
     };
     mask(to);

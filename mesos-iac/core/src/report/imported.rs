@@ -22,6 +22,12 @@ impl ImportReport<'_> {
         for LeftOverItem { hosts, name, reason } in &project.left_over {
             lines.push(format!("left over on {}: {name}: {reason}", fold_names(hosts)));
         }
+        if !project.restarts_nothing.is_empty() {
+            let paths = Vec::from_iter(project.restarts_nothing.iter().map(String::as_str)).join(", ");
+            lines.push(format!(
+                "these files restart nothing; add `.restart_on(…)` to a service that reads one: {paths}"
+            ));
+        }
         lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
         for Difference { host, text, .. } in self.differences {
             lines.push(format!("plan of {host}: {text}"));
@@ -38,6 +44,9 @@ impl ImportReport<'_> {
         let plan: Vec<_> = plan
             .map(|it| json!({ "host": it.host, "difference": it.text }))
             .collect();
-        json!({ "roles": roles, "left_over": self.project.left_over, "warnings": self.warnings, "plan": plan })
+        json!({
+            "roles": roles, "left_over": self.project.left_over, "restarts_nothing": self.project.restarts_nothing,
+            "warnings": self.warnings, "plan": plan,
+        })
     }
 }

@@ -1,14 +1,17 @@
 //! Adds to the items what a declaration needs: contents, permissions, and the services that read them.
 
+use super::accounts::is_person;
 use super::disk::{Kind, Stat};
 use super::files::MAX_COPIED_BYTES;
 use super::item::{ActiveService, Answer, Body, Change, Contents, Details, Item, Node, NodeKind, Sort, State};
+use super::jobs::JobFiles;
 use super::known::UNITS;
 use super::names::{ancestors, file_name, is_listed, is_within, parent};
 use super::surveyor::{Surveyor, ask};
 use super::{known, secrets};
 use crate::model::define::ignore::Subject;
 use crate::model::password_clues::find_passwords;
+use crate::words::program_state::find_writer;
 
 /// Limit on all contents of a host.
 const MAX_TOTAL_BYTES: u64 = 16 << 20;
@@ -55,14 +58,23 @@ impl Surveyor<'_> {
         let (mut items, mut room) = (std::mem::take(&mut self.survey.items), MAX_TOTAL_BYTES);
         let downloadable = self.find_downloadable(&items);
         let answers = super::debconf::read_answers(self.disk);
+
+        // With `--rust`, a person has chosen each item.
+        let is_import = !matches!(self.request.contents, Contents::Selected(_));
+        let jobs = is_import.then(|| self.find_job_files(&items));
+        if let Some(jobs) = &jobs {
+            self.add_job_files(jobs, &mut items);
+        }
+
         for item in &mut items {
             let Some(mut details) = item.details.take() else {
                 continue;
             };
             let is_path = item.sort.subject() == Subject::Path && item.sort != Sort::Diversion;
             if is_path && item.change != Change::Removed {
-                details.state = self
-                    .read_paths(item, &mut room)
+                let checked = jobs.as_ref().map_or(Ok(()), |jobs| self.separate_data(item, jobs));
+                details.state = checked
+                    .and_then(|()| self.read_paths(item, &mut room))
                     .map_or_else(State::LeftOver, State::Paths);
             }
             if is_path && item.sort != Sort::Sudo {
@@ -74,12 +86,48 @@ impl Surveyor<'_> {
             }
             item.details = Some(details);
         }
-        if !matches!(self.request.contents, Contents::Selected(_)) {
+        if is_import {
             self.survey.named_paths = self.find_named_paths(&items);
             self.survey.locales = self.find_locales();
         }
         self.survey.items = items;
         self.survey.services = services.into_iter().map(|(service, _)| service).collect();
+    }
+
+    /// Marks a tree that programs may write as data. For such a file or link, returns the reason to leave it over.
+    fn separate_data(&self, item: &mut Item, jobs: &JobFiles) -> Result<(), String> {
+        let path = item.name.as_str();
+        if let Some((_, program)) = find_writer(path) {
+            return Err(format!("{program} writes it; restore it from a backup"));
+        }
+        if item.change == Change::Permissions || item.sort == Sort::Data {
+            return Ok(());
+        }
+        if jobs.written.contains(path) {
+            return Err("a job writes it".to_owned());
+        }
+
+        let is_of_settings = known::is_place_of_settings(path);
+        if item.sort == Sort::Directory {
+            if !is_of_settings && !known::is_skipped(path) && self.has_other_files(path, jobs) {
+                item.sort = Sort::Data;
+            }
+            return Ok(());
+        }
+
+        let belongs_to_daemon = |stat: Stat| stat.uid != 0 && !is_person(stat.uid) && stat.mode & 0o200 != 0;
+        if jobs.read.contains(path) || self.database.paths.contains_key(path) || is_within(CLOSED_BY_CUSTOM, path) {
+            Ok(())
+        } else if !is_of_settings && !is_within("/boot /lib /usr", path) {
+            Err("it may be data; restore it from a backup, or declare it with `unmanaged --rust`".to_owned())
+        } else if self.database.find_provider(path).is_none() && self.disk.stat(path).is_some_and(belongs_to_daemon) {
+            Err(
+                "its owner is a service, which may write it; if it does not, declare it with `unmanaged --rust`"
+                    .to_owned(),
+            )
+        } else {
+            Ok(())
+        }
     }
 
     fn find_locales(&self) -> Vec<(String, bool)> {
@@ -156,13 +204,13 @@ impl Surveyor<'_> {
             })
     }
 
-    /// Returns the active services, each with the package of its unit.
+    /// Returns the services that run or can start by themselves, each with the package of its unit.
     fn find_services(&self) -> Vec<(ActiveService, Option<usize>)> {
         let words = [
             "systemctl",
             "show",
-            "--state=active",
-            "--property=Id,UnitFileState,CanReload,ActiveState",
+            "--state=loaded",
+            "--property=Id,UnitFileState,CanReload,ActiveState,TriggeredBy,Type,RemainAfterExit",
             "*.service",
             "*.timer",
             "*.socket",
@@ -171,15 +219,23 @@ impl Surveyor<'_> {
         let answer = ask(self.disk, self.system, &words).unwrap_or_default();
         let services = answer.split("\n\n").filter_map(|block| {
             let has = |line: &str| block.lines().any(|own| own == line);
-            let unit = block
-                .lines()
-                .find_map(|line| line.strip_prefix("Id="))
-                .filter(|_| has("ActiveState=active"))?;
+            let property = |name| block.lines().find_map(|line| line.strip_prefix(name));
+            let (unit, is_enabled) = (property("Id=")?, has("UnitFileState=enabled"));
+            let starts_on_demand = !is_enabled && property("TriggeredBy=").is_some_and(|units| !units.is_empty());
+
+            // A restart would run a job again, or end one connection of a socket.
+            let is_job = has("Type=oneshot") && has("RemainAfterExit=no") || starts_on_demand && unit.contains('@');
+            if is_job || !is_enabled && !starts_on_demand && !has("ActiveState=active") {
+                return None;
+            }
+
             let package = self.packaged_unit(unit).map(|(_, package)| package);
             let service = ActiveService {
                 unit: unit.to_owned(),
                 package: package.and_then(|index| self.added_package_of(index)),
-                is_enabled: has("UnitFileState=enabled"),
+                is_enabled,
+                starts_on_demand,
+                is_stopped: !has("ActiveState=active"),
                 can_reload: has("CanReload=yes"),
             };
             Some((service, package))
@@ -187,7 +243,7 @@ impl Surveyor<'_> {
         services.collect()
     }
 
-    /// Returns the active services whose unit or whose package has this file.
+    /// Returns the services whose unit, package or directory has this file.
     fn find_readers(&self, path: &str, services: &[(ActiveService, Option<usize>)]) -> Vec<String> {
         let source = |package: usize| self.database.packages[package].source.as_str();
         let own = self.database.find_provider(path).map(source);
@@ -198,11 +254,14 @@ impl Surveyor<'_> {
                 .into_iter()
                 .flatten()
                 .any(|name| parent(path) == format!("{UNITS}/{name}.d") || known::unit_of_file(path) == Some(name));
-            let is_daemon = service.is_enabled && unit.rsplit('.').next() == Some("service");
+            let daemon = unit
+                .strip_suffix(".service")
+                .filter(|_| service.is_enabled || service.starts_on_demand);
+            let is_of_daemon = |name| package.map(source) == own || parent(path).split('/').any(|part| part == name);
             let is_of_boot = BOOT_UNITS
                 .iter()
                 .any(|(paths, own)| own == unit && is_within(paths, path));
-            is_of_unit || is_of_boot || is_daemon && own.is_some() && package.map(source) == own
+            is_of_unit || is_of_boot || own.is_some() && daemon.is_some_and(is_of_daemon)
         });
         readers.map(|(service, _)| service.unit.clone()).collect()
     }
@@ -232,20 +291,20 @@ impl Surveyor<'_> {
                 self.read_node(above, &self.disk.stat(above).ok_or("it has vanished")?, false, room)?,
             );
         }
-        let is_closed = ancestors(path).any(|above| self.disk.stat(above).is_some_and(|stat| stat.mode & 1 == 0));
+        let closed =
+            ancestors(path).find_map(|above| Some((above, self.disk.stat(above).filter(|stat| stat.mode & 1 == 0)?)));
+        let is_closed = closed.is_some();
         let stat = self
             .disk
             .stat(path)
             .ok_or("it has vanished, or its name is not UTF-8")?;
         if item.change == Change::Permissions && stat.kind == Kind::File {
-            nodes.push(Node {
-                path: path.clone(),
-                permissions: self.accounts.permissions(&stat),
-                kind: NodeKind::File(Body::Packaged),
-                has_extra_rights: self.disk.has_extra_rights(path),
-                replaces_entry: false,
-            });
+            nodes.push(self.node_of(path, &stat, NodeKind::File(Body::Packaged)));
             return Ok(nodes);
+        }
+        // Only the mode of this directory protects the file, so the project must have that mode too.
+        if let Some((above, own)) = closed.filter(|(above, _)| stat.mode & 4 != 0 && *above != "/root") {
+            nodes.insert(0, self.read_node(above, &own, false, room)?);
         }
         nodes.push(Node {
             replaces_entry: self.may_replace_entry(item, stat.kind),
@@ -339,17 +398,27 @@ impl Surveyor<'_> {
                     .ok_or("the files of the host exceed 16 MiB")?;
                 let is_custom = is_within(CLOSED_BY_CUSTOM, path)
                     || is_within("/etc", path) && is_listed(CLOSED_SETTINGS, file_name(path));
-                let is_closed =
-                    (is_closed || stat.mode & 4 == 0) && !is_custom || secrets::is_named_secret(path, &content);
+                if !secrets::is_text(&content) {
+                    let public = secrets::judge_binary(path, &content);
+                    let body = public.ok_or("it is not text, so it may be data or secret; restore it from a backup")?;
+                    return Ok(self.node_of(path, stat, NodeKind::File(body)));
+                }
+
+                let is_hidden = is_closed && !content.starts_with(b"#!") || stat.mode & 4 == 0;
+                let is_closed = is_hidden && !is_custom || secrets::is_named_secret(path, &content);
                 NodeKind::File(secrets::judge(&content, is_closed, &self.request.contents))
             }
         };
-        Ok(Node {
+        Ok(self.node_of(path, stat, kind))
+    }
+
+    fn node_of(&self, path: &str, stat: &Stat, kind: NodeKind) -> Node {
+        Node {
             path: path.to_owned(),
             permissions: self.accounts.permissions(stat),
             kind,
             has_extra_rights: self.disk.has_extra_rights(path),
             replaces_entry: false,
-        })
+        }
     }
 }

@@ -21,6 +21,9 @@ const MAX_COUNTED: u64 = 20_000;
 /// Number of new entries from which a directory outside of `/etc` becomes one item.
 const MAX_SIBLINGS: usize = 50;
 
+/// The same, for a directory that the definition declares without its entries.
+const MAX_DECLARED_SIBLINGS: usize = 5;
+
 /// Size from which a tree counts as data.
 pub(super) const MAX_COPIED_BYTES: u64 = 1 << 20;
 
@@ -198,7 +201,16 @@ impl Surveyor<'_> {
             }
             explanation => explanation.is_none(),
         });
-        if added.len() > MAX_SIBLINGS
+        let is_declared = matches!(
+            self.coverage.cover_of(directory, true, self.system),
+            Some(PathCover::Entry)
+        );
+        if added.len()
+            > if is_declared {
+                MAX_DECLARED_SIBLINGS
+            } else {
+                MAX_SIBLINGS
+            }
             && directory != "/"
             && !is_within("/etc /usr/local/bin /usr/local/sbin", directory)
         {
@@ -251,7 +263,12 @@ impl Surveyor<'_> {
         place.is_generated = !is_given && explanation == Some(Explanation::Packages);
         place.is_in_home = is_home || place.is_in_home && file_name(path) == ".ssh";
         if cover.is_some() {
-            place.service_user = Some(stat.uid).filter(|uid| *uid != 0 && !is_person(*uid));
+            let service_user = Some(stat.uid).filter(|uid| *uid != 0 && !is_person(*uid));
+            if service_user.is_some() && service_user != place.service_user {
+                let owner = self.accounts.permissions(stat).owner;
+                self.survey.not_examined.push(format!("{path} (files of {owner})"));
+            }
+            place.service_user = service_user;
         } else if is_given {
             if let Some(item) = self.judge_permissions(path, stat, owned) {
                 self.add_path(item);

@@ -68,7 +68,7 @@ pub(crate) struct Survey {
     pub(crate) used_rules: BTreeSet<IgnoreRule>,
     /// The packages that a fresh host needs, to resemble this one.
     pub(crate) manual_packages: Vec<String>,
-    /// Active services of packages and people. Only a request for content gets them.
+    /// Services that run, or can start by themselves. Only a request for content gets them.
     pub(crate) services: Vec<ActiveService>,
     /// Directories and logs that the imported files name, without their content. Only an import gets them.
     pub(crate) named_paths: Vec<Item>,
@@ -234,7 +234,7 @@ pub(crate) struct Details {
     pub(crate) state: State,
     /// The added package that must be installed first.
     pub(crate) package: Option<String>,
-    /// Active services that read the item.
+    /// Services that read the item.
     pub(crate) readers: Vec<String>,
     /// The command line that must run after a change of the item.
     pub(crate) command: Option<String>,
@@ -334,4 +334,9 @@ pub(crate) struct ActiveService {
     pub(crate) package: Option<String>,
     pub(crate) is_enabled: bool,
     pub(crate) can_reload: bool,
+    /// True if only a socket, a timer or a path starts the service.
+    #[serde(default)]
+    pub(crate) starts_on_demand: bool,
+    #[serde(default)]
+    pub(crate) is_stopped: bool,
 }

@@ -55,6 +55,10 @@ pub(super) const WORK_OF_SYSTEM: &str = "/var/backups/mesos-iac /var/cache/Packa
     /var/cache/libdnf5 /var/cache/man /var/cache/mesos-iac /var/cache/private /var/cache/swcatalog /var/cache/yum /var/cache/zypp \
     /var/log/journal /var/log/private /var/spool/cron";
 
+/// The places in which people keep settings and scripts. Elsewhere, a program may write any file.
+const PLACES_OF_SETTINGS: &str = "/bin /etc /lib/systemd /sbin /usr/bin /usr/lib/systemd /usr/local/bin /usr/local/etc \
+    /usr/local/lib/systemd /usr/local/sbin /usr/local/share/ca-certificates /usr/sbin /usr/share/keyrings /var/lib/systemd/linger";
+
 pub(crate) const UNITS: &str = "/etc/systemd/system";
 
 /// The directories in which people put units.
@@ -100,6 +104,10 @@ pub(super) fn is_place_of_people(path: &str) -> bool {
     is_within(PLACES_OF_PEOPLE, path)
         || is_listed("/ /var /var/lib", parent(path))
         || !is_within("/boot /usr /var", path)
+}
+
+pub(super) fn is_place_of_settings(path: &str) -> bool {
+    is_within(PLACES_OF_SETTINGS, path)
 }
 
 pub(super) fn is_sensitive(path: &str) -> bool {

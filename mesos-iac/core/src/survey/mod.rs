@@ -12,6 +12,7 @@ mod dpkg;
 mod files;
 mod fresh;
 pub(crate) mod item;
+mod jobs;
 pub(crate) mod known;
 pub(crate) mod named_paths;
 pub(crate) mod names;

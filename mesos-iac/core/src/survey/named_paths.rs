@@ -41,7 +41,10 @@ impl Surveyor<'_> {
             }
         }
         let is_plain = |path: &&String| is_within(PLACES, path) && !path.contains("/.") && !path.contains("//");
+        // The directory of a program is of no use without the program.
+        let is_program = |stat: Stat| stat.kind != Kind::Directory && stat.mode & 0o111 != 0;
         let named = named.iter().filter(is_plain).take(MAX_PATHS);
+        let named = named.filter(|path| !self.disk.stat(path).is_some_and(is_program));
         let paths: BTreeSet<&str> = named.flat_map(|path| ancestors(path).chain([path.as_str()])).collect();
         paths
             .into_iter()

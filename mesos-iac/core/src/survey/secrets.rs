@@ -33,21 +33,30 @@ fn has_private_block(text: &str) -> bool {
         .any(|line| line.trim_start().starts_with("-----BEGIN") && !is_public(line))
 }
 
+/// Returns whether content may be text in any encoding.
+pub(super) fn is_text(content: &[u8]) -> bool {
+    !content.contains(&0) || content.starts_with(b"\xff\xfe") || content.starts_with(b"\xfe\xff")
+}
+
+/// Returns binary content if it is known to be public: the keyring of a repository, or a time zone.
+pub(super) fn judge_binary(path: &str, content: &[u8]) -> Option<Body> {
+    let starts_with_public_key = matches!(content, [0x98..=0x9a | 0xc6, ..]) || content.get(8..12) == Some(b"KBXf");
+    let is_keyring =
+        starts_with_public_key && super::names::is_within("/etc/apt /etc/pki/rpm-gpg /usr/share/keyrings", path);
+    (is_keyring || content.starts_with(b"TZif")).then(|| Body::Public(BASE64.encode(content)))
+}
+
 /// Judges the content of a file. `is_closed` is true if a person has hidden the file from other users.
 pub(super) fn judge(content: &[u8], is_closed: bool, contents: &Contents) -> Body {
     let (encoded, text) = (BASE64.encode(content), std::str::from_utf8(content));
     let body = match text {
         _ if content.is_empty() => return Body::Public(encoded),
         _ if is_closed || memchr::memmem::find(content, b"PRIVATE KEY").is_some() => Body::Secret(encoded),
-        // The clues need ASCII.
-        _ if content.starts_with(b"\xff\xfe") || content.starts_with(b"\xfe\xff") => Body::Secret(encoded),
         Ok(text) if has_private_block(text) => Body::Secret(encoded),
         Ok(text) if !find_secrets(text).is_empty() => Body::WithSecrets(encoded),
-        // Text in another encoding cannot become a template. A program has too many random bytes to judge.
-        Err(_) if !content.contains(&0) && !find_secrets(&String::from_utf8_lossy(content)).is_empty() => {
-            Body::Secret(encoded)
-        }
-        _ => return Body::Public(encoded),
+        Ok(_) => return Body::Public(encoded),
+        // The clues cannot judge other encodings.
+        Err(_) => Body::Secret(encoded),
     };
     if *contents == Contents::WithSecrets {
         body
@@ -87,6 +96,17 @@ pub(crate) fn find_secrets(text: &str) -> Vec<Range<usize>> {
             is_path || value.len() < 4 && value.bytes().all(|byte| byte.is_ascii_digit()) || is_keyword(value);
         !is_rule_of_sudo && !is_setting && (looks_chosen || !line.starts_with(['#', ';']) && !line.starts_with("//"))
     });
+    for range in &mut found {
+        if let Some(quote) = open_quote(&text[..range.start]) {
+            let inner = text[range.clone()]
+                .trim_end_matches([';', ',', ')'])
+                .strip_suffix(quote);
+            range.end = inner
+                .filter(|inner| !inner.is_empty() && !inner.contains(quote))
+                .map_or(range.end, |inner| range.start + inner.len());
+        }
+    }
+
     let (mut start, mut is_in_armor) = (0, false);
     for line in text.split_inclusive('\n') {
         is_in_armor = line.starts_with("-----BEGIN") || is_in_armor && !line.starts_with("-----END");
@@ -99,6 +119,29 @@ pub(crate) fn find_secrets(text: &str) -> Vec<Range<usize>> {
     }
     found.order_by_key(|range| range.start);
     found
+}
+
+/// Returns the quote that is open at the end of a text.
+fn open_quote(text: &str) -> Option<char> {
+    let quotes = text.rsplit('\n').next()?.chars().filter(|c| matches!(c, '"' | '\''));
+    quotes.fold(None, |open, quote| open.or(Some(quote)).filter(|_| open != Some(quote)))
+}
+
+/// Returns whether a secret is one word or one quoted string, so that a new value leaves the syntax of its file intact.
+#[cfg(feature = "controller")]
+pub(crate) fn is_one_value(text: &str, range: &Range<usize>) -> bool {
+    let value = &text[range.clone()];
+    let is_quoted = |quote| {
+        value
+            .strip_prefix(quote)
+            .and_then(|rest| rest.strip_suffix(quote))
+            .is_some_and(|inner| !inner.contains(quote))
+    };
+    let fills_quotes = |quote| text[range.end..].starts_with(quote) && !value.contains(quote);
+
+    !value.contains([' ', '\t', '\n', '"', '\''])
+        || ['"', '\''].into_iter().any(is_quoted)
+        || open_quote(&text[..range.start]).is_some_and(fills_quotes)
 }
 
 /// Returns the places of the values that may be secret, if a closed file has only a few lines of the form `KEY=value`.
@@ -234,6 +277,26 @@ mod tests {
             let found: Vec<&str> = find_secrets(text).into_iter().map(|range| &text[range]).collect();
             assert!(found.contains(&secret), "{text}: {found:?}");
         }
+    }
+
+    #[test]
+    fn closing_quote_is_no_part_of_a_secret() {
+        for text in [
+            "Environment=\"MAIL_PASS=word\"\n",
+            "run -e 'DB_PASSWORD=word'\n",
+            "putenv(\"TOKEN=word\");\n",
+        ] {
+            let mut found = find_secrets(text);
+            found.dedup();
+
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|range| &text[range.clone()])),
+                ["word"],
+                "{text}"
+            );
+            assert!(is_one_value(text, &found[0]), "{text}");
+        }
+        assert!(!is_one_value("PASS=a; run \"b\"", &(5..15)));
     }
 
     #[test]

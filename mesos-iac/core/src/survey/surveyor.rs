@@ -250,7 +250,10 @@ impl<'s> Surveyor<'s> {
                 && !is_within("/var/lib/docker /var/lib/kubelet", point)
         };
         let foreign = self.disk.foreign.iter().filter(is_named).take(100);
-        self.survey.not_examined = foreign.map(|(point, kind)| format!("{point} ({kind})")).collect();
+        self.survey.not_examined.truncate(100);
+        self.survey
+            .not_examined
+            .extend(foreign.map(|(point, kind)| format!("{point} ({kind})")));
         let mut sorted = BTreeMap::new();
         for item in self.survey.items {
             sorted

@@ -16,6 +16,7 @@ pub(crate) mod join_list;
 mod location;
 pub(crate) mod mode;
 mod name;
+pub(crate) mod program_state;
 pub(crate) mod secret;
 pub(crate) mod shell;
 mod ssh_words;

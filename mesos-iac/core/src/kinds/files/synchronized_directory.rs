@@ -193,6 +193,16 @@ fn read_source_entry(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
 }
 
 impl SynchronizedDirectory {
+    /// Returns the name of a file that starts with `header`, whose length is a multiple of three, or that has a name.
+    #[cfg(feature = "lint")]
+    pub(crate) fn find_file(&self, header: &[u8], has_name: impl Fn(&str) -> bool) -> Option<&str> {
+        let start = BASE64.encode(header);
+        self.entries.iter().find_map(|(name, entry)| match entry {
+            Entry::File { base64, .. } if base64.starts_with(&start) || has_name(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
     fn to_tree(&self) -> Result<Tree<'_>> {
         let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
         let items = [("", &Entry::Directory)]

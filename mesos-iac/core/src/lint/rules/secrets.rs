@@ -49,6 +49,15 @@ const DEFAULT_CREDENTIALS: [&str; 14] = [
     "mesos:mesos",
 ];
 
+fn is_in_closed_directory(file: &File, catalog: &crate::model::Catalog) -> bool {
+    file.path().ancestors().any(|above| {
+        let mode = catalog
+            .get::<crate::kinds::Directory>(above.as_str())
+            .and_then(|directory| directory.attributes().mode);
+        mode.map_or_else(|| above.as_str() == "/root", |mode| mode.bits() & 0o001 == 0)
+    })
+}
+
 fn check_secrets(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for entry in host.catalog().resources() {
@@ -59,13 +68,17 @@ fn check_secrets(cx: &LintCx<'_>) {
             let mode = file.attributes().mode.map(crate::words::Mode::bits);
             if file.content().is_some_and(Content::is_secret)
                 && let Some(mode) = mode.filter(|mode| mode & 0o004 != 0)
+                && !is_in_closed_directory(file, host.catalog())
             {
                 let message = format!(
                     "{} contains a secret, but every user can read it: its mode is {mode:04o}",
                     file.path()
                 );
                 let finding = SECRET_READABLE.finding(message).on(host.name()).of(&entry.id);
-                cx.report(finding.hint("remove `.mode(…)` to get 0600; if a daemon reads the file, set `.owner(…)`"));
+                cx.report(finding.hint(match mode & 0o100 {
+                    0 => "remove `.mode(…)` to get 0600; if a daemon reads the file, set `.owner(…)`",
+                    _ => "set `.mode(0o700)`; if another user runs the file, set `.owner(…)`",
+                }));
             }
         }
         for file in host.files() {

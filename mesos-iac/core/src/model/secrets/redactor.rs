@@ -57,9 +57,22 @@ impl Redactor {
     }
 
     /// Replaces each word that contains a secret, because the rest of a URL or name can give the gap away. Keeps the
-    /// lines for which `is_public` is true. Returns `None` if nothing is replaced.
-    pub(crate) fn replace_words(&self, text: &str, is_public: impl Fn(&str) -> bool) -> Option<String> {
+    /// lines for which `is_public` is true, and the mere fragments for which `is_public_part` is true. Returns `None` if
+    /// nothing is replaced.
+    pub(crate) fn replace_words(
+        &self,
+        text: &str,
+        is_public: impl Fn(&str) -> bool,
+        is_public_part: impl Fn(&str) -> bool,
+    ) -> Option<String> {
         let mut matches = self.0.find_secrets(text, &is_public);
+        matches.retain(|(range, owner)| {
+            let part = &text[range.clone()];
+            *owner == self.0.values.len()
+                || !is_public_part(part)
+                || self.0.whole.iter().any(|(whole, _)| whole == part)
+        });
+
         matches.order_by_key(|(range, _)| range.start);
         let is_space = |c: char| c.is_ascii_whitespace();
         let mut word = 0..0;
@@ -417,6 +430,20 @@ mod tests {
         assert_eq!(replace("8", false), None);
         assert_eq!(replace("8080", false).as_deref(), Some("listen «length»"));
         assert!(replace("8", true).is_some());
+    }
+
+    #[test]
+    fn public_fragment_hides_no_word() {
+        let redactor = Redactor(index_secrets(&[
+            ("MAIL", "[mx.shop.example]:587 shop:hunter-two\n"),
+            ("DB", "postgres"),
+        ]));
+        let replace =
+            |text| redactor.replace_words(text, |_| false, |part| "/shop.example/1.pem postgres".contains(part));
+
+        assert_eq!(replace("/shop.example/2.pem"), None);
+        assert_eq!(replace("shop:hunter-two@shop.example").unwrap(), "«env:MAIL»");
+        assert_eq!(replace("password postgres").unwrap(), "password «env:DB»");
     }
 
     #[test]

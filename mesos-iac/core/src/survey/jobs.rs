@@ -1,0 +1,144 @@
+//! Finds the files that units and jobs run, read or write. Outside of the places of settings, an import takes no others.
+
+use super::disk::Kind;
+use super::files::MAX_COPIED_BYTES;
+use super::item::{Change, Details, Item, Sort, State};
+use super::known::{self, UNITS};
+use super::named_paths::paths_in;
+use super::names::{ancestors, file_name, is_listed, is_within};
+use super::surveyor::Surveyor;
+use crate::kinds::CRONTAB_DIRECTORIES;
+use crate::model::define::ignore::Subject;
+use std::collections::BTreeSet;
+
+const SCRIPT_ENDINGS: &str = "bash js php pl py rb sh";
+const SETTINGS_ENDINGS: &str = "cfg cnf conf env ini properties toml yaml yml";
+
+/// Limit on the files that are followed.
+const MAX_FILES: usize = 2000;
+
+#[derive(Default)]
+pub(super) struct JobFiles {
+    /// Programs and their settings.
+    pub(super) read: BTreeSet<String>,
+    pub(super) written: BTreeSet<String>,
+}
+
+/// Returns the paths to which a line of a shell sends output.
+fn outputs_in(line: &str) -> impl Iterator<Item = &str> {
+    let markers = [">", " tee ", " tee -a ", " -o ", " -O ", " --output ", " -out "];
+    let rests = markers.into_iter().flat_map(|marker| line.split(marker).skip(1));
+    rests.filter_map(|rest| paths_in(rest.split_whitespace().next()?).next())
+}
+
+impl Surveyor<'_> {
+    pub(super) fn find_job_files(&self, items: &[Item]) -> JobFiles {
+        let (mut files, mut open) = (JobFiles::default(), Vec::new());
+        for item in items.iter().filter(|item| item.details.is_some()) {
+            let path = item.name.as_str();
+            match item.sort {
+                Sort::Crontab => open.extend(CRONTAB_DIRECTORIES.map(|top| (format!("{top}/{path}"), path))),
+                Sort::Link if is_within("/etc", path) => {
+                    let target = self.disk.resolve(path).filter(|target| self.is_plain_file(target));
+                    open.extend(target.clone().filter(|_| is_job(path)).map(|target| (target, "root")));
+                    files
+                        .read
+                        .extend(target.filter(|target| !target.ends_with(".pem") && !self.is_deployed(target)));
+                }
+                Sort::File if is_job(path) => open.push((path.to_owned(), "root")),
+                _ => {}
+            }
+        }
+
+        while let Some((source, user)) = open.pop().filter(|_| files.read.len() < MAX_FILES) {
+            let text = self.read_with_home(&source, user);
+            for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
+                files.written.extend(outputs_in(line).map(str::to_owned));
+                for path in paths_in(line).filter(|path| self.is_plain_file(path)) {
+                    let ending = file_name(path).rsplit_once('.').unwrap_or_default().1;
+                    if line.starts_with("EnvironmentFile") || is_listed(SETTINGS_ENDINGS, ending) {
+                        files.read.insert(path.to_owned());
+                    } else if self.is_program(path, ending)
+                        && !self.is_deployed(path)
+                        && files.read.insert(path.to_owned())
+                    {
+                        open.push((path.to_owned(), user));
+                    }
+                }
+            }
+        }
+        files
+    }
+
+    fn read_with_home(&self, path: &str, user: &str) -> String {
+        let content = self
+            .disk
+            .read(path, MAX_COPIED_BYTES)
+            .filter(|content| !content.contains(&0));
+        let text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
+
+        let account = self.accounts.users.iter().find(|account| account.name == user);
+        let home = format!("{}/", account.map_or("~", |account| &account.home));
+        ["~/", "$HOME/", "${HOME}/"]
+            .iter()
+            .fold(text, |text, short| text.replace(short, &home))
+    }
+
+    /// Returns whether a file belongs to no package, and its path has no link, such as the `current` of a deployment.
+    fn is_plain_file(&self, path: &str) -> bool {
+        self.disk.stat(path).is_some_and(|stat| stat.kind == Kind::File)
+            && self.disk.resolve(path).as_deref() == Some(path)
+            && !self.database.paths.contains_key(path)
+            && !is_within("/run /tmp /var/tmp", path)
+    }
+
+    fn is_program(&self, path: &str, ending: &str) -> bool {
+        let starts_program = |content: Vec<u8>| content.starts_with(b"#!") || content.starts_with(b"\x7fELF");
+        is_listed(SCRIPT_ENDINGS, ending) || self.disk.read(path, MAX_COPIED_BYTES).is_some_and(starts_program)
+    }
+
+    /// Returns whether Git or the package manager of a language replaces a file.
+    fn is_deployed(&self, path: &str) -> bool {
+        let is_project = |above| {
+            let markers = [".git", "composer.json", "package.json", "pyvenv.cfg"];
+            markers
+                .iter()
+                .any(|name| self.disk.stat(&format!("{above}/{name}")).is_some())
+        };
+        !is_within("/etc", path) && ancestors(path).any(is_project)
+    }
+
+    /// Adds an item for each file of a job that lies in a tree, or in a place that no survey enters.
+    pub(super) fn add_job_files(&mut self, files: &JobFiles, items: &mut Vec<Item>) {
+        for path in &files.read {
+            let is_new = !known::is_place_of_settings(path) && items.iter().all(|item| item.name != *path);
+            if is_new && self.find_rule(Subject::Path, path).is_none() {
+                let details = Details {
+                    state: State::Plain,
+                    package: None,
+                    readers: Vec::new(),
+                    command: None,
+                };
+                items.push(Item {
+                    details: Some(Box::new(details)),
+                    ..Item::new(Sort::File, path, Change::Added, "")
+                });
+            }
+        }
+    }
+
+    /// Returns whether a tree has a file or link that no job reads.
+    pub(super) fn has_other_files(&self, directory: &str, files: &JobFiles) -> bool {
+        self.disk.list(directory).iter().any(|(path, stat)| match stat.kind {
+            Kind::Directory => self.has_other_files(path, files),
+            _ => !files.read.contains(path) && !known::is_litter(path),
+        })
+    }
+}
+
+fn is_job(path: &str) -> bool {
+    path.starts_with("/etc/cron")
+        || path == "/etc/rc.local"
+        || is_within(UNITS, path)
+        || known::unit_of_file(path).is_some()
+}
