@@ -216,6 +216,7 @@ fn age_finds_the_keys_that_sops_finds() {
         mkdir -p .ssh .config/sops/age; echo '# none' >.config/sops/age/keys.txt"#);
     for setting in [
         "SOPS_AGE_KEY=\"$(cat key)\" SOPS_AGE_KEY_FILE=missing",
+        "SOPS_AGE_KEY=\"$(cat key) \" SOPS_AGE_KEY_FILE=missing",
         "SOPS_AGE_KEY=invalid SOPS_AGE_KEY_FILE=key",
         "SOPS_AGE_KEY_CMD='cat \"key\"'",
         "SOPS_AGE_KEY_CMD=false SOPS_AGE_SSH_PRIVATE_KEY_FILE=id",

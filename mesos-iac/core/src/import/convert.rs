@@ -30,9 +30,11 @@ pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpe
             Some(()) => ", or use `.variable_files()` instead of `.attributes()`, which evaluates it",
             None => "",
         };
+        let path = data.path_of_unsupported().unwrap_or_default();
+        let key = [std::slice::from_ref(name), &path].concat().join(".");
         return Err(error_at(
-            at,
-            format!("variable `{name}` contains {content}: expected a plain value"),
+            data.descend(at, &path).1,
+            format!("variable `{key}` contains {content}: expected a plain value"),
         )
         .hint(format!(
             "skip it with `.ignore([{name:?}])`, and set the attribute `{}` in the definition{other}",

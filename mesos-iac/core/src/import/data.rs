@@ -146,6 +146,19 @@ impl Data {
         })
     }
 
+    /// Returns the keys and list positions that lead to the first value that is not plain.
+    pub(super) fn path_of_unsupported(&self) -> Option<Vec<String>> {
+        let below = |key: String, value: &Self| Some([vec![key], value.path_of_unsupported()?].concat());
+        match self {
+            Self::List(items) => items
+                .iter()
+                .enumerate()
+                .find_map(|(index, item)| below(index.to_string(), &item.value)),
+            Self::Map(entries) => entries.iter().find_map(|entry| below(entry.name.clone(), &entry.value)),
+            leaf => leaf.unsupported().map(|_| Vec::new()),
+        }
+    }
+
     /// Describes the first place in the value where Ansible reads something other than the written text, for example
     /// ``Ansible reads `1.10` as 1.1``. Returns `None` if there is no such place.
     #[must_use]

@@ -67,7 +67,7 @@ pub(super) fn decrypt(path: &Path, variables: Variables<'_>) -> Result<Vec<u8>> 
 fn decrypt_with(path: &Path, keys: Keys) -> Result<Vec<u8>> {
     let (file, input) = match keys {
         Keys::File(file) => (file, Vec::new()),
-        Keys::Text(text) => ("-".into(), text),
+        Keys::Text(text) => ("-".into(), text.trim_ascii().to_vec()),
         Keys::Command(line) => (
             "-".into(),
             read_command_output(Command::new("/bin/sh").args(["-c", &line]))?,

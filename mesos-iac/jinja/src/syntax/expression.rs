@@ -6,6 +6,9 @@ use crate::{SyntaxError, filters, functions};
 
 const MAX_DEPTH: usize = 40;
 
+/// Limit on the tokens between two commas. minijinja needs space on the stack for each operator of such a chain.
+const MAX_CHAIN: usize = 2000;
+
 /// Binary operators, from the lowest precedence to the highest.
 const OPERATORS: [&[&str]; 4] = [&["+", "-"], &["~"], &["*", "/", "//", "%"], &["**"]];
 
@@ -48,12 +51,32 @@ impl Arguments {
     }
 }
 
+fn has_long_chain(tokens: &[Token]) -> bool {
+    let (mut length, mut outer) = (0, Vec::new());
+    tokens.iter().any(|token| {
+        length += 1;
+        match token {
+            Token::Symbol("(" | "[" | "{") => outer.push(length),
+            Token::Symbol(")" | "]" | "}") => length = outer.pop().unwrap_or_default(),
+            Token::Symbol(",") => length = outer.last().copied().unwrap_or_default(),
+            _ => {}
+        }
+        length > MAX_CHAIN && outer.len() <= MAX_DEPTH
+    })
+}
+
 impl Translator {
     pub(super) fn parse_tag(
         &mut self,
         mut tokens: Vec<Token>,
         parse: fn(&mut Self) -> Result<String>,
     ) -> Result<String> {
+        if has_long_chain(&tokens) {
+            return Err(self.error(format!(
+                "an expression has more than the allowed {MAX_CHAIN} terms and operators"
+            )));
+        }
+
         tokens.reverse();
         self.tokens = tokens;
         let translated = parse(self)?;

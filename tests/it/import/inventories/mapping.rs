@@ -165,6 +165,7 @@ fn unused_and_unusable_values_are_errors() {
         "[web]\na imported_mode=420",
         "[web]\na imported_token=hunter2",
         "[web]\na port='{{ base + 1 }}'",
+        "web:\n  hosts:\n    a:\n      port:\n        plain: 1\n        deep: [1, '{{ x }}']",
         "web: {hosts: {a: {imported_token: !vault x}}}",
         "[web]\na ansible_host='{{ ip }}' ansible_port=ssh ansible_connection=winrm",
         "[web]\na ansible_host=local",

@@ -171,3 +171,13 @@ fn roles_evaluate_texts_and_conditions() {
     assert_eq!(result, "/srv/{{ kept }}/logs true None");
     assert_contains(&x("xx: 1"), &["missing variable `x`"]);
 }
+
+#[test]
+fn long_chain_of_terms_is_refused() {
+    let chain = |term: &str, count| x(&format!("x: '{{{{ 1{} }}}}'", term.repeat(count)));
+
+    assert_eq!(chain(" + 1", 999), "1000");
+    for term in [" + 1", " | int", " or 1", "[0]"] {
+        assert_contains(&chain(term, 50_000), &["more than the allowed 2000 terms"]);
+    }
+}

@@ -143,3 +143,22 @@ fn command_output_chooses_no_secret_and_no_file() {
         "«env:TOKEN»"
     );
 }
+
+#[test]
+fn null_of_a_mapped_attribute_stays_null() {
+    #[derive(Attributes)]
+    struct Limits {
+        /// A limit that the inventory turns off.
+        mapped_limit: Option<u32>,
+    }
+    let project = Project::with_variables("mapped_limit: null");
+    let inventory = project.inventory();
+
+    let cluster = super::probed(&inventory, |host| {
+        template!(source = "{{ mapped_limit | to_json }}", Limits, dialect = "ansible").render(host)
+    });
+    assert_eq!(
+        project.results(&inventory.attributes().apply_to(cluster.build().unwrap()).unwrap()),
+        "null"
+    );
+}

@@ -7,7 +7,7 @@ use super::reader::{Conversion, ConversionError, TextOrigin};
 use super::scope::{Found, VariableScope};
 use crate::model::define::member_data::rejecting_member_data;
 use crate::model::template::{is_absent, serialize_variable, to_node};
-use crate::model::{Code, Error, HostView, Problem, Problems, Result, nearest};
+use crate::model::{Code, Error, HostView, Origin, Problem, Problems, Result, nearest};
 use crate::words::Location;
 use mesos_iac_jinja::{Expression, Node, Scope as _};
 use serde::Serialize;
@@ -109,8 +109,11 @@ impl<'w> HostView<'w> {
     /// Returns whether an attribute has no value because its variable is `null`.
     pub(in crate::model) fn has_null_variable(&self, attribute: &str) -> bool {
         let is_null = |definition: &Definition| matches!(&definition.value, Node::Scalar(value) if value.is_none());
-        self.variable_for(attribute).is_some_and(is_null)
-            && self.cluster().assignments(self.index(), attribute).is_empty()
+        match self.cluster().assignments(self.index(), attribute).last() {
+            // An import names the file and the line.
+            Some((_, assignment)) => matches!(&assignment.origin, Origin::Input(place) if !place.starts_with("--")),
+            None => self.variable_for(attribute).is_some_and(is_null),
+        }
     }
 
     /// Returns the value of the variable that an attribute takes, or `None` if there is none.

@@ -25,6 +25,7 @@ const IFLA_MTU: u16 = 4;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
 const IFA_F_TEMPORARY: u8 = 1;
+const IFA_F_DEPRECATED: u8 = 0x20;
 const RTA_OIF: u16 = 4;
 const RTA_PRIORITY: u16 = 6;
 const RTA_PREFSRC: u16 = 7;
@@ -34,6 +35,8 @@ pub(super) struct Network {
     pub(super) interfaces: Vec<NetworkInterface>,
     /// The addresses of all interfaces, in the order of the kernel.
     all_addresses: Vec<InterfaceAddress>,
+    /// The addresses from which the kernel sends only if it has no other.
+    deprecated: Vec<IpAddr>,
     sources: Vec<RouteSource>,
 }
 
@@ -79,6 +82,7 @@ pub(super) fn read_network() -> io::Result<Network> {
     Ok(Network {
         interfaces: interfaces.collect(),
         all_addresses: addresses.into_iter().map(|(_, own)| own).collect(),
+        deprecated: dump(RTM_GETADDR, 8, parse_deprecated_address)?,
         sources,
     })
 }
@@ -168,9 +172,10 @@ impl Network {
         let is_remote = |own: &&InterfaceAddress| {
             !ipnet::IpNet::new(own.address, own.prefix).is_ok_and(|network| network.contains(&gateway))
         };
+        let rank = |own: &&InterfaceAddress| (self.deprecated.contains(&own.address), is_remote(own));
         declared
             .and_then(|source| self.all_addresses.iter().find(|own| own.address == source.address))
-            .or_else(|| interface.addresses.iter().filter(is_usable).min_by_key(is_remote))
+            .or_else(|| interface.addresses.iter().filter(is_usable).min_by_key(rank))
             // For IPv4, an interface without an address borrows the first one of the host.
             .or_else(|| self.all_addresses.iter().find(is_usable).filter(|_| gateway.is_ipv4()))
     }
@@ -242,6 +247,11 @@ fn parse_address(message: &[u8]) -> Option<(u32, InterfaceAddress)> {
     let bytes = find_attribute(rest, IFA_LOCAL).or_else(|| find_attribute(rest, IFA_ADDRESS))?;
     let address = to_address(bytes).filter(|address| address.is_ipv4() || flags & IFA_F_TEMPORARY == 0)?;
     Some((u32::from_ne_bytes(index), InterfaceAddress { address, prefix }))
+}
+
+fn parse_deprecated_address(message: &[u8]) -> Option<IpAddr> {
+    let (_, own) = parse_address(message)?;
+    (own.address.is_ipv6() && message[2] & IFA_F_DEPRECATED != 0).then_some(own.address)
 }
 
 /// Returns the metric, the index of the interface and the `src` of a default route that has one.
