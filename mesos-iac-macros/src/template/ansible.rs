@@ -45,7 +45,10 @@ pub(crate) fn find_unknown_names(
         for Usage { line, name, .. } in usages {
             if !known.contains(&short_name(name)) && (category != "filter" || !options.has_filter(name)) {
                 let closest = find_closest(name, known.iter().copied());
-                let hint = closest.map_or_else(|| other_hint.to_owned(), |known| format!(": did you mean `{known}`?"));
+                let hint = match short_name(name) {
+                    "password_hash" => format!(": {}", mesos_iac_jinja::PASSWORD_HASH_HINT),
+                    _ => closest.map_or_else(|| other_hint.to_owned(), |known| format!(": did you mean `{known}`?")),
+                };
                 errors.insert((*line, format!("unknown {category} `{name}`{hint}")));
             }
         }

@@ -57,3 +57,6 @@ pub const MAX_TEXT_BYTES: usize = 64 << 20;
 
 /// The maximum number of items in a list.
 pub const MAX_ITEMS: usize = 1_000_000;
+
+/// Advice for the missing filter `password_hash`. A filter in Rust cannot replace it, because it takes no secret.
+pub const PASSWORD_HASH_HINT: &str = "pass the password to `user(…).password(…)`, or store its hash as a secret";

@@ -143,7 +143,10 @@ impl Runtime {
         } else if let Some(filter) = self.scope.filter(name) {
             call_custom_filter(&*filter, name, value, &arguments)
         } else {
-            let hint = "write it in Rust, and add it to the variable files with `.filter(…)`";
+            let hint = match filters::short_name(name) {
+                "password_hash" => crate::PASSWORD_HASH_HINT,
+                _ => "write it in Rust, and add it to the variable files with `.filter(…)`",
+            };
             let filter = filters::find(name).ok_or_else(|| invalid(format!("unknown filter `{name}`: {hint}")))?;
             let name = filters::short_name(name);
             match filter.call(self, "filter", name, value, arguments.clone()) {

@@ -68,6 +68,16 @@ fn cluster_with_variable_files(text: &str) -> Cluster {
         .unwrap()
 }
 
+fn cluster_with_undecided_step(condition: &str) -> Cluster {
+    let inventory = ansible::ini("hosts", "a").unwrap();
+    let step = ansible::Step::undecided("site.yml:4: `group_by` is not converted").when(condition);
+    inventory
+        .variable_files()
+        .play("all", [step])
+        .apply_to(one_host_cluster(by_hand()).build().unwrap())
+        .unwrap()
+}
+
 fn cluster_with_imported_hosts(text: &str) -> Cluster {
     Cluster::new("lab")
         .hosts(ansible::ini("hosts", text).unwrap().group("all"))
@@ -120,6 +130,11 @@ fn build_all_cases() -> Vec<BuiltCase> {
             lint: &lint::UNUSED_VARIABLE,
             bad: cluster_with_variable_files("a read_by_nothing=1"),
             good: cluster_with_variable_files("a ansible_user=anna"),
+        },
+        BuiltCase {
+            lint: &lint::UNDECIDED_IMPORT,
+            bad: cluster_with_undecided_step("true"),
+            good: cluster_with_undecided_step("false"),
         },
         BuiltCase {
             lint: &lint::UNAPPLIED_IMPORT,

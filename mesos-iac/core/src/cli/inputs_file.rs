@@ -32,7 +32,10 @@ impl InputSources {
     }
 
     pub(super) fn apply_to(&self, cluster: Cluster) -> Result<Cluster, Problems> {
-        let inputs = self.resolve(&|name| cluster.attributes().contains_key(current_name(name)));
+        let inputs = {
+            let variables = std::cell::LazyCell::new(|| cluster.settable_variables());
+            self.resolve(&|name| cluster.attributes().contains_key(current_name(name)) || variables.contains(name))
+        };
         cluster.with_inputs(&inputs.map_err(|error| Problem::new(Code::InvalidValue, error.message()))?)
     }
 }

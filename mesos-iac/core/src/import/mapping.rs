@@ -224,7 +224,7 @@ impl<'a> Mapping<'a> {
 
 pub(super) fn encrypted_file_problem(at: &Location) -> Problem {
     error_at(at, "cannot read a file that is encrypted with Ansible Vault")
-        .hint("read the inventory with `ansible::read_encrypted`, or skip the file with `.ignore_encrypted_files()`")
+        .hint("set ANSIBLE_VAULT_PASSWORD_FILE, and read the inventory with `ansible::read_encrypted`")
 }
 
 #[track_caller]

@@ -2,6 +2,7 @@
 
 mod expressions;
 mod inventory;
+mod plays;
 mod precedence;
 mod secrets;
 mod templates;

@@ -2,7 +2,8 @@
 
 use super::explain::Explanation;
 use crate::model::variables::Definition;
-use crate::model::{Cluster, HostView};
+use crate::model::variables::role_uses::at_position;
+use crate::model::{Cluster, HostView, short_role_name};
 use mesos_iac_jinja::Node;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -50,8 +51,40 @@ pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Ex
         }
         listed.push(json);
     }
-    let json = json!({ "host": label, "variable": name, "value": value, "definitions": listed });
+    let mut json = json!({ "host": label, "variable": name, "value": value, "definitions": listed });
+    if let uses @ [_, ..] = &explain_uses(cluster, host, name, &mut lines)[..] {
+        lines[0] = format!(
+            "{name} on {label}, outside of its plays: {}",
+            if listed.is_empty() { "(undefined)" } else { &value }
+        );
+        json["uses"] = uses.into();
+    }
     Explanation { lines, json }
+}
+
+/// Appends the value in each use of a role that has another one than the inventory, and returns these as JSON.
+pub(super) fn explain_uses(cluster: &Cluster, host: usize, name: &str, lines: &mut Vec<String>) -> Vec<Value> {
+    let host = HostView::new(cluster, host);
+    let read = || {
+        let (definition, variables) = (host.variable_for(name)?, host.variables());
+        Some((
+            variables.show_evaluated(&variables.find(name)?),
+            definition.rank.to_string(),
+            definition.at.to_string(),
+        ))
+    };
+
+    let (outside, mut uses) = (read(), Vec::new());
+    for (position, role) in host.role_uses(|_, _| true) {
+        if let Some((value, kind, origin)) =
+            at_position(&host, *position, read).filter(|own| Some(own) != outside.as_ref())
+        {
+            let role = short_role_name(role.name());
+            lines.push(format!("  in role {role}: {}  ({kind}, {origin})", shorten(&value)));
+            uses.push(json!({ "role": role, "value": value, "kind": kind, "origin": origin }));
+        }
+    }
+    uses
 }
 
 pub(super) fn shorten(text: &str) -> String {

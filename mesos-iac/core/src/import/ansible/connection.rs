@@ -46,8 +46,13 @@ pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&
     Ok(host)
 }
 
-fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Problem> {
+fn apply_connection_variable(mut host: Host, variable: &Variable) -> Result<Host, Problem> {
     let Variable { name, at, .. } = variable;
+    if matches!(variable.value, Data::Template(_)) && name != "ansible_connection" && !variable.is_from_command {
+        host.computed_connection.push((name.clone(), at.clone()));
+        return Ok(host);
+    }
+
     let text = variable.require_text()?;
     let expected = |expected: &str| error_at(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
     match (name.rsplit('_').next(), text) {

@@ -5,7 +5,7 @@
 use super::definitions::DefinitionReader;
 use super::files::VariableReader;
 use super::inventory::ALL_GROUP;
-use super::{Inventory, InventoryHost, VariableFiles};
+use super::{Inventory, InventoryHost, Step, VariableFiles};
 use crate::import::mapping::{Target, TargetVariables};
 use crate::import::source::{add_problem_within_limit, error_at, imported_host_name, read_error};
 use crate::import::{Mapping, Variable};
@@ -30,6 +30,7 @@ pub(super) enum LayerSource {
     Role(PathBuf),
     File(PathBuf, Rank),
     Extra(String, Node),
+    Play(Vec<Step>),
 }
 
 /// A [`Layer`] whose files are read.
@@ -37,17 +38,19 @@ struct ReadLayer {
     /// The names of its hosts.
     hosts: Arc<HashSet<String>>,
     indices: Vec<usize>,
-    role: Option<Arc<AnsibleRole>>,
+    roles: Vec<Arc<AnsibleRole>>,
 }
 
-struct Installer<'a> {
-    inventory: &'a Inventory,
+pub(super) struct Installer<'a> {
+    pub(super) inventory: &'a Inventory,
     mapping: &'a Mapping<'a>,
     reader: DefinitionReader<'a>,
-    set: VariableSet,
+    pub(super) set: VariableSet,
     layer_count: usize,
     roles: HashMap<PathBuf, Arc<AnsibleRole>>,
-    selections: HashMap<String, Arc<HashSet<String>>>,
+    /// The layer of each file that a step has read.
+    pub(super) files: BTreeMap<(PathBuf, Rank), usize>,
+    pub(super) selections: HashMap<String, Arc<HashSet<String>>>,
     warnings: Problems,
     encrypted_files: Vec<Location>,
 }
@@ -96,6 +99,7 @@ pub(super) fn install(files: VariableFiles<'_>, cluster: Cluster) -> Result<Clus
         set: VariableSet {
             renamed: files.renamed,
             filters: files.filters,
+            mentions: files.unused,
             root: Path::new(".")
                 .canonicalize()
                 .map_err(|error| Problems::from(read_error(".".as_ref(), &error)))?,
@@ -107,6 +111,7 @@ pub(super) fn install(files: VariableFiles<'_>, cluster: Cluster) -> Result<Clus
         },
         layer_count: 0,
         roles: HashMap::new(),
+        files: BTreeMap::new(),
         selections: HashMap::new(),
         warnings: Problems::new(),
         encrypted_files: Vec::new(),
@@ -158,6 +163,9 @@ pub(super) fn install(files: VariableFiles<'_>, cluster: Cluster) -> Result<Clus
         }
         host.group_order.get_or_insert_with(|| Arc::clone(&inventory.order));
     }
+
+    // An input may still supply a missing variable, so `with_inputs` reports the problems.
+    drop(cluster.compute_connections());
     Ok(cluster)
 }
 
@@ -174,7 +182,7 @@ fn connection_variables<'a>(inventory: &'a Inventory, address: Option<&str>) -> 
 }
 
 impl Installer<'_> {
-    fn add_layer<'v>(&mut self, variables: impl IntoIterator<Item = &'v Variable>, rank: Rank) -> usize {
+    pub(super) fn add_layer<'v>(&mut self, variables: impl IntoIterator<Item = &'v Variable>, rank: Rank) -> usize {
         let layer = self.layer_count;
         self.layer_count += 1;
         for variable in variables
@@ -208,7 +216,7 @@ impl Installer<'_> {
         }
     }
 
-    fn file_reader(&mut self) -> VariableReader<'_> {
+    pub(super) fn file_reader(&mut self) -> VariableReader<'_> {
         VariableReader {
             warnings: &mut self.warnings,
             encrypted_files: &mut self.encrypted_files,
@@ -222,39 +230,46 @@ impl Installer<'_> {
             let names = self.inventory.select_hosts(&layer.hosts)?.map(|host| host.name.clone());
             self.selections.insert(layer.hosts.clone(), Arc::new(names.collect()));
         }
-        let (indices, role) = match layer.source {
+        let (indices, roles) = match layer.source {
             LayerSource::Role(directory) => {
                 let role = self.read_role(&directory, &layer.at)?;
-                (role.layers.to_vec(), Some(role))
+                (role.layers.to_vec(), vec![role])
             }
             LayerSource::File(path, rank) => {
                 let variables = self.file_reader().read_path(&path)?;
-                (vec![self.add_layer(&variables, rank)], None)
+                (vec![self.add_layer(&variables, rank)], Vec::new())
             }
-            LayerSource::Extra(name, value) => {
-                let index = self.add_layer([], Rank::Extra);
-                self.set
-                    .definitions
-                    .entry(name.clone())
-                    .or_default()
-                    .push(Arc::new(Definition {
-                        name,
-                        value,
-                        at: layer.at,
-                        rank: Rank::Extra,
-                        layer: index,
-                        lines: HashMap::new(),
-                        is_untrusted: false,
-                        uses: Uses::default(),
-                    }));
-                (vec![index], None)
+            LayerSource::Extra(name, value) => (vec![self.add_value(name, value, Rank::Extra, layer.at)], Vec::new()),
+            LayerSource::Play(steps) => {
+                let (marker, roles) = self.read_play(&layer.hosts, &steps)?;
+                (vec![marker], roles)
             }
         };
         let hosts = Arc::clone(&self.selections[&layer.hosts]);
-        Ok(ReadLayer { hosts, indices, role })
+        Ok(ReadLayer { hosts, indices, roles })
     }
 
-    fn read_role(&mut self, path: &Path, at: &Location) -> Result<Arc<AnsibleRole>, Problem> {
+    /// Adds a layer with one variable that no file has.
+    pub(super) fn add_value(&mut self, name: String, value: Node, rank: Rank, at: Location) -> usize {
+        let layer = self.add_layer([], rank);
+        self.set
+            .definitions
+            .entry(name.clone())
+            .or_default()
+            .push(Arc::new(Definition {
+                name,
+                value,
+                at,
+                rank,
+                layer,
+                lines: HashMap::new(),
+                is_untrusted: false,
+                uses: Uses::default(),
+            }));
+        layer
+    }
+
+    pub(super) fn read_role(&mut self, path: &Path, at: &Location) -> Result<Arc<AnsibleRole>, Problem> {
         let directory = path.canonicalize().map_err(|error| read_error(path, &error))?;
         if !directory.is_dir() {
             return Err(
@@ -310,7 +325,8 @@ impl Installer<'_> {
                     Arc::new(HostClass {
                         set: Arc::clone(&set),
                         positions: indices.iter().copied().zip(0..).collect(),
-                        roles: added.filter_map(|layer| layer.role.clone()).collect(),
+                        roles: added.flat_map(|layer| layer.roles.clone()).collect(),
+                        inputs: HashMap::new(),
                     })
                 });
             let class = Arc::clone(class);

@@ -1,7 +1,7 @@
 //! The builder that names the files with the variables of hosts.
 
-use super::Inventory;
 use super::layers::{self, Layer, LayerSource};
+use super::{Inventory, Step};
 use crate::import::Mapping;
 use crate::import::mapping::parse_patterns;
 use crate::model::variables::Rank;
@@ -11,7 +11,7 @@ use crate::model::{
 use crate::words::Location;
 use mesos_iac_jinja::SharedFilter;
 use serde::Serialize;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -44,6 +44,7 @@ pub struct VariableFiles<'a> {
     pub(super) mapping: Mapping<'a>,
     pub(super) layers: Vec<Layer>,
     pub(super) renamed: Vec<(String, String)>,
+    pub(super) unused: BTreeSet<String>,
     pub(super) filters: HashMap<String, SharedFilter>,
     pub(super) plain_keys: Vec<glob::Pattern>,
     pub(super) evaluates_command_output: bool,
@@ -66,6 +67,7 @@ impl<'a> VariableFiles<'a> {
             mapping,
             layers: Vec::new(),
             renamed: Vec::new(),
+            unused: BTreeSet::new(),
             filters: HashMap::new(),
             plain_keys: Vec::new(),
             evaluates_command_output: false,
@@ -81,6 +83,19 @@ impl<'a> VariableFiles<'a> {
             source,
             at: Location::caller(),
         });
+        self
+    }
+
+    /// Gives some hosts the roles of a play. Each use of a role has its own variables, as in Ansible. `hosts` is a pattern
+    /// as for [`Inventory::group`].
+    #[track_caller]
+    pub fn play(self, hosts: &str, steps: impl IntoIterator<Item = Step>) -> Self {
+        self.add(hosts, LayerSource::Play(steps.into_iter().collect()))
+    }
+
+    /// Keeps the lint `unused-variable` from reporting these names. The variables stay readable.
+    pub fn allow_unused<S: Into<String>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
+        self.unused.extend(variables.into_iter().map(Into::into));
         self
     }
 

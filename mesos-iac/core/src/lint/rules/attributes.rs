@@ -28,7 +28,7 @@ lint_rule!(check_deprecations => [&DEPRECATED_ATTRIBUTE]);
 
 fn check_deprecations(cx: &LintCx<'_>) {
     let (cluster, notes) = (cx.cluster(), registry::deprecations());
-    let variables = super::variables::all_definitions(cluster);
+    let variables = cluster.variable_definitions();
     let mut former_names = cluster.former_names.clone();
     for variable in variables
         .iter()

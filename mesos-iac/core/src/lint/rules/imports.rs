@@ -2,8 +2,8 @@
 
 use crate::lint::{Level, Lint, LintCx};
 use crate::lint_rule;
-use crate::model::UnappliedImport;
-use std::collections::BTreeMap;
+use crate::model::{HostView, UnappliedImport};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 /// Lint for a part of an imported file that has no effect or has an unexpected value.
@@ -57,4 +57,40 @@ fn report_unapplied_import(cx: &LintCx<'_>, import: &UnappliedImport) {
     };
     let hint = "call `.attributes().apply_to(cluster)` on the inventory or table; to use only its hosts, add `.ignore([\"*\"])`";
     cx.report(UNAPPLIED_IMPORT.finding(message).at("found", at.clone()).hint(hint));
+}
+
+/// Lint for a step of an imported play that decides a role or a value, and has no result.
+pub static UNDECIDED_IMPORT: Lint = Lint {
+    name: "undecided-import",
+    level: Level::Error,
+    summary: "a step of an imported play needs facts or a decision",
+    page: include_str!("../pages/undecided-import.md"),
+};
+
+lint_rule!(check_steps => [&UNDECIDED_IMPORT]);
+
+fn check_steps(cx: &LintCx<'_>) {
+    let mut reported = HashSet::new();
+    for (index, host) in cx.cluster().hosts().iter().enumerate() {
+        let Some(definitions) = &host.variables else { continue };
+        let (plays, view) = (definitions.plays(), HostView::new(cx.cluster(), index));
+        let doubt = |position: &usize| Some((*position, view.reaches(*position).err()?));
+
+        let deciding = plays.uses.iter().map(|(position, _)| position).chain(&plays.undecided);
+        let choices = plays
+            .choices
+            .iter()
+            .filter_map(doubt)
+            .filter(|(_, doubt)| doubt.lacks_case);
+        for (position, doubt) in deciding.filter_map(doubt).chain(choices) {
+            // All hosts of a play usually fail for one reason.
+            if reported.insert((std::ptr::from_ref(plays), position)) {
+                let finding = UNDECIDED_IMPORT
+                    .finding(doubt.reason)
+                    .on(host.name())
+                    .at("declared", doubt.at);
+                cx.report(finding.hint("supply what is missing, or change or remove the step"));
+            }
+        }
+    }
 }

@@ -28,7 +28,7 @@ pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};
 pub use duplicates::DEFINED_TWICE;
 pub use file_names::FILE_NAME_IGNORED;
-pub use imports::{SUSPICIOUS_IMPORT, UNAPPLIED_IMPORT};
+pub use imports::{SUSPICIOUS_IMPORT, UNAPPLIED_IMPORT, UNDECIDED_IMPORT};
 pub use package_managers::PACKAGE_MANAGER;
 pub use permissions::{ACL_UNDONE, CRON_FILE_IGNORED, MODE_LOCKS_OUT, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use program_state::STATE_ENFORCED;

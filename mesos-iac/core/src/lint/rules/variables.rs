@@ -2,10 +2,9 @@
 
 use crate::lint::{Finding, Level, Lint, LintCx};
 use crate::lint_rule;
+use crate::model::nearest;
 use crate::model::variables::{Definition, Rank, UNUSED_KEY_NAME, unused_key_problem};
-use crate::model::{Cluster, nearest, registry};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Lint for a key within a variable for which the Rust type has no field.
 pub static UNUSED_KEY: Lint = Lint {
@@ -28,19 +27,8 @@ lint_rule!(check_variables => [&UNUSED_KEY, &UNUSED_VARIABLE]);
 /// Maximum number of findings of each lint. One mistake in a generated file can repeat on thousands of lines.
 const MAX_FINDINGS: usize = 100;
 
-pub(super) fn all_definitions(cluster: &Cluster) -> Vec<&Definition> {
-    let (mut all, mut seen) = (Vec::new(), HashSet::new());
-    for host in cluster.hosts().iter().filter_map(|host| host.variables.as_ref()) {
-        if seen.insert(Arc::as_ptr(&host.class.set)) {
-            all.extend(host.class.set.definitions.values().flatten().map(Arc::as_ref));
-        }
-        all.extend(host.own.values().flatten().map(Arc::as_ref));
-    }
-    all
-}
-
 fn check_variables(cx: &LintCx<'_>) {
-    let definitions = all_definitions(cx.cluster());
+    let definitions = cx.cluster().variable_definitions();
     let imported = cx
         .cluster()
         .import_warnings()
@@ -68,7 +56,6 @@ fn check_variables(cx: &LintCx<'_>) {
 }
 
 fn report_unused_variables(cx: &LintCx<'_>, definitions: &[&Definition]) {
-    let words = |text| str::split(text, |c: char| !c.is_alphanumeric() && c != '_');
     let mut known: BTreeSet<&str> = cx.cluster().attributes().keys().map(String::as_str).collect();
     let mut unused = BTreeMap::new();
     for definition in definitions {
@@ -79,32 +66,7 @@ fn report_unused_variables(cx: &LintCx<'_>, definitions: &[&Definition]) {
             *first = (*first).min(&definition.at);
         }
     }
-    // A branch that no host takes, or a variable that no host needs, may still name the variable.
-    let mut named = HashSet::new();
-    for definition in definitions {
-        definition
-            .value
-            .visit_expressions(&mut |expression| named.extend(words(&expression.text)));
-    }
-    for source in registry::templates()
-        .into_iter()
-        .map(|template| &template.source)
-        .filter(|source| source.is_ansible())
-    {
-        named.extend(
-            source
-                .includes
-                .iter()
-                .map(|(_, text)| *text)
-                .chain([source.text])
-                .flat_map(words),
-        );
-    }
-    let sets = cx.cluster().hosts().iter().filter_map(|host| host.variables.as_ref());
-    named.extend(
-        sets.flat_map(|host| &host.class.set.renamed)
-            .map(|(variable, _)| variable.as_str()),
-    );
+    let named = cx.cluster().mentioned_variables();
     unused.retain(|name, _| !known.contains(name) && !named.contains(name));
     for (name, at) in unused.into_iter().take(MAX_FINDINGS) {
         let hint = nearest(

@@ -3,7 +3,7 @@ use crate::model::define::connection_settings::{InvalidConnectionSetting, check_
 use crate::model::registry::current_name;
 use crate::model::{Assignment, AttributeSpec, Cluster, Code, Host, HostSelection, Origin, Problem, Problems, nearest};
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Attribute values and connection settings from the command line and from `--inputs` files.
 ///
@@ -96,7 +96,16 @@ impl Cluster {
         for input in inputs.attributes.iter().chain(of_hosts) {
             self.note_name(&input.key, &input.origin);
         }
+        let variables = if *inputs == Inputs::default() {
+            HashSet::new()
+        } else {
+            self.settable_variables()
+        };
         for input in &inputs.attributes {
+            if variables.contains(&input.key) {
+                self.override_variable(input, &Vec::from_iter(0..self.hosts.len()));
+                continue;
+            }
             match self.parse_assignment(input) {
                 Ok(assignment) => self.inputs.push(assignment),
                 Err(problem) => problems.push(problem),
@@ -106,8 +115,23 @@ impl Cluster {
         for source in inputs.hosts.chunk_by(|one, next| one.origin == next.origin) {
             let sections: Vec<HostSection<'_>> = source
                 .iter()
-                .filter_map(|input| self.parse_section(input, &by_name, &mut problems))
+                .filter_map(|input| self.parse_section(input, &by_name, &variables, &mut problems))
                 .collect();
+
+            let (exact, patterns): (Vec<_>, Vec<_>) = sections
+                .iter()
+                .partition(|one| by_name.contains_key(&one.input.pattern));
+            for section in patterns.into_iter().chain(exact) {
+                for input in section
+                    .input
+                    .attributes
+                    .iter()
+                    .filter(|input| variables.contains(&input.key))
+                {
+                    self.override_variable(input, &section.hosts);
+                }
+            }
+
             let mut by_host = BTreeMap::<usize, Vec<&HostSection<'_>>>::new();
             for section in &sections {
                 for index in &section.hosts {
@@ -120,6 +144,7 @@ impl Cluster {
         }
         // A selection may have used the cluster before the values of its hosts were set.
         self.inventory = crate::model::Inventory::default();
+        problems.extend(self.compute_connections());
         problems.into_result(self)
     }
 
@@ -129,7 +154,10 @@ impl Cluster {
             let problem = Problem::new(Code::UnknownAttribute, format!("{origin}: unknown attribute `{key}`"));
             return Err(problem.hint(nearest(
                 key,
-                self.keys.keys().map(String::as_str),
+                self.keys
+                    .keys()
+                    .chain(self.variable_definitions().iter().map(|one| &one.name))
+                    .map(String::as_str),
                 "run `list attributes --all` to see all attributes",
             )));
         };
@@ -158,6 +186,7 @@ impl Cluster {
         &self,
         input: &'a HostInput,
         by_name: &HashMap<String, usize>,
+        variables: &HashSet<String>,
         problems: &mut Problems,
     ) -> Option<HostSection<'a>> {
         let origin = input.place();
@@ -169,7 +198,7 @@ impl Cluster {
             }
         };
         let mut assignments = Vec::new();
-        for attribute in &input.attributes {
+        for attribute in input.attributes.iter().filter(|one| !variables.contains(&one.key)) {
             match self.parse_assignment(attribute) {
                 Ok(assignment) => assignments.push(assignment),
                 Err(problem) => problems.push(problem),

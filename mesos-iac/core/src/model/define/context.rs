@@ -3,6 +3,7 @@ use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::rolling_update::UpdateDrafts;
 use crate::model::attributes::role_defaults::RoleDefault;
 use crate::model::attributes::usage;
+use crate::model::variables::role_uses::{at_position, in_role};
 use crate::model::warnings::capture_warnings;
 use crate::model::{
     Add, AttributeValue, Code, Condition, Declares, Dependencies, Dependency, Draft, Drafts, Endpoint,
@@ -47,7 +48,7 @@ impl RoleInstance {
     /// definition.
     pub(crate) fn call_catching_panics(&self, call: impl FnOnce(&dyn Declares) -> Result<()>) -> Result<()> {
         let run = || catch_panic(|| rejecting_member_data(|| call(self.role.behavior())));
-        let result = usage::as_role(self.name(), run);
+        let result = usage::as_role(self.name(), || in_role(self.name(), run));
         if !matches!(result, Ok(Ok(()))) {
             usage::record_failure(self.name());
         }
@@ -394,7 +395,15 @@ impl<'w> Cx<'w> {
     /// Lets the role declare its resources, and records any errors as problems.
     pub(crate) fn declare_role(&mut self, instance: &RoleInstance) {
         self.role = instance.name();
-        let declared = instance.call_catching_panics(|role| role.declare(self));
+        let (host, name) = (self.host, self.role);
+        let uses: Vec<_> = host.role_uses(|_, role| role.name() == name).collect();
+
+        let declared = instance.call_catching_panics(|role| match &uses[..] {
+            [] => role.declare(self),
+            uses => uses
+                .iter()
+                .try_for_each(|(position, _)| at_position(&host, *position, || role.declare(self))),
+        });
         if let Err(error) = declared.and_then(|()| self.declare_update(instance)) {
             // Blocks such as `when` and `stage` set the three fields below and restore them when the block ends. A
             // panic inside a block leaves the fields set, so reset them for the next role.

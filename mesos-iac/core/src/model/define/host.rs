@@ -77,6 +77,8 @@ pub struct Host {
     /// The groups of the inventory that has the host.
     pub(crate) group_order: Option<std::sync::Arc<crate::model::variables::GroupOrder>>,
     pub(crate) variables: Option<std::sync::Arc<crate::model::variables::HostDefinitions>>,
+    /// The variables such as `ansible_user` that have an expression, and that nothing has overridden.
+    pub(crate) computed_connection: Vec<(String, Location)>,
     at: Location,
     /// Maximum number of members, if this value represents a pool.
     pub(crate) pool_limit: Option<u32>,
@@ -175,6 +177,7 @@ impl Host {
             unapplied_import: None,
             group_order: None,
             variables: None,
+            computed_connection: Vec::new(),
             allowed: Vec::new(),
             ignored: Vec::new(),
         }
@@ -228,18 +231,21 @@ impl Host {
 
     pub(crate) fn with_connect_address_at(mut self, address: String, at: &Location) -> Self {
         self.ok_or_record_problem(check_address(&address), at);
+        self.stop_computing("host");
         self.connect = Some(address);
         self
     }
 
     pub(crate) fn with_user_at(mut self, user: String, at: &Location) -> Self {
         self.ok_or_record_problem(check_login(&user), at);
+        self.stop_computing("user");
         self.user = Some(user);
         self
     }
 
     pub(crate) fn with_port_at(mut self, port: u16, at: &Location) -> Self {
         self.ok_or_record_problem(check_port(port), at);
+        self.stop_computing("port");
         self.port = Some(port);
         self
     }
@@ -463,6 +469,39 @@ impl Host {
             }
         }
         self.port = input.port.or(self.port);
+
+        for (part, is_set) in [
+            ("host", input.connect.is_some()),
+            ("user", input.user.is_some()),
+            ("port", input.port.is_some()),
+        ] {
+            if is_set {
+                self.stop_computing(part);
+            }
+        }
+    }
+
+    fn stop_computing(&mut self, part: &str) {
+        self.computed_connection.retain(|(name, _)| !name.ends_with(part));
+    }
+
+    /// Sets a part of the connection to the result of a variable such as `ansible_user`.
+    pub(crate) fn set_computed_connection(&mut self, variable: &str, text: String) -> Result<(), String> {
+        let result = match variable.rsplit('_').next() {
+            Some("user") => check_login(&text).map(|()| self.user = Some(text)),
+            Some("port") => {
+                let port = text
+                    .parse()
+                    .map_err(|_| format!("invalid port {text:?}: expected 1-65535"))?;
+                check_port(port).map(|()| self.port = Some(port))
+            }
+            // In a definition, this word means the machine of the program.
+            _ if text == "local" => {
+                return Err("invalid address \"local\": expected an IP address or a full DNS name".to_owned());
+            }
+            _ => check_address(&text).map(|()| self.connect = Some(text)),
+        };
+        result.map_err(|error| error.message)
     }
 
     /// Makes connections to this host go to a substitute at `address`, such as a lab container. Drops the pinned SSH

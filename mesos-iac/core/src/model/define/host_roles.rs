@@ -65,7 +65,11 @@ impl<'w> HostRoles<'w> {
             is_endless: false,
         };
         role_defaults::assuming(host, assumed, || {
-            cluster.assigned_roles(host).for_each(|instance| roles.add(instance));
+            let of_plays = roles.host.role_uses(|_, _| true).map(|(_, instance)| instance);
+            cluster
+                .assigned_roles(host)
+                .chain(of_plays)
+                .for_each(|instance| roles.add(instance));
         });
 
         let disagreements = role_defaults::rank(&mut roles.defaults, &roles.instances, roles.host);

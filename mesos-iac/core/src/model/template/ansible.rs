@@ -152,7 +152,13 @@ fn render_in(source: &TemplateSource, scope: &VariableScope) -> std::result::Res
 fn stop_reason(error: &minijinja::Error) -> Option<StopReason> {
     Some(match Stop::of(error) {
         Some(Stop::Secret { operation, text }) => {
-            StopReason::Secret(format!("{operation} is applied to {}", describe_first_secret(text)))
+            let secret = describe_first_secret(text);
+            let hint = if secret.contains("ansible-vault:") {
+                "; if its key is no secret, list it in `.plain_text(…)`"
+            } else {
+                ""
+            };
+            StopReason::Secret(format!("{operation} is applied to {secret}{hint}"))
         }
         Some(Stop::Limit(reason)) => StopReason::Limit(reason.clone()),
         None if is_out_of_fuel(error) => {

@@ -117,6 +117,13 @@ fn group_names<'w>(host: &HostView<'w>) -> BTreeSet<&'w str> {
     }
 }
 
+/// Returns whether a name is a setting of Ansible. Any other name with `ansible_` may be a fact, such as an interface.
+fn is_setting(name: &str) -> bool {
+    let first_words = "become check collection config connection dependent diff forks group index inventory limit loop managed \
+        parent password pipelining play playbook private role run search shell skip ssh sudo timeout verbosity version";
+    name == "ansible_python_interpreter" || first_words.split(' ').any(|word| name.split('_').nth(1) == Some(word))
+}
+
 /// Returns the fact that a path starts with, and the keys below it.
 fn fact_at<'p>(path: &'p [&'p str]) -> Option<(&'p str, &'p [&'p str])> {
     match path {
@@ -193,7 +200,9 @@ impl<'w> HostVariables<'w> {
             [name] if is_host_variable(name) => fact(name.trim_start_matches("ansible_"))?,
             ["ansible_port"] => self.host.ssh_port().map(Json::from),
             ["ansible_user"] => self.host.login().map(Json::from),
-            [name] if self.host.has_saved_facts() => name.strip_prefix("ansible_").map(fact).transpose()?.flatten(),
+            [name] if self.host.has_saved_facts() || !is_setting(name) => {
+                name.strip_prefix("ansible_").map(fact).transpose()?.flatten()
+            }
             _ => None,
         };
         Ok(json.map_or(Answer::Undefined, Answer::Value))

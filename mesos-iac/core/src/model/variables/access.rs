@@ -3,6 +3,7 @@
 use super::definitions::{Definition, Viewpoint};
 use super::evaluation::{collecting_reads, lock, record};
 use super::free_value::FreeValue;
+use super::plays::Winner;
 use super::reader::{Conversion, ConversionError, TextOrigin};
 use super::scope::{Found, VariableScope};
 use crate::model::define::member_data::rejecting_member_data;
@@ -99,11 +100,13 @@ impl<'w> HostView<'w> {
     }
 
     /// Returns the definition of the variable that an attribute takes.
-    pub(in crate::model) fn variable_for(&self, attribute: &str) -> Option<&'w Definition> {
+    pub(crate) fn variable_for(&self, attribute: &str) -> Option<&'w Definition> {
+        Some(self.winner_for(attribute)?.definition)
+    }
+
+    fn winner_for(&self, attribute: &str) -> Option<Winner<'w>> {
         let definitions = self.host().variables.as_ref()?;
-        definitions
-            .find(definitions.variable_of(attribute), &Viewpoint::Play)
-            .map(Arc::as_ref)
+        self.find_winner(definitions.variable_of(attribute), &self.viewpoint(None, false))
     }
 
     /// Returns whether an attribute has no value because its variable is `null`.
@@ -123,11 +126,17 @@ impl<'w> HostView<'w> {
         target: Target,
         convert: Convert<'_, T>,
     ) -> Result<Option<T>> {
-        let Some(definition) = self.variable_for(attribute) else {
+        let (winner, reads) = collecting_reads(|| self.winner_for(attribute));
+        record(reads);
+        let Some(Winner { definition, value }) = winner else {
             return Ok(None);
         };
+        let read = || {
+            record(reads);
+            value.or_else(|| Some(VariableScope::read(definition)))
+        };
         let scope = VariableScope::of_host(self, None, None, Vec::new());
-        let evaluated = Evaluated::of(self, &scope, || Some(VariableScope::read(definition)))?;
+        let evaluated = Evaluated::of(self, &scope, read)?;
         evaluated
             .map(|value| value.convert(&definition.name, Some(definition), target, convert))
             .transpose()

@@ -1,5 +1,6 @@
 //! The definitions of variables, and their precedence.
 
+use super::plays::Plays;
 use super::reader::KeyPath;
 use crate::words::Location;
 use mesos_iac_jinja::{Node, SharedFilter};
@@ -24,8 +25,12 @@ pub(crate) enum Rank {
     Host,
     PlayFile,
     RoleVariable,
+    Task,
     IncludedFile,
+    Fact,
+    Parameter,
     Extra,
+    Input,
 }
 
 impl fmt::Display for Rank {
@@ -37,7 +42,11 @@ impl fmt::Display for Rank {
             Self::PlayFile => "play",
             Self::RoleVariable => "role variable",
             Self::IncludedFile => "included",
+            Self::Task => "task",
+            Self::Fact => "set_fact",
+            Self::Parameter => "parameter",
             Self::Extra => "extra",
+            Self::Input => "input",
         })
     }
 }
@@ -129,15 +138,21 @@ pub(crate) struct VariableSet {
     /// The absolute path of the directory from which the program runs.
     pub(crate) root: PathBuf,
     pub(crate) inventory_directory: Option<PathBuf>,
+    pub(crate) plays: Plays,
+    /// Further texts that name variables, such as conditions.
+    pub(crate) mentions: BTreeSet<String>,
 }
 
 /// Hosts that have the same layers, and that set the same names themselves. An expression that reads none of these names
 /// has the same value on all of them.
+#[derive(Clone)]
 pub(crate) struct HostClass {
     pub(crate) set: Arc<VariableSet>,
     /// The position of each layer of the hosts. Within a [`Rank`], a later position overrides an earlier one.
     pub(crate) positions: HashMap<usize, usize>,
     pub(crate) roles: Vec<Arc<AnsibleRole>>,
+    /// The values of `--set` and `--inputs`.
+    pub(crate) inputs: HashMap<String, Arc<Definition>>,
 }
 
 /// The definitions that a host has.
@@ -157,11 +172,25 @@ pub(super) enum Viewpoint {
     Role(String),
     /// `hostvars`, which lacks the variables of roles and plays.
     Inventory,
+    /// A position in the plays.
+    Position(usize),
+    /// `hostvars` at a position, which also has what earlier tasks have set.
+    InventoryAt(usize),
+}
+
+impl Viewpoint {
+    pub(super) const fn is_inventory(&self) -> bool {
+        matches!(self, Self::Inventory | Self::InventoryAt(_))
+    }
 }
 
 impl HostDefinitions {
     pub(super) fn role(&self, viewpoint: &Viewpoint) -> Option<&AnsibleRole> {
-        let Viewpoint::Role(name) = viewpoint else { return None };
+        let name = match viewpoint {
+            Viewpoint::Role(name) => name,
+            Viewpoint::Position(position) => return self.plays().positions[*position].role.as_deref(),
+            _ => return None,
+        };
         let roles = || self.class.roles.iter().map(Arc::as_ref).filter(|_| !name.is_empty());
         // A template has the path of its role at the time of the build, but the program may run in a copy of the project.
         let in_copy = || {
@@ -175,25 +204,38 @@ impl HostDefinitions {
             .or_else(in_copy)
     }
 
-    fn candidates<'d>(
+    fn candidates<'d, 'v>(
         &'d self,
         name: &str,
-        viewpoint: &'d Viewpoint,
-    ) -> impl Iterator<Item = ((Rank, bool, usize), &'d Arc<Definition>)> + use<'d> {
+        viewpoint: &'v Viewpoint,
+    ) -> impl Iterator<Item = ((Rank, bool, usize), &'d Arc<Definition>)> + use<'d, 'v> {
         let shared = self.class.set.definitions.get(name).into_iter().flatten();
         let shared = shared.filter_map(move |definition| {
+            if let Viewpoint::Position(now) = *viewpoint {
+                let order = |layers: &[usize]| layers.iter().rposition(|layer| *layer == definition.layer);
+                let own = order(&self.plays().positions[now].layers);
+                if let Some(order) = own.or_else(|| order(&self.play_at(now).public)) {
+                    return Some(((definition.rank, own.is_some(), order), definition));
+                }
+            }
+
             let position = *self.class.positions.get(&definition.layer)?;
-            let is_visible = *viewpoint != Viewpoint::Inventory || matches!(definition.rank, Rank::Group | Rank::Extra);
+            let is_visible = !viewpoint.is_inventory() || matches!(definition.rank, Rank::Group | Rank::Extra);
             let is_own_role = self
                 .role(viewpoint)
                 .is_some_and(|role| role.layers.contains(&definition.layer));
             is_visible.then_some(((definition.rank, is_own_role, position), definition))
         });
-        let own = self.own.get(name).into_iter().flatten();
-        shared.chain(own.map(|definition| ((Rank::Host, false, 0), definition)))
+        let own = self
+            .own
+            .get(name)
+            .into_iter()
+            .flatten()
+            .chain(self.class.inputs.get(name));
+        shared.chain(own.map(|definition| ((definition.rank, false, 0), definition)))
     }
 
-    pub(super) fn find<'d>(&'d self, name: &str, viewpoint: &'d Viewpoint) -> Option<&'d Arc<Definition>> {
+    pub(super) fn find(&self, name: &str, viewpoint: &Viewpoint) -> Option<&Arc<Definition>> {
         let found = self
             .candidates(name, viewpoint)
             .max_by_key(|(precedence, _)| *precedence);

@@ -193,6 +193,17 @@ impl FreeValue {
         })
     }
 
+    /// Returns an evaluated value as text, or else the reason why it is none.
+    pub(super) fn text_of(node: &Node) -> std::result::Result<String, String> {
+        let text = match node {
+            Node::Undefined(description) => return Err(description.to_string()),
+            Node::Failed(stop) => return Err(stop.to_string()),
+            Node::Scalar(value) => Self::from_scalar(value).spelled(),
+            _ => None,
+        };
+        text.ok_or_else(|| "expected a text or number that is no secret".to_owned())
+    }
+
     fn from_scalar(value: &minijinja::Value) -> Self {
         Self(match (value.as_str(), value.kind()) {
             (Some(text), _) if text.contains(MARK) => secret_json_of_text(text).map_or_else(Tree::Failed, Tree::Secret),

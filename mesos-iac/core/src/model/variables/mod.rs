@@ -8,7 +8,10 @@ mod definitions;
 mod evaluation;
 mod files;
 mod free_value;
+mod inputs;
+pub(crate) mod plays;
 mod reader;
+pub(crate) mod role_uses;
 mod scope;
 
 pub use access::Variables;

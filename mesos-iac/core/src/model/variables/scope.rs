@@ -74,11 +74,11 @@ impl VariableScope {
         source: Option<&TemplateSource>,
         given: Vec<(String, Node)>,
     ) -> Self {
-        let viewpoint = role.map_or(Viewpoint::Play, |role| Viewpoint::Role(role.to_owned()));
+        let viewpoint = host.viewpoint(role, source.is_some());
         Self::from_viewpoint(host, viewpoint, source.copied(), given)
     }
 
-    fn from_viewpoint(
+    pub(super) fn from_viewpoint(
         host: &HostView<'_>,
         viewpoint: Viewpoint,
         source: Option<TemplateSource>,
@@ -182,6 +182,14 @@ impl VariableScope {
 
     /// Finds a variable that is not given.
     pub(super) fn find(&self, host: &HostView<'_>, name: &str) -> Option<Found> {
+        if let ("play_hosts" | "ansible_play_hosts" | "ansible_play_hosts_all", Viewpoint::Position(now)) =
+            (name, &self.0.viewpoint)
+        {
+            return Some(Found::Value(
+                host.host().variables.as_ref()?.play_at(*now).hosts.clone(),
+            ));
+        }
+
         let built_in = |name: &str| self.get_built_in(host, &[name]).map(Found::Value);
         let is_fact = is_host_variable(name) && name.starts_with("ansible_") && name != "ansible_host";
         let Some(memos) = self
@@ -210,8 +218,7 @@ impl VariableScope {
             if memos.results.varying_attributes.contains(attribute) {
                 restrict_to(Validity::Host);
             }
-            let is_set_by_role =
-                self.0.viewpoint != Viewpoint::Inventory && host.effective_role_default(attribute).is_some();
+            let is_set_by_role = !self.0.viewpoint.is_inventory() && host.effective_role_default(attribute).is_some();
             if is_set_by_role || !host.cluster().assignments(host.index(), attribute).is_empty() {
                 return attribute_value();
             }
@@ -219,13 +226,17 @@ impl VariableScope {
         if is_fact {
             restrict_to(Validity::Host);
         }
-        let definition = definitions.and_then(|definitions| definitions.find(name, &self.0.viewpoint));
-        if let Some(definition) =
-            definition.filter(|found| found.rank > Rank::Host || !is_fact || !host.has_saved_facts())
+        let winner = host.find_winner(name, &self.0.viewpoint);
+        if let Some(winner) =
+            winner.filter(|one| one.definition.rank > Rank::Host || !is_fact || !host.has_saved_facts())
         {
-            return Some(Found::Definition(Arc::clone(definition)));
+            return Some(
+                winner
+                    .value
+                    .map_or_else(|| Found::Definition(Arc::clone(winner.definition)), Found::Value),
+            );
         }
-        if let Some(spec) = spec.filter(|spec| !spec.is_own() && self.0.viewpoint != Viewpoint::Inventory) {
+        if let Some(spec) = spec.filter(|spec| !spec.is_own() && !self.0.viewpoint.is_inventory()) {
             restrict_to(if spec.computed.is_some() {
                 Validity::Host
             } else {
@@ -243,7 +254,7 @@ impl VariableScope {
     fn get_setting(&self, definitions: Option<&HostDefinitions>, name: &str) -> Option<Node> {
         let role = || definitions?.role(&self.0.viewpoint);
         let text = |path: &std::path::Path| path.display().to_string().into();
-        let is_in_play = self.0.viewpoint != Viewpoint::Inventory;
+        let is_in_play = !self.0.viewpoint.is_inventory();
         Some(Node::Scalar(match name {
             _ if is_in_play && UNSUPPORTED_SETTINGS.contains(&name) => {
                 return Some(Node::failed(format!(
@@ -299,7 +310,7 @@ impl VariableScope {
         if *name == "ansible_host" && self.has_all_variables() && other.is_some_and(lacks) {
             return None;
         }
-        let from_files = || other.and_then(|other| Self::get_from_other_host(&other, name));
+        let from_files = || other.and_then(|other| self.get_from_other_host(&other, name));
         read_elsewhere(|| match self.0.memos {
             Some(_) => from_files().or_else(from_inventory),
             None => from_inventory().or_else(from_files),
@@ -321,12 +332,24 @@ impl VariableScope {
         definition.or_else(|| self.get_setting(None, &name).filter(|_| *fact == "local"))
     }
 
-    fn get_from_other_host(other: &HostView<'_>, name: &str) -> Option<Node> {
+    fn of_other_host(&self, other: &HostView<'_>) -> Self {
+        let shares_plays = || {
+            let both = self.definitions().zip(other.host().variables.as_ref());
+            both.is_some_and(|(own, other)| Arc::ptr_eq(&own.class.set, &other.class.set))
+        };
+        let viewpoint = match self.0.viewpoint {
+            Viewpoint::Position(now) | Viewpoint::InventoryAt(now) if shares_plays() => Viewpoint::InventoryAt(now),
+            _ => Viewpoint::Inventory,
+        };
+        Self::from_viewpoint(other, viewpoint, None, Vec::new())
+    }
+
+    fn get_from_other_host(&self, other: &HostView<'_>, name: &str) -> Option<Node> {
         if is_host_variable(name) && name != "ansible_host" && !other.host().variables.as_ref()?.own.contains_key(name)
         {
             return None;
         }
-        let scope = Self::from_viewpoint(other, Viewpoint::Inventory, None, Vec::new());
+        let scope = self.of_other_host(other);
         let node = match scope.find(other, name)?.read_untyped() {
             Node::Expression(expression) => scope.evaluate(&expression),
             node => node,
@@ -334,8 +357,8 @@ impl VariableScope {
         Some(relocate(&node, other))
     }
 
-    fn evaluate_on_other_host(other: &HostView<'_>, expression: &Arc<Expression>) -> Node {
-        let scope = Self::from_viewpoint(other, Viewpoint::Inventory, None, Vec::new());
+    fn evaluate_on_other_host(&self, other: &HostView<'_>, expression: &Arc<Expression>) -> Node {
+        let scope = self.of_other_host(other);
         relocate(&read_elsewhere(|| scope.evaluate(expression)), other)
     }
 
@@ -448,7 +471,7 @@ impl Scope for VariableScope {
     fn evaluate(&self, expression: &Arc<Expression>) -> Node {
         if let Some((index, original)) = &expression.elsewhere {
             let evaluate =
-                |host: HostView<'_>| Self::evaluate_on_other_host(&HostView::new(host.cluster(), *index), original);
+                |host: HostView<'_>| self.evaluate_on_other_host(&HostView::new(host.cluster(), *index), original);
             let without_host = || Node::failed(format!("cannot evaluate {} without a host", original.origin));
             return self.on_host(evaluate).unwrap_or_else(without_host);
         }
