@@ -123,11 +123,14 @@ from_packages() {
 
 # Imports an Ansible project, and writes its first template task as the comment in the role shows it.
 imported_ansible_project() {
-    [[ $(mesos-iac import ansible source/tests/imported/ansible-project --into shop || echo "status $?") == *'status 3' ]]
+    local choices=(--inventory hosts/staging --inventory hosts/production --extra-vars 'env={inventory}')
+    [[ $(mesos-iac import ansible source/tests/imported/ansible-project --into shop "${choices[@]}" || echo "status $?") == *'status 3' ]]
     cd shop
     cargo fmt --check
     without_warnings cargo test --quiet
     grep -q 'ok. 2 passed' "$place/output"
+    [[ $(cargo run --quiet -- check 2>&1 || echo "status $?") == *'acme.postgresql is missing'*'status 1' ]]
+    sed -i -z 's/Step::undecided([^)]*),//; s/::{self, Step}//' src/main.rs
     for inventory in staging production; do
         INVENTORY=$inventory without_warnings cargo run --quiet -- check --deny-warnings
     done

@@ -76,7 +76,8 @@ fn assert_has(text: &str, parts: &[&str]) {
 #[test]
 fn manual_quotes_the_real_output() {
     let place = Place::new(&[]);
-    let output = place.run(3, &[FIXTURE, "--into", "shop", "--registry", "own"]);
+    let options = "--into shop --registry own --inventory hosts/staging --inventory hosts/production --extra-vars env={inventory}";
+    let output = place.run(3, &[FIXTURE].into_iter().chain(options.split(' ')).collect::<Vec<_>>());
     let page = include_str!("../../docs/start/ansible-projects.md");
     assert!(page.contains(&output), "{output}");
     for (file, start) in [
@@ -184,14 +185,14 @@ fn tasks_are_listed_once_and_in_order() {
         ],
     );
     assert!(!role.contains("hunter2"));
-    let calls = [
-        "other::OtherRole",
-        "app::AppRole",
-        "included_file_for(hosts, \"roles/app/vars/extra.yml\")",
-    ];
-    calls
-        .iter()
-        .for_each(|call| assert_has(&place.read("src/main.rs"), &[call]));
+    assert_has(
+        &role,
+        &[
+            "Step::include_vars(\"roles/app/vars/extra.yml\")",
+            "super::other::step()",
+            ".vars(",
+        ],
+    );
 }
 
 #[test]
@@ -230,10 +231,8 @@ fn names_and_texts_never_become_code() {
         &place.read("src/roles/result.rs"),
         &["struct ResultRole", "main.yml:1: a fn evil() {} \\u{202e} @X@ */"],
     );
-    assert_has(
-        &place.read("src/main.rs"),
-        &["site.yml:1: a evil()", r#""roles/x\"); evil(\"""#],
-    );
+    assert_has(&place.read("src/main.rs"), &["site.yml:1: a evil()"]);
+    assert_has(&place.read("src/roles/x_evil.rs"), &[r#""roles/x\"); evil(\"""#]);
 }
 
 #[test]
@@ -356,38 +355,145 @@ fn parameters_never_change_another_role() {
     ]);
     assert_has(
         &place.import(3, &[]),
-        &[
-            "another role",
-            "site.yml:4: port",
-            "4: size",
-            "5: size",
-            "site.yml:2: token",
-        ],
+        &["undecided:", "site.yml:2: `token` has an encrypted value"],
     );
     assert_eq!(
         place.read("playbook_vars/site-2.yml"),
         "mode: \"0644\"\nraw: !unsafe \"{{ a }}\"\n\"on\": [1.10, null, {80: \"a\", \"81\": \"b\"}]\n"
     );
-    assert_eq!(place.read("playbook_vars/site-4.yml"), "own: 1\n");
+    assert_eq!(place.read("playbook_vars/site-4.yml"), "port: 81\nsize: 1\nown: 1\n");
+    assert_has(
+        &place.read("src/main.rs"),
+        &[
+            "app::step().parameters(\"playbook_vars/site-4.yml\")",
+            "site-5.yml",
+            "other::step(),",
+        ],
+    );
 }
 
 #[test]
-fn variables_that_reach_another_play_are_named() {
-    let playbook = "- { hosts: web, vars: { port: 443, own: 1 }, vars_files: [more.yml], roles: [app] }\n\
-                    - { hosts: all, roles: [other] }";
+fn unconverted_decisions_stop_check() {
+    for (file, expected) in [
+        (
+            ("ansible.cfg", "[defaults]\nhash_behaviour = merge"),
+            "ansible.cfg:2: `hash_behaviour`",
+        ),
+        ((TASKS.0, "- group_by: key=os_{{ os }}"), "`group_by` is not converted"),
+        ((TASKS.0, "- include_vars: { dir: all }"), "`dir` of `include_vars`"),
+        (
+            (TASKS.0, "- include_vars: '{{ inventory_dir }}/a.yml'"),
+            "no file of variables",
+        ),
+        (
+            (TASKS.0, "- { include_role: { name: other }, loop: [1] }"),
+            "`loop` is not converted",
+        ),
+        (
+            (
+                TASKS.0,
+                "- { ping: , register: up }\n- { import_role: { name: other }, when: up.ok }",
+            ),
+            "only a run of Ansible knows `up`",
+        ),
+        (
+            (
+                "site.yml",
+                "- { hosts: all, roles: [{ role: app, when: ansible_os_family == 'Debian' }] }",
+            ),
+            "facts --save",
+        ),
+        (("site.yml", "- { hosts: '{{ env }}', roles: [app] }"), "--extra-vars"),
+    ] {
+        let place = Place::new(&[PLAYBOOK, INVENTORY, TASKS, ("roles/other/tasks/main.yml", ""), file]);
+        let output = place.import(3, &[]);
+
+        assert_has(&output, &["undecided: `check` fails", expected]);
+        assert!(!output.contains("steps.rs"), "{output}");
+    }
+}
+
+#[test]
+fn template_call_is_complete_or_missing() {
+    let tasks = "- { template: { src: a.j2, dest: /1 } }\n- set_fact: { tls: true }\n\
+        - { template: { src: a.j2, dest: /2 }, vars: { port: 81 } }\n- template: { src: a.j2, dest: /3, lstrip_blocks: true }\n\
+        - template: { src: a.j2, dest: /4 }";
     let place = Place::new(&[
+        PLAYBOOK,
+        INVENTORY,
+        (TASKS.0, tasks),
+        ("roles/app/templates/a.j2", "{% if tls %}{{ port }}{% endif %}"),
+    ]);
+    place.import(0, &[]);
+
+    let role = place.read("src/roles/app.rs");
+    assert_has(
+        &role,
+        &[
+            "sets `tls` later",
+            "sets: tls",
+            "vars: {port: 81}",
+            "#jinja2",
+            "write: file(\"/4\")",
+        ],
+    );
+    assert_eq!(role.matches("write:").count(), 1);
+}
+
+#[test]
+fn several_candidates_need_an_option() {
+    let place = Place::new(&[
+        TASKS,
+        ("up.yml", PLAYBOOK.1),
+        ("ops/reset.yml", PLAYBOOK.1),
+        ("lists/live.ini", INVENTORY.1),
+        ("lists/test", "t"),
+        ("VERSION", "1"),
+    ]);
+    assert_has(&place.import(1, &[]), &["ops/reset.yml, up.yml", "--playbook"]);
+    assert_has(
+        &place.import(1, &["--playbook", "up.yml"]),
+        &["inventory: lists/live.ini, lists/test", "--inventory"],
+    );
+
+    let place = Place::new(&[
+        PLAYBOOK,
         INVENTORY,
         TASKS,
-        ("playbooks/site.yml", playbook),
-        ("playbooks/more.yml", "size: 2"),
-        ("playbooks/group_vars/all.yml", "port: 80\nsize: 1"),
-        ("roles/app/vars/main.yml", "user: app"),
-        ("roles/app/defaults/main.yml", "home: /app"),
-        ("roles/other/defaults/main.yml", "user: other\nhome: /other"),
+        ("reset.yml", "- { hosts: all, tasks: [ping: ] }"),
     ]);
-    let output = place.import(0, &[]);
-    assert!(output.contains("in other plays: port, size, user\n"), "{output}");
-    assert_has(&output, &["add `playbooks/` to lookups"]);
+    assert_has(&place.import(3, &[]), &["this playbook is not imported", "reset.yml"]);
+    assert!(!place.read("src/main.rs").contains("reset"));
+}
+
+#[test]
+fn files_that_git_ignored_stay_ignored() {
+    for has_repository in [false, true] {
+        let place = Place::new(&[
+            PLAYBOOK,
+            INVENTORY,
+            TASKS,
+            ("vars/open.yml", "a: 1"),
+            ("vars/se[c]rets.yml", "b: 2"),
+            (".gitignore", "*rets.yml"),
+        ]);
+        symlink("se[c]rets.yml", place.path("old/vars/link.yml")).unwrap();
+        let git = |directory, arguments: &str| {
+            Command::new("git")
+                .args(arguments.split(' '))
+                .current_dir(place.path(directory))
+                .output()
+                .unwrap()
+                .stdout
+        };
+        if has_repository {
+            git("old", "init");
+        }
+
+        assert_has(&place.import(0, &[]), &["which Git still ignores"]);
+        git("shop", "init");
+        assert_eq!(git("shop", "add --dry-run vars"), b"add 'vars/open.yml'\n");
+    }
 }
 
 #[test]
@@ -407,18 +513,24 @@ fn each_inventory_becomes_a_cluster() {
         ("inventories/test/hosts", "test-1"),
         ("inventories/cloud/hosts", "#!/bin/sh\ntouch ran"),
     ]);
-    let output = place.import(3, &[]);
     assert_has(
-        &output,
-        &[
-            "cannot run an inventory script",
-            "INVENTORY: test, production; the default is test",
-        ],
+        &place.import(1, &["--inventory=inventories/cloud/hosts"]),
+        &["cannot run an inventory script"],
+    );
+    let options = [
+        "--inventory=inventories/test/hosts",
+        "--inventory=inventories/production/hosts",
+        "--extra-vars=env={inventory}",
+    ];
+    assert_has(
+        &place.import(3, &options),
+        &["INVENTORY: test, production; the default is test"],
     );
     assert_has(
         &place.read("src/main.rs"),
         &[
             ".without(\"ansible_connection\")",
+            "facts-{name}.json",
             "if name == \"production\" { let hosts = \"db\";",
             "\"vars/production.yml\"",
         ],
@@ -436,10 +548,8 @@ fn collection_gets_placeholder_hosts() {
     let json: serde_json::Value = serde_json::from_str(&place.import(0, &["--format=json", "--registry=own"])).unwrap();
     assert_eq!(json["files"].as_array().unwrap().last().unwrap(), "Cargo.toml");
     assert_has(&place.read("placeholder-hosts.ini"), &["[app] app.invalid"]);
-    assert_has(
-        &place.read("src/main.rs"),
-        &["let hosts = \"app\"", "base::BaseRole", "app::AppRole"],
-    );
+    assert_has(&place.read("src/main.rs"), &["let hosts = \"app\"", "app::step()"]);
+    assert_has(&place.read("src/roles/app.rs"), &["base::step().private()"]);
 }
 
 #[test]

@@ -35,7 +35,11 @@ pub(super) fn imported_servers_live_on(host: &Host<'_>) {
 
     let found = &survey(&project.program, &[])[host.name];
     assert_eq!(
-        Vec::from_iter(found.items.iter().filter(|item| item.contains("/srv/api"))),
+        found
+            .items
+            .iter()
+            .filter(|item| item.contains("/srv/api"))
+            .collect::<Vec<_>>(),
         ["path:/srv/api"]
     );
     assert!(

@@ -23,7 +23,12 @@ impl ImportReport<'_> {
             lines.push(format!("left over on {}: {name}: {reason}", fold_names(hosts)));
         }
         if !project.restarts_nothing.is_empty() {
-            let paths = Vec::from_iter(project.restarts_nothing.iter().map(String::as_str)).join(", ");
+            let paths = project
+                .restarts_nothing
+                .iter()
+                .map(String::as_str)
+                .collect::<Vec<_>>()
+                .join(", ");
             lines.push(format!(
                 "these files restart nothing; add `.restart_on(…)` to a service that reads one: {paths}"
             ));

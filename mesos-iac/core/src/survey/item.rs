@@ -328,6 +328,7 @@ pub(crate) enum Body {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "released agents send these fields")]
 pub(crate) struct ActiveService {
     pub(crate) unit: String,
     /// The added package that brings the unit.

@@ -43,7 +43,7 @@ impl Surveyor<'_> {
                     open.extend(target.clone().filter(|_| is_job(path)).map(|target| (target, "root")));
                     files
                         .read
-                        .extend(target.filter(|target| !target.ends_with(".pem") && !self.is_deployed(target)));
+                        .extend(target.filter(|target| !is_certificate(target) && !self.is_deployed(target)));
                 }
                 Sort::File if is_job(path) => open.push((path.to_owned(), "root")),
                 _ => {}
@@ -141,4 +141,9 @@ fn is_job(path: &str) -> bool {
         || path == "/etc/rc.local"
         || is_within(UNITS, path)
         || known::unit_of_file(path).is_some()
+}
+
+/// Returns whether a client of ACME may renew a file.
+fn is_certificate(path: &str) -> bool {
+    is_listed("cer crt key pem", path.rsplit('.').next().unwrap_or_default())
 }

@@ -290,7 +290,7 @@ mod tests {
             found.dedup();
 
             assert_eq!(
-                Vec::from_iter(found.iter().map(|range| &text[range.clone()])),
+                found.iter().map(|range| &text[range.clone()]).collect::<Vec<_>>(),
                 ["word"],
                 "{text}"
             );

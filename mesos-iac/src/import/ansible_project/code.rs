@@ -1,7 +1,8 @@
 //! Writes the Rust files of the new project. Text from the Ansible project appears only in literals and comments.
 
-use super::definition::{Assignment, Reading};
-use super::plays::{Plays, Role};
+use super::definition::Assignment;
+use super::plays::Plays;
+use super::steps::{Entry, to_code};
 use super::trial::Definition;
 use super::yaml::is_template;
 use crate::import::code::{format_as_comment, indent, to_identifier};
@@ -26,7 +27,30 @@ fn fill(template: &str, values: &[&str]) -> String {
         .collect()
 }
 
-pub(super) fn role_files(roles: &[Role], assigned: &BTreeSet<usize>) -> Vec<ProjectFile> {
+/// Returns the function that gives a play a role.
+fn entry_function(entry: &Entry, is_used: bool, plays: &Plays) -> String {
+    let role = &plays.roles[entry.role];
+    let mut calls = vec![format!("Step::role({})", role.type_name())];
+    calls.extend(role.has_files.then(|| format!("directory({:?})", role.origin)));
+    for (method, steps) in [("dependencies", &entry.dependencies), ("steps", &entry.steps)] {
+        calls.extend((!steps.is_empty()).then(|| format!("{method}({})", to_code(steps, plays, "super"))));
+    }
+
+    let allowance = if is_used {
+        ""
+    } else {
+        "#[allow(dead_code, reason = \"no play has this step\")]\n"
+    };
+    format!(
+        "{allowance}pub fn {}() -> Step {{\n{}\n}}\n",
+        entry.function,
+        indent(&calls.join("."))
+    )
+}
+
+/// `used` has the indexes of the entries that some play reaches.
+pub(super) fn role_files(plays: &Plays, used: &BTreeSet<usize>) -> Vec<ProjectFile> {
+    let roles = &plays.roles;
     let modules: BTreeSet<String> = roles.iter().map(|role| format!("pub mod {};\n", role.module)).collect();
     let index = format!("//! One module for each role.\n\n{}", String::from_iter(modules));
     let mut files = vec![ProjectFile::text("src/roles/mod.rs", index)];
@@ -44,14 +68,21 @@ pub(super) fn role_files(roles: &[Role], assigned: &BTreeSet<usize>) -> Vec<Proj
             false => "TODO: declare a resource for each task with `cx.add(…)`, and rename `_cx` to `cx`.".to_owned(),
         }];
         tasks.extend(role.listing.lines.iter().cloned());
-        let unused = "#[allow(dead_code, reason = \"no play assigns this role\")]\n";
+        let entries = plays
+            .entries
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry.role == index);
+        let functions = entries
+            .map(|(index, entry)| entry_function(entry, used.contains(&index), plays))
+            .collect::<Vec<_>>();
         let text = fill(
             template!("role.rs.in"),
             &[
                 &format_as_comment(&header.join("\n")),
-                if assigned.contains(&index) { "" } else { unused },
                 &role.name(),
                 &role.type_name(),
+                &functions.join("\n"),
                 &role.type_name(),
                 &indent(&indent(&format_as_comment(&tasks.join("\n")))),
             ],
@@ -83,7 +114,10 @@ impl Program<'_> {
 
     pub(super) fn main_file(&self) -> ProjectFile {
         let body = self.function_body();
-        let mut imports = vec!["use mesos_iac::import::ansible;"];
+        let mut imports = vec![match body.lines().any(|line| line.trim_start().starts_with("Step::")) {
+            true => "use mesos_iac::import::ansible::{self, Step};",
+            false => "use mesos_iac::import::ansible;",
+        }];
         imports.extend(
             self.definitions
                 .iter()
@@ -121,18 +155,37 @@ impl Program<'_> {
 
     fn function_body(&self) -> String {
         let mut sections = Vec::new();
-        let mut options = self.for_each(|definition| {
-            let ignored = Some(&definition.ignored).filter(|names| !names.is_empty());
-            let ignored = ignored.map(|names| format!("ignore({:?})", Vec::from_iter(names)));
-            let extra = definition
-                .extra
-                .iter()
-                .map(|(name, value)| match *value == definition.environment.name {
-                    true if self.has_several() => format!("extra({name:?}, name)"),
-                    _ => format!("extra({name:?}, {value:?})"),
+        let mut options =
+            self.for_each(|definition| {
+                let ignored = Some(&definition.ignored).filter(|names| !names.is_empty());
+                let ignored = ignored.map(|names| format!("ignore({:?})", Vec::from_iter(names)));
+                let extra = definition.environment.extra.iter().map(|(name, value)| {
+                    match *value == definition.environment.name {
+                        true if self.has_several() => format!("extra({name:?}, name)"),
+                        _ => format!("extra({name:?}, {value:?})"),
+                    }
                 });
-            assign("variables", &extra.chain(ignored).collect::<Vec<_>>())
-        });
+                assign("variables", &extra.chain(ignored).collect::<Vec<_>>())
+            });
+        let unused: BTreeSet<_> = self
+            .definitions
+            .iter()
+            .flat_map(|definition| &definition.unused)
+            .collect();
+        if !unused.is_empty() {
+            options.push("// TODO: remove these names when the roles declare their resources.".to_owned());
+            options.push(format!(
+                "variables = variables.allow_unused({:?});",
+                Vec::from_iter(unused)
+            ));
+        }
+        options.extend(self.for_each(|definition| match &definition.undecided[..] {
+            [] => String::new(),
+            steps => format!(
+                "variables = variables.play(\"all\", {});",
+                to_code(steps, self.plays, "roles")
+            ),
+        }));
         if self.has_encrypted_files {
             options.push(template!("skip.rs.in").trim_end().to_owned());
         }
@@ -176,8 +229,13 @@ impl Program<'_> {
             true => format!("format!(\"{}-{{name}}\")", self.name),
             false => format!("{:?}", self.name),
         };
+        let facts = if self.has_several() {
+            ".facts_file(format!(\"facts-{name}.json\"))"
+        } else {
+            ""
+        };
         let start = format!(
-            "let inventory = {};\nlet {}cluster = Cluster::new({name}).hosts(inventory.group(\"all\"));\n\
+            "let inventory = {};\nlet {}cluster = Cluster::new({name}){facts}.hosts(inventory.group(\"all\"));\n\
              let {}variables = inventory.variable_files();",
             self.inventory_code(),
             mutable("cluster"),
@@ -242,9 +300,6 @@ impl Program<'_> {
     }
 
     fn play_code(&self, assignment: &Assignment, definition: &Definition) -> String {
-        if assignment.roles.is_empty() && assignment.readings.is_empty() {
-            return String::new();
-        }
         let name = &definition.environment.name;
         let is_computed = self.has_several() && is_template(&self.plays.plays[assignment.play].pattern);
         let terms = assignment.pattern.split(':').map(|term| match term.strip_suffix(name) {
@@ -259,23 +314,12 @@ impl Program<'_> {
             true => format!("let hosts = &format!({general:?});"),
             false => format!("let hosts = {:?};", assignment.pattern),
         }];
-        for roles in assignment.roles.chunks(MAX_CALLS) {
-            let roles = roles.iter().map(|role| &self.plays.roles[*role]);
-            let calls = roles
-                .map(|role| format!(".role(roles::{}::{})", role.module, role.type_name()))
-                .collect::<Vec<_>>();
-            lines.push(format!(
-                "cluster = cluster.hosts_in(inventory.group(hosts), |host| host{});",
-                calls.concat()
-            ));
-        }
-        let calls = assignment.readings.iter().map(|(reading, path)| match reading {
-            Reading::Role => format!("role_for(hosts, {path:?})"),
-            Reading::File => format!("file_for(hosts, {path:?})"),
-            Reading::IncludedFile => format!("included_file_for(hosts, {path:?})"),
-        });
-        lines.push(assign("variables", &calls.collect::<Vec<_>>()));
-        lines.join("\n").trim_end().to_owned()
+        lines.push(format!(
+            "let steps = {};",
+            to_code(&self.plays.plays[assignment.play].steps, self.plays, "roles")
+        ));
+        lines.push("variables = variables.play(hosts, steps);".to_owned());
+        lines.join("\n")
     }
 }
 

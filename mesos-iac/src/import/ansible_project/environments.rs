@@ -1,8 +1,8 @@
 //! Turns each inventory into an environment: a cluster that the new program can define.
 
-use super::layout::INVENTORY_NAMES;
-use super::patterns::{names_environment, split_terms, substitute};
+use super::patterns::{split_terms, substitute};
 use super::plays::Play;
+use super::steps::{Action, Step};
 use super::tree::{Tree, child, file_name, is_listed, parent, split_name};
 use super::yaml;
 use crate::import::ansible::{self, Inventory};
@@ -13,6 +13,8 @@ use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+/// Names of a file that do not tell inventories apart, so that its directory names the environment.
+const INVENTORY_NAMES: &str = "environments hosts inventories inventory";
 const PLACEHOLDER_PATH: &str = "placeholder-hosts.ini";
 const MAX_NAME_LENGTH: usize = 64;
 
@@ -23,6 +25,8 @@ pub(super) struct Environment {
     pub(super) path: String,
     /// Other directories with `group_vars` or `host_vars`.
     pub(super) variable_directories: Vec<String>,
+    /// Values of `--extra-vars`.
+    pub(super) extra: BTreeMap<String, String>,
 }
 
 /// Copies the inventories and their variables to the new project.
@@ -51,6 +55,7 @@ pub(super) fn copy_inventories(
             name: make_unique_name(&name[..name.len().min(MAX_NAME_LENGTH)], is_taken),
             path: path.clone(),
             variable_directories,
+            extra: BTreeMap::new(),
         });
     }
     environments
@@ -71,6 +76,7 @@ impl Environment {
         Self {
             name: "placeholder".to_owned(),
             path: PLACEHOLDER_PATH.to_owned(),
+            extra: BTreeMap::new(),
             variable_directories: variable_directories.flat_map(|one| one.variable_directories).collect(),
         }
     }
@@ -84,27 +90,24 @@ impl Environment {
         })
     }
 
-    /// Returns whether a variable without a value gets the name of this environment.
-    pub(super) fn gives_name_to(&self, variable: &str) -> bool {
-        names_environment(variable) && !is_listed(INVENTORY_NAMES, &self.name) && self.path != PLACEHOLDER_PATH
+    pub(super) fn set_extra(&mut self, extra: &BTreeMap<String, String>) {
+        let fill = |(name, value): (&String, &String)| (name.clone(), value.replace("{inventory}", &self.name));
+        self.extra = extra.iter().map(fill).collect();
     }
 
-    /// Replaces the variables in a pattern or a path of a play.
-    pub(super) fn fill(&self, text: &str, play: &Play, extra: &BTreeMap<String, String>) -> Option<String> {
+    /// Replaces the variables in the pattern of a play.
+    pub(super) fn fill(&self, text: &str, play: &Play) -> Option<String> {
         substitute(text, |name| {
             let own = play.variables.iter().rfind(|variable| variable.name == name);
             let own = own.and_then(|variable| yaml::text(&variable.value));
-            let value = extra.get(name).map(String::as_str).or(own);
-            value
-                .or_else(|| self.gives_name_to(name).then_some(&*self.name))
-                .map(str::to_owned)
+            self.extra.get(name).map(String::as_str).or(own).map(str::to_owned)
         })
     }
 
     /// Returns an inventory with one host for each pattern. No name server knows the domain `invalid`.
-    pub(super) fn placeholder_file(&self, plays: &[Play], extra: &BTreeMap<String, String>) -> ProjectFile {
+    pub(super) fn placeholder_file(&self, plays: &[Play]) -> ProjectFile {
         let mut groups = BTreeMap::<String, BTreeSet<String>>::new();
-        for pattern in plays.iter().filter_map(|play| self.fill(&play.pattern, play, extra)) {
+        for pattern in plays.iter().filter_map(|play| self.fill(&play.pattern, play)) {
             let terms = split_terms(&pattern)
                 .into_iter()
                 .filter(|(operator, _)| *operator != "!");
@@ -125,4 +128,33 @@ impl Environment {
         }
         ProjectFile::text(&self.path, lines.join("\n") + "\n")
     }
+}
+
+/// Returns a step for each part of `group_vars` and `host_vars` that hosts would get differently than with Ansible.
+pub(super) fn find_undecided(tree: &Tree, plays: &[Play], environments: &[Environment]) -> Vec<Step> {
+    let is_of_variables = |path: &str| path.split('/').any(|part| is_listed("group_vars host_vars", part));
+    let lacking = tree
+        .report
+        .items()
+        .into_iter()
+        .filter(|item| is_of_variables(&item.file));
+    let mut reasons: BTreeSet<_> = lacking
+        .map(|item| format!("the new project lacks the variables of {}", item.file))
+        .collect();
+
+    let directories: BTreeSet<_> = plays.iter().map(|play| parent(&play.at.file)).collect();
+    let shared = environments
+        .iter()
+        .flat_map(|one| &one.variable_directories)
+        .filter(|_| directories.len() > 1);
+    reasons.extend(shared.map(|directory| {
+        format!(
+            "all plays now read {} and its `host_vars`, also those in other directories",
+            child(directory, "group_vars")
+        )
+    }));
+    reasons
+        .into_iter()
+        .map(|reason| Action::Undecided(reason).into())
+        .collect()
 }

@@ -97,8 +97,8 @@ kinds! {
 }
 
 /// Modules that need no resource, each with its replacement.
-const REPLACEMENTS: [(&str, &str); 6] = [
-    ("set_fact", "use `let`"),
+const REPLACEMENTS: [(&str, &str); 5] = [
+    ("include_vars set_fact", "see the steps above"),
     (
         "debug pause ping validate_argument_spec wait_for_connection",
         "omit the task",
@@ -106,7 +106,6 @@ const REPLACEMENTS: [(&str, &str); 6] = [
     ("meta", "order resources with `.after(…)`"),
     ("setup gather_facts", "run `facts --save`"),
     ("add_host group_by", "put the hosts into groups of the inventory"),
-    ("include_vars", "call `.included_file_for(…)` in src/main.rs"),
 ];
 
 /// Returns the module's name without its collection, unless that collection is for another platform.

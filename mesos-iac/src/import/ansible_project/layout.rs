@@ -1,21 +1,20 @@
-//! Finds the inventories, playbooks and roles of an Ansible project, from `ansible.cfg` and from the usual names.
+//! Finds the inventories, playbooks and roles of an Ansible project, from `ansible.cfg` and from the content of files.
 
-use super::tree::{Tree, child, file_name, is_listed, split_name};
+use super::steps::Step;
+use super::tree::{Tree, child, file_name, is_listed, parent, split_name};
 use super::yaml;
 use crate::import::Data;
 use crate::words::Location;
 
-/// Usual names of a file or directory with inventories, without an extension.
-pub(super) const INVENTORY_NAMES: &str = "environments hosts inventories inventory";
-/// Usual names of the inventory of one environment.
-const ENVIRONMENT_NAMES: &str = "dev development preprod prod production qa stage staging testing uat";
-/// Settings of `ansible.cfg` that change logins, variables or rendered files.
-const SETTINGS_WITH_EFFECT: &str = "ansible_managed become_method become_password_file become_user \
-    connection_password_file hash_behaviour jinja2_extensions private_key_file private_role_vars remote_port remote_user \
+/// Settings of `ansible.cfg` that change logins or rendered files.
+const SETTINGS_WITH_EFFECT: &str = "become_method become_password_file become_user \
+    connection_password_file jinja2_extensions private_key_file remote_port remote_user \
     vault_identity_list vault_password_file";
 const ROLE_PARTS: &str = "defaults files handlers meta tasks templates vars";
 /// Names of documentation, of tests, and of the metadata of a role or collection.
 const IRRELEVANT_NAMES: &str = "COPYRIGHT LICENSE LICENSES changelogs docs galaxy meta molecule test tests";
+/// Number of directories below the top in which inventories and playbooks are searched.
+const MAX_SEARCH_DEPTH: usize = 3;
 const MAX_ROLE_DEPTH: usize = 5;
 
 const OUTSIDE: &str = "the path is outside the project; copy its files into the project, and import again";
@@ -30,6 +29,8 @@ pub(super) struct Layout {
     pub(super) collection_directories: Vec<String>,
     /// `NAMESPACE.NAME`, if the project is a collection.
     pub(super) collection: Option<String>,
+    /// The settings that change the values of variables.
+    pub(super) undecided: Vec<Step>,
 }
 
 impl Layout {
@@ -78,6 +79,16 @@ impl Layout {
                 "inventory" | "hostfile" => self.inventories = paths(','),
                 "roles_path" => self.role_directories = paths(':'),
                 "collections_path" | "collections_paths" => self.collection_directories = paths(':'),
+                "hash_behaviour" | "private_role_vars" if is_listed("0 false no replace", &value.to_lowercase()) => {}
+                "ansible_managed" | "hash_behaviour" | "private_role_vars" => {
+                    let remedy = match key {
+                        "ansible_managed" => "set it as a variable",
+                        "hash_behaviour" => "join the maps with the filter `combine`",
+                        _ => "add `.private()` to the roles of the plays",
+                    };
+                    self.undecided
+                        .push(Step::undecided(&at, &format!("`{key}` is not converted; {remedy}")));
+                }
                 _ if key == "library" || key.ends_with("_plugins") => tree.report.leave(&at, key, PLUGIN),
                 _ if is_listed(SETTINGS_WITH_EFFECT, key) => {
                     tree.report.leave(&at, key, "mesos-iac does not read this setting");
@@ -89,11 +100,6 @@ impl Layout {
                 }
                 _ => others.push(key),
             }
-            if key == "inventory" && self.inventories.len() > 1 {
-                let reason =
-                    "Ansible merges these inventories, but each becomes a cluster; move them into one directory";
-                tree.report.leave(&at, &self.inventories.join(", "), reason);
-            }
         }
         if !others.is_empty() {
             let others = others.join(", ");
@@ -103,39 +109,27 @@ impl Layout {
         }
     }
 
-    /// Returns the paths of all inventories. The first one is the default. `selects_environment` is true if the plays
-    /// choose their hosts with a variable such as `env`.
-    pub(super) fn find_inventories(&self, tree: &mut Tree, selects_environment: bool) -> Vec<String> {
-        let mut found = Vec::new();
-        for path in &self.inventories {
-            match tree.real(path).filter(|_| !path.is_empty()) {
-                Some(_) => found.extend(split_inventories(tree, path, selects_environment)),
-                None => tree.leave("ansible.cfg", path, "the inventory is missing"),
-            }
+    /// Returns the inventories that `ansible.cfg` names, or else all files that can be one.
+    pub(super) fn find_inventories(&self, tree: &mut Tree) -> Vec<String> {
+        let mut named = self.inventories.clone();
+        named.retain(|path| !path.is_empty() && tree.real(path).is_some());
+        if !named.is_empty() {
+            return named;
         }
-        let configured = found.len();
-        for path in tree.list("") {
-            let (stem, extension) = split_name(&path);
-            let has_name = is_listed(INVENTORY_NAMES, stem) || is_listed(ENVIRONMENT_NAMES, stem);
-            if has_name
-                && (extension.is_empty() || is_listed("ini json yaml yml", extension))
-                && !is_playbook(tree, &path)
-            {
-                for other in split_inventories(tree, &path, true) {
-                    let contains = |outer: &str, inner: &str| child(inner, "").starts_with(&child(outer, ""));
-                    if !found
-                        .iter()
-                        .any(|known| contains(known, &other) || contains(&other, known))
-                    {
-                        found.push(other);
-                    }
-                }
-            }
-        }
-        // A forgotten choice must not select production.
-        let start = usize::from(configured == 1);
-        found[start..].sort_by_key(|path| path.contains("prod"));
-        found
+
+        let files = list_candidates(tree, "", 0);
+        let parsed = files
+            .into_iter()
+            .filter_map(|path| Some((judge_inventory(tree, &path)?, path)));
+        let (certain, possible): (Vec<_>, Vec<_>) = parsed.partition(|(is_certain, _)| *is_certain);
+        // Any list of words is a valid inventory, so such a file needs a further sign.
+        let is_beside = |path: &str| {
+            certain
+                .iter()
+                .any(|(_, other)| !parent(path).is_empty() && parent(other) == parent(path))
+        };
+        let possible = possible.iter().filter(|(_, path)| is_beside(path));
+        certain.iter().chain(possible).map(|(_, path)| path.clone()).collect()
     }
 
     /// Returns the directories of all roles, including those that no play uses.
@@ -169,39 +163,55 @@ pub(super) fn is_role(tree: &Tree, path: &str) -> bool {
     ROLE_PARTS.split(' ').any(|part| tree.is_directory(&child(path, part)))
 }
 
-/// Returns the inventories in a directory, or the path itself if it is one inventory. `may_split_files` allows each
-/// file of a directory to be the inventory of one environment.
-fn split_inventories(tree: &mut Tree, path: &str, may_split_files: bool) -> Vec<String> {
-    let sources = list_sources(tree, path);
-    let is_environment = |source: &String| is_listed(ENVIRONMENT_NAMES, split_name(source).0);
-    let has_variables = |source: &String| tree.is_directory(&child(source, "group_vars"));
-    let is_split = sources.iter().any(has_variables)
-        || is_listed("environments inventories", file_name(path))
-        || may_split_files && sources.iter().any(is_environment);
-    if !is_split || sources.is_empty() {
-        return vec![path.to_owned()];
-    }
-    // Such a directory often has other subdirectories, such as `credentials`, and Ansible gets only the file.
-    let narrow = |source: String| {
-        let mut files = list_sources(tree, &source);
-        files.retain(|file| tree.is_file(file));
-        match &files[..] {
-            [file] if is_listed(INVENTORY_NAMES, split_name(file).0) => file.clone(),
-            _ => source,
+/// Returns the files outside of roles, variables and tests.
+fn list_candidates(tree: &mut Tree, directory: &str, depth: usize) -> Vec<String> {
+    let mut files = Vec::new();
+    for path in tree
+        .list(directory)
+        .into_iter()
+        .filter(|path| !file_name(path).starts_with('.'))
+    {
+        let name = file_name(&path);
+        let is_skipped = is_listed(ROLE_PARTS, name)
+            || is_listed(
+                "ansible_collections docs group_vars host_vars molecule roles tests",
+                name,
+            );
+        if tree.is_file(&path) {
+            files.push(path);
+        } else if !is_skipped && depth < MAX_SEARCH_DEPTH {
+            files.extend(list_candidates(tree, &path, depth + 1));
         }
-    };
-    sources.into_iter().map(narrow).collect()
+    }
+    files
 }
 
-fn list_sources(tree: &mut Tree, directory: &str) -> Vec<String> {
-    let mut sources = tree.list(directory);
-    sources.retain(|path| {
-        let name = file_name(path);
-        !name.starts_with('.')
-            && !is_listed("group_vars host_vars", name)
-            && !is_listed("bak cfg md orig retry rst txt", split_name(path).1)
-    });
-    sources
+/// Returns `None` if a file is no inventory. Otherwise returns whether it can be nothing else.
+fn judge_inventory(tree: &Tree, path: &str) -> Option<bool> {
+    let (stem, extension) = split_name(path);
+    if is_listed("json yaml yml", extension) {
+        let root = tree.peek_yaml(path).ok()?;
+        let is_group = |data| {
+            yaml::get(data, "hosts")
+                .or_else(|| yaml::get(data, "children"))
+                .is_some()
+        };
+        let has_groups = yaml::entries(&root).iter().any(|entry| is_group(&entry.value));
+        return (has_groups || yaml::get(&root, "plugin").is_some()).then_some(true);
+    }
+    if is_listed("bak cfg example j2 md orig retry rst sample toml txt", extension) {
+        return None;
+    }
+
+    let text = crate::import::decode_text(&tree.load(path).ok()?.0).0;
+    let is_certain = text
+        .lines()
+        .any(|line| line.starts_with('[') || line.contains(" ansible_"));
+    match stem {
+        // This is the default of Ansible.
+        "hosts" => Some(true),
+        _ => crate::import::ansible::ini(path, &text).ok().map(|_| is_certain),
+    }
 }
 
 pub(super) fn is_playbook(tree: &Tree, path: &str) -> bool {
@@ -212,11 +222,15 @@ pub(super) fn is_playbook(tree: &Tree, path: &str) -> bool {
     matches!(tree.peek_yaml(path), Ok(Data::List(plays)) if plays.iter().any(|play| is_play(&play.value)))
 }
 
-/// Returns the playbooks at the top of the project and in `playbooks`, with `site.yml` first.
+/// Returns the playbooks with the name `site`, or else all playbooks.
 pub(super) fn find_playbooks(tree: &mut Tree) -> Vec<String> {
-    let mut paths = [tree.list(""), tree.list("playbooks"), tree.list("plays")].concat();
+    let mut paths = list_candidates(tree, "", 0);
     paths.retain(|path| is_listed("yaml yml", split_name(path).1) && is_playbook(tree, path));
-    paths.sort_by_key(|path| split_name(path).0 != "site");
+
+    let is_main = |path: &String| split_name(path).0 == "site";
+    if paths.iter().any(is_main) {
+        paths.retain(is_main);
+    }
     paths
 }
 
@@ -231,6 +245,12 @@ pub(super) fn report_unseen(tree: &mut Tree, directory: &str) {
         }
         if is_listed("library module_utils plugins", stem) || stem.ends_with("_plugins") {
             tree.leave(&path, "", PLUGIN);
+        } else if !tree.has_seen(&path) && is_playbook(tree, &path) {
+            tree.leave(
+                &path,
+                "",
+                "this playbook is not imported; if its state must last, import again with `--playbook`",
+            );
         } else if !tree.has_seen(&path) && !is_irrelevant {
             let reason = "no imported play or role names this path; copy it if a template or task needs it";
             tree.leave(&path, "", reason);

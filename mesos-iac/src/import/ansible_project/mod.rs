@@ -5,12 +5,18 @@
 mod code;
 mod definition;
 mod environments;
+mod ignored;
+mod keywords;
 mod kinds;
 mod layout;
 mod patterns;
 mod plays;
 mod report;
+mod search;
+mod steps;
+mod task_steps;
 mod tasks;
+mod template_calls;
 mod tree;
 mod trial;
 mod yaml;
@@ -21,13 +27,13 @@ use crate::cli::{CommandError, CommandOutput, exit_code};
 use crate::model::Problem;
 use crate::project::{NewProject, OriginArguments, ProjectError, ProjectFile};
 use crate::words::Location;
-use definition::{Assigner, find_variable_file};
 use environments::{Environment, copy_inventories};
 use layout::Layout;
 use mesos_iac_core::internal::visible;
-use plays::{Play, PlayReader, Plays, RoleUse};
+use plays::{Play, PlayReader, Plays};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use steps::Action;
 use tree::{Tree, is_encrypted, parent, split_name};
 use trial::{Definition, describe};
 
@@ -42,13 +48,13 @@ pub(super) struct ProjectArguments {
     /// Name of the crate and the cluster [default: that of the directory]
     #[arg(long, requires = "into")]
     name: Option<String>,
-    /// Inventory, relative to the Ansible project; repeatable [default: all that are found]
+    /// Inventory, relative to the Ansible project; repeatable [default: that of ansible.cfg, or the only one]
     #[arg(long = "inventory", value_name = "PATH", requires = "into")]
     inventories: Vec<String>,
-    /// Playbook, relative to the Ansible project; repeatable [default: all that are found]
+    /// Playbook, relative to the Ansible project; repeatable [default: site.yml, or the only one]
     #[arg(long = "playbook", value_name = "PATH", requires = "into")]
     playbooks: Vec<String>,
-    /// Variable that overrides all files, and completes the hosts of plays; repeatable
+    /// Variable that overrides all files, also in `hosts:`; `{inventory}` is the name of the inventory
     #[arg(long, value_name = "NAME=VALUE", requires = "into")]
     extra_vars: Vec<String>,
     #[command(flatten)]
@@ -68,9 +74,8 @@ struct Source {
     environments: Vec<Environment>,
     /// The environment to use if no inventory is valid, or `None` if the command line names the inventories.
     placeholder: Option<Environment>,
-    extra: BTreeMap<String, String>,
-    /// Variables in the patterns of plays.
-    pattern_variables: BTreeSet<String>,
+    /// The files and directories that Git ignores.
+    ignored: Vec<String>,
 }
 
 pub(super) fn import_project(
@@ -98,7 +103,7 @@ pub(super) fn import_project(
         true => {
             let json = serde_json::json!({
                 "name": project.name, "directory": project.directory.to_string_lossy(), "files": paths,
-                "items": items, "todos": report.todos, "errors": report.errors,
+                "items": items, "todos": report.todos, "errors": &report.errors | &report.decisions,
             });
             format!("{json}\n")
         }
@@ -113,7 +118,7 @@ pub(super) fn import_project(
             items.len(),
         ),
     });
-    if !items.is_empty() || !report.errors.is_empty() {
+    if !items.is_empty() || !report.errors.is_empty() || !report.decisions.is_empty() {
         output.exit_code = exit_code::INCOMPLETE;
     }
     output.remarks = format_and_remark(&project, lock_file.as_deref());
@@ -162,38 +167,21 @@ impl Source {
                 .unwrap_or_else(|| "expected a list of plays".to_owned());
             return Err(error(&format!("invalid playbook {path:?}: {problem}")));
         }
-        if playbooks.is_empty() {
-            playbooks = layout::find_playbooks(&mut tree);
-        }
-        let mut plays = PlayReader::read(&mut tree, &layout, &playbooks);
-        let is_imported = |path: &str| {
-            tree.real(path)
-                .is_some_and(|real| plays.imported_playbooks.contains(&real))
+        let only = |candidates: Vec<String>, option: &str| match candidates.len() {
+            0 | 1 => Ok(candidates),
+            _ => Err(
+                error(&format!("ambiguous {option}: {}", visible(&candidates.join(", "))))
+                    .hint(format!("name each one to import with `--{option} PATH`")),
+            ),
         };
-        let separate = playbooks
-            .iter()
-            .map(String::as_str)
-            .filter(|path| !is_imported(path))
-            .collect::<Vec<_>>();
-        if separate.len() > 1 && arguments.playbooks.is_empty() {
-            tree.report.add_todo(format!(
-                "remove the plays for single operations, such as a rollback, or import again with `--playbook`; \
-                 the playbooks are {}",
-                separate.join(", ")
-            ));
-        }
-        let mut pattern_variables = BTreeSet::new();
-        for play in &plays.plays {
-            patterns::substitute(&play.pattern, |name| {
-                let is_own = play.variables.iter().any(|variable| variable.name == name);
-                pattern_variables.extend((!is_own).then(|| name.to_owned()));
-                Some(String::new())
-            });
+        if playbooks.is_empty() {
+            playbooks = only(layout::find_playbooks(&mut tree), "playbook")?;
         }
         if inventories.is_empty() {
-            let selects_environment = pattern_variables.iter().any(|name| patterns::names_environment(name));
-            inventories = layout.find_inventories(&mut tree, selects_environment);
+            inventories = only(layout.find_inventories(&mut tree), "inventory")?;
         }
+
+        let mut plays = PlayReader::read(&mut tree, &layout, &playbooks);
         if plays.roles.is_empty() && inventories.is_empty() {
             return Err(
                 error("no inventory, playbook or role found").hint(match tree.is_directory("tasks") {
@@ -202,25 +190,26 @@ impl Source {
                 }),
             );
         }
-        let mut directories: BTreeSet<&str> = playbooks.iter().map(|path| parent(path)).collect();
-        if playbooks.is_empty() {
-            directories.insert("");
-            plays.plays = plays_for_roles(&plays);
-        }
-        let environments = copy_inventories(&mut tree, &inventories, &directories);
-        let placeholder = arguments
+        let files = plays.plays.iter().map(|play| play.at.file.clone()).collect::<Vec<_>>();
+        let mut directories: BTreeSet<&str> = files.iter().map(|path| parent(path)).collect();
+        directories.extend(playbooks.is_empty().then_some(""));
+        let mut environments = copy_inventories(&mut tree, &inventories, &directories);
+        let mut placeholder = arguments
             .inventories
             .is_empty()
             .then(|| Environment::placeholder(&mut tree, &directories));
-        for environment in environments.iter().chain(&placeholder) {
-            for play in &plays.plays {
-                for names in &play.variable_files {
-                    if let Some(path) = find_variable_file(&tree, environment, play, names, &extra) {
-                        tree.copy(&path);
-                    }
-                }
-            }
+        environments
+            .iter_mut()
+            .chain(&mut placeholder)
+            .for_each(|one| one.set_extra(&extra));
+
+        plays
+            .undecided
+            .extend(environments::find_undecided(&tree, &plays.plays, &environments));
+        if playbooks.is_empty() {
+            plays.plays = plays_for_roles(&plays);
         }
+
         directories.insert("");
         directories.extend(inventories.iter().map(|path| parent(path)));
         directories.extend(plays.roles.iter().map(|role| &*role.origin));
@@ -238,8 +227,7 @@ impl Source {
             plays,
             environments,
             placeholder,
-            extra,
-            pattern_variables,
+            ignored: ignored::find_ignored(directory)?,
         })
     }
 
@@ -255,7 +243,7 @@ impl Source {
         }
         let mut inventories = self.read_inventories(&project.directory)?;
         if let (Some(placeholder), true) = (self.placeholder.take(), inventories.is_empty()) {
-            write(&[placeholder.placeholder_file(&self.plays.plays, &self.extra)])?;
+            write(&[placeholder.placeholder_file(&self.plays.plays)])?;
             let todo = format!(
                 "replace the hosts in {}: the project has no usable inventory",
                 placeholder.path
@@ -264,17 +252,30 @@ impl Source {
             self.environments = vec![placeholder];
             inventories = self.read_inventories(&project.directory)?;
         }
-        let (mut definitions, variable_files) = self.define(&project.name, &inventories);
-        write(&variable_files)?;
+        let mut definitions = self.define(&project.name, &inventories);
+        write(
+            &self
+                .plays
+                .files
+                .iter()
+                .map(|(path, file)| ProjectFile::text(path, file.text.clone()))
+                .collect::<Vec<_>>(),
+        )?;
         for (definition, (_, inventory)) in definitions.iter_mut().zip(&inventories) {
             let is_read_elsewhere = |warning: &Problem| is_read_by_another(warning, &inventories);
-            let (roles, report) = (&self.plays.roles, &mut self.tree.report);
-            definition.try_out(&project.directory, inventory.clone(), roles, is_read_elsewhere, report);
+            let (plays, report) = (&self.plays, &mut self.tree.report);
+            definition.try_out(&project.directory, inventory.clone(), plays, is_read_elsewhere, report);
         }
         let assignments = definitions.iter().flat_map(|definition| &definition.assignments);
-        let assigned: BTreeSet<usize> = assignments
-            .flat_map(|assignment| assignment.roles.iter().copied())
-            .collect();
+        let mut used = BTreeSet::new();
+        for step in assignments.flat_map(|assignment| &self.plays.plays[assignment.play].steps) {
+            step.visit(&self.plays.entries, &mut |action| {
+                if let Action::Role(entry) = action {
+                    used.insert(*entry);
+                }
+            });
+        }
+        let assigned: BTreeSet<usize> = used.iter().map(|entry| self.plays.entries[*entry].role).collect();
         for (role, _) in self
             .plays
             .roles
@@ -282,7 +283,7 @@ impl Source {
             .zip(0..)
             .filter(|(_, index)| !assigned.contains(index))
         {
-            let reason = "no play gives this role to a host; assign it in src/main.rs, or delete its file";
+            let reason = "no play gives this role to a host; add its step to src/main.rs, or delete its file";
             self.tree
                 .report
                 .leave_file(&role.origin, &format!("src/roles/{}.rs", role.module), reason);
@@ -294,11 +295,12 @@ impl Source {
             definitions: &definitions,
             has_encrypted_files,
         };
-        let mut files = code::role_files(&self.plays.roles, &assigned);
+        let mut files = code::role_files(&self.plays, &used);
         files.push(program.main_file());
         for definition in definitions.iter().filter(|definition| !definition.snapshot.is_empty()) {
             files.push(project.snapshot_file("src/main.rs", program.snapshot_name(definition), &definition.snapshot));
         }
+        let ignored = ignored::ignore_copies(&self.ignored, &mut self.tree, &self.plays);
         let report = &mut self.tree.report;
         if let [default, _, ..] = &definitions[..] {
             let names = definitions
@@ -313,6 +315,10 @@ impl Source {
         }
         files.push(ProjectFile::text(NOTES_FILE, report.to_text()));
         files.extend(project.cargo_files(false, lock_file));
+        match files.iter_mut().find(|file| file.path == ".gitignore") {
+            Some(file) => file.content.extend(ignored.bytes()),
+            None => files.extend((!ignored.is_empty()).then(|| ProjectFile::text(".gitignore", ignored))),
+        }
         write(&files)?;
         Ok(definitions.len())
     }
@@ -341,39 +347,27 @@ impl Source {
         Ok(inventories)
     }
 
-    fn define(&mut self, name: &str, inventories: &[(Environment, Inventory)]) -> (Vec<Definition>, Vec<ProjectFile>) {
-        let mut assigner = Assigner {
-            tree: &mut self.tree,
-            plays: &self.plays,
-            extra: &self.extra,
-            files: Vec::new(),
-            names_by_file: BTreeMap::new(),
-        };
+    fn define(&mut self, name: &str, inventories: &[(Environment, Inventory)]) -> Vec<Definition> {
         let mut definitions = Vec::new();
         for (environment, inventory) in inventories {
-            let mut extra = self.extra.clone();
-            for variable in &self.pattern_variables {
-                if environment.gives_name_to(variable) && !extra.contains_key(variable) {
-                    extra.insert(variable.clone(), environment.name.clone());
-                    let todo = format!("confirm that the variable `{variable}` is the name of the inventory");
-                    assigner.tree.report.add_todo(todo);
-                }
-            }
+            let (assignments, undecided) =
+                definition::assign(&self.plays, environment, inventory, &mut self.tree.report);
             definitions.push(Definition {
                 cluster_name: match inventories.len() {
                     1 => name.to_owned(),
                     _ => format!("{name}-{}", environment.name),
                 },
-                assignments: assigner.assign(environment, inventory),
+                assignments,
                 environment: environment.clone(),
-                extra,
+                undecided,
+                unused: BTreeSet::new(),
                 removed: BTreeSet::new(),
                 ignored: BTreeSet::new(),
                 allowed: BTreeSet::new(),
                 snapshot: String::new(),
             });
         }
-        (definitions, assigner.files)
+        definitions
     }
 }
 
@@ -388,13 +382,16 @@ fn plays_for_roles(plays: &Plays) -> Vec<Play> {
         name: "no playbook uses this role".to_owned(),
         pattern: role.module.clone(),
         variables: Vec::new(),
-        variable_files: Vec::new(),
-        roles: vec![RoleUse {
-            role: index,
-            parameters: Vec::new(),
-        }],
+        steps: vec![Action::Role(index).into()],
     };
-    plays.roles.iter().zip(0..).map(play).collect()
+    let entries = plays
+        .entries
+        .iter()
+        .zip(0..)
+        .filter(|(entry, _)| entry.function == "step");
+    entries
+        .map(|(entry, index)| play((&plays.roles[entry.role], index)))
+        .collect()
 }
 
 /// Returns whether a warning is about a skipped variable file whose group or host is in another inventory.

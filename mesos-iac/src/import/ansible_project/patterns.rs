@@ -3,12 +3,6 @@
 use crate::import::ansible::Inventory;
 use std::collections::BTreeSet;
 
-/// Returns whether a variable in a pattern names the environment, as `env` in `web:&{{ env }}` does.
-pub(super) fn names_environment(variable: &str) -> bool {
-    let mut words = variable.split('_');
-    words.any(|word| ["env", "environment", "stage"].contains(&word))
-}
-
 /// Replaces each `{{ NAME }}` and `{{ NAME | default('TEXT') }}`. Returns `None` if another template remains.
 pub(super) fn substitute(text: &str, mut value_of: impl FnMut(&str) -> Option<String>) -> Option<String> {
     let mut parts = text.split("{{");
@@ -55,7 +49,6 @@ pub(super) fn split_terms(pattern: &str) -> Vec<(&str, &str)> {
 pub(super) struct Selection {
     /// Pattern for `Inventory::group`, or `None` if the play can have no hosts.
     pub(super) pattern: Option<String>,
-    pub(super) hosts: BTreeSet<String>,
     /// Names that the inventory lacks. Ansible skips them too.
     pub(super) unknown: Vec<String>,
     /// True if the pattern has wildcards or positions, so that the new pattern lists today's hosts.
@@ -68,7 +61,7 @@ pub(super) fn select(inventory: &Inventory, pattern: &str) -> Selection {
         terms.push(("", "all"));
     }
     terms.sort_by_key(|(operator, _)| !operator.is_empty());
-    let (mut hosts, mut unknown, mut kept) = (BTreeSet::new(), Vec::new(), Vec::new());
+    let (mut hosts, mut unknown, mut kept) = (BTreeSet::<String>::new(), Vec::new(), Vec::new());
     let (mut is_expanded, mut is_possible) = (false, false);
     for (operator, name) in terms {
         let name = if name == "*" { "all" } else { name };
@@ -92,11 +85,10 @@ pub(super) fn select(inventory: &Inventory, pattern: &str) -> Selection {
         }
     }
     if is_expanded {
-        kept = hosts.iter().cloned().collect();
+        kept = hosts.into_iter().collect();
     }
     Selection {
         pattern: (is_possible && !kept.is_empty()).then(|| kept.join(":")),
-        hosts,
         unknown,
         is_expanded,
     }

@@ -1,6 +1,10 @@
 //! Reads playbooks, and the roles that they use.
 
+use super::keywords::{WrittenFile, find_unsupported, read_conditions, read_vars};
 use super::layout::{Layout, is_role};
+use super::search::{Search, split_anchor};
+use super::steps::{Action, Entry, Step, StepOption};
+use super::task_steps::TaskReader;
 use super::tasks::{Lister, Listing, find_main, show, show_text};
 use super::tree::{Tree, child, file_name, is_encrypted, is_listed, join, parent, split_name};
 use super::yaml;
@@ -13,12 +17,15 @@ use std::path::PathBuf;
 
 /// Keywords of a play that the import converts, or that mean nothing to a definition.
 const PLAY_KEYWORDS: &str = "any_errors_fatal become collections force_handlers gather_facts handlers hosts name post_tasks \
-    pre_tasks roles tags tasks vars vars_files";
+    pre_tasks roles tags tasks vars vars_files when";
 /// Keywords beside the name of a role. All other keys are parameters.
 const ROLE_KEYWORDS: &str = "any_errors_fatal become become_flags become_method become_user check_mode collections \
     connection delegate_facts delegate_to diff environment ignore_errors ignore_unreachable module_defaults name no_log \
     remote_user role run_once tags throttle timeout vars when";
 const MAX_IMPORT_DEPTH: usize = 64;
+const MAX_PLAYS: usize = 5000;
+/// Limit on the steps of a role, with each use of another role counted.
+const MAX_STEPS: usize = 10_000;
 const MAX_NAME_LENGTH: usize = 80;
 
 /// A Rust role: a role of Ansible, or the tasks of a play.
@@ -30,12 +37,6 @@ pub(super) struct Role {
     pub(super) origin: String,
     /// True if the new project has the role's directory, and can read its variables.
     pub(super) has_files: bool,
-    /// Names of the variables in `defaults` and `vars`.
-    pub(super) variables: BTreeSet<String>,
-    /// Names of the variables in `vars`.
-    pub(super) overriding: BTreeSet<String>,
-    /// Dependencies and included roles.
-    pub(super) needs: Vec<RoleUse>,
     /// Descriptions of the places that use the role.
     pub(super) users: Vec<String>,
     pub(super) listing: Listing,
@@ -56,20 +57,12 @@ impl Role {
     }
 }
 
-#[derive(Clone)]
-pub(super) struct RoleUse {
-    pub(super) role: usize,
-    pub(super) parameters: Vec<Variable>,
-}
-
 pub(super) struct Play {
     pub(super) at: Location,
     pub(super) name: String,
     pub(super) pattern: String,
     pub(super) variables: Vec<Variable>,
-    /// Entries of `vars_files`. The first existing file of an entry counts.
-    pub(super) variable_files: Vec<Vec<String>>,
-    pub(super) roles: Vec<RoleUse>,
+    pub(super) steps: Vec<Step>,
 }
 
 /// The plays and roles of a project.
@@ -77,35 +70,34 @@ pub(super) struct Play {
 pub(super) struct Plays {
     pub(super) plays: Vec<Play>,
     pub(super) roles: Vec<Role>,
-    /// Real paths of the playbooks that `import_playbook` names.
-    pub(super) imported_playbooks: BTreeSet<PathBuf>,
+    pub(super) entries: Vec<Entry>,
+    /// The files of `playbook_vars`, by their paths.
+    pub(super) files: BTreeMap<String, WrittenFile>,
+    /// The decisions that concern the whole project.
+    pub(super) undecided: Vec<Step>,
 }
 
-impl Plays {
-    /// Returns the uses and those of the roles that they need, each after its needs.
-    pub(super) fn with_needs<'p>(&'p self, uses: &'p [RoleUse]) -> Vec<&'p RoleUse> {
-        let (mut all, mut expanded) = (Vec::new(), BTreeSet::new());
-        let mut open = uses.iter().rev().map(|one| (one, false)).collect::<Vec<_>>();
-        while let Some((one, is_ready)) = open.pop() {
-            if is_ready || !expanded.insert(one.role) {
-                all.push(one);
-            } else {
-                open.push((one, true));
-                open.extend(self.roles[one.role].needs.iter().rev().map(|need| (need, false)));
-            }
-        }
-        all
-    }
+/// The keywords that `import_playbook` passes to its plays.
+#[derive(Clone, Default)]
+struct Inherited {
+    variables: Vec<Variable>,
+    conditions: Vec<StepOption>,
+    open_playbooks: Vec<String>,
 }
 
 pub(super) struct PlayReader<'a> {
-    tree: &'a mut Tree,
+    pub(super) tree: &'a mut Tree,
     layout: &'a Layout,
-    found: Plays,
-    /// The plays of each playbook, including the imported ones.
-    playbooks: BTreeMap<PathBuf, BTreeSet<usize>>,
+    pub(super) found: Plays,
+    /// The reason for each `template` task that no call can replace.
+    pub(super) incomplete_calls: BTreeMap<Location, String>,
+    /// The names of the variables in each copied file that a step reads.
+    pub(super) names_in_files: BTreeMap<String, Vec<String>>,
     role_indexes: BTreeMap<PathBuf, usize>,
-    unread_roles: Vec<usize>,
+    /// The entry for each role and file of tasks. It is `None` while it is being read.
+    entry_indexes: BTreeMap<(usize, String), Option<usize>>,
+    /// The roles with `allow_duplicates`.
+    repeatable_roles: BTreeSet<usize>,
     /// Directories of the playbooks that were read.
     directories: BTreeSet<String>,
     taken_names: BTreeSet<String>,
@@ -116,10 +108,15 @@ impl<'a> PlayReader<'a> {
         let mut reader = Self {
             tree,
             layout,
-            found: Plays::default(),
-            playbooks: BTreeMap::new(),
+            found: Plays {
+                undecided: layout.undecided.clone(),
+                ..Plays::default()
+            },
+            incomplete_calls: BTreeMap::new(),
+            names_in_files: BTreeMap::new(),
             role_indexes: BTreeMap::new(),
-            unread_roles: Vec::new(),
+            entry_indexes: BTreeMap::new(),
+            repeatable_roles: BTreeSet::new(),
             directories: BTreeSet::new(),
             taken_names: BTreeSet::new(),
         };
@@ -128,37 +125,45 @@ impl<'a> PlayReader<'a> {
             reader.register_role(&directory);
         }
         for path in playbooks {
-            reader.read_playbook(path, 0);
+            reader.read_playbook(path, Inherited::default());
         }
-        while let Some(index) = reader.unread_roles.pop() {
-            reader.read_role(index);
+
+        // A role that no play uses needs no decision.
+        let decisions = reader.found.undecided.len();
+        for role in reader.role_indexes.values().copied().collect::<Vec<_>>() {
+            reader.read_entry_of_role(role, "main");
+        }
+        reader
+            .found
+            .undecided
+            .truncate(if playbooks.is_empty() { usize::MAX } else { decisions });
+
+        for index in reader.role_indexes.values() {
+            let role = &mut reader.found.roles[*index];
+            role.listing = Lister::new(reader.tree, &role.origin, &reader.incomplete_calls).list_role();
         }
         reader.found
     }
 
-    fn read_playbook(&mut self, path: &str, depth: usize) -> BTreeSet<usize> {
-        let real = self.tree.real(path).unwrap_or_default();
-        if let Some(plays) = self.playbooks.get(&real) {
-            return plays.clone();
-        }
-        self.playbooks.insert(real.clone(), BTreeSet::new());
+    fn read_playbook(&mut self, path: &str, mut inherited: Inherited) {
         if self.directories.insert(parent(path).to_owned()) {
             for folder in ["files", "templates", "vars"] {
                 self.tree.copy(&child(parent(path), folder));
             }
         }
-        let mut plays = BTreeSet::new();
+
+        inherited.open_playbooks.push(path.to_owned());
         match self.tree.read_yaml(path) {
-            Some(Data::List(items)) => items.iter().for_each(|item| plays.extend(self.read_entry(item, depth))),
-            Some(_) => self.tree.leave(path, "", "the file is not a list of plays"),
-            None => {}
+            Some(Data::List(items)) => items.iter().for_each(|item| self.read_entry(item, inherited.clone())),
+            _ => self
+                .found
+                .undecided
+                .push(Action::Undecided(format!("{path} is no list of plays")).into()),
         }
-        self.playbooks.insert(real, plays.clone());
-        plays
     }
 
-    /// Reads a play or an `import_playbook`, and returns the indexes of the plays.
-    fn read_entry(&mut self, Item { value, at, .. }: &Item, depth: usize) -> BTreeSet<usize> {
+    /// Reads a play or an `import_playbook`.
+    fn read_entry(&mut self, Item { value, at, .. }: &Item, mut inherited: Inherited) {
         let is_import = |name: &str| name.ends_with("import_playbook") || name == "include";
         let (imports, keywords): (Vec<_>, Vec<_>) = yaml::entries(value).iter().partition(|key| is_import(&key.name));
         for keyword in keywords
@@ -169,92 +174,200 @@ impl<'a> PlayReader<'a> {
                 .report
                 .leave(&keyword.at, &keyword.name, "this keyword of a play is not converted");
         }
-        let variables = read_vars(value);
+
+        inherited.variables.splice(..0, read_vars(value));
+        inherited.conditions.extend(read_conditions(value));
         let Some(import) = imports.first() else {
-            return BTreeSet::from([self.read_play(value, at, variables)]);
+            return self.read_play(value, at, inherited);
         };
+
         let name = yaml::text(&import.value).unwrap_or_default();
-        let path = join(parent(&at.file), name.trim_start_matches("{{ playbook_dir }}/"));
-        let Some(path) = path.filter(|path| self.tree.is_file(path) && depth < MAX_IMPORT_DEPTH) else {
-            self.tree
-                .report
-                .leave(at, name, "the imported playbook is computed or missing");
-            return BTreeSet::new();
-        };
-        self.found.imported_playbooks.extend(self.tree.real(&path));
-        let plays = self.read_playbook(&path, depth + 1);
-        for play in &plays {
-            self.found.plays[*play].variables.extend(variables.iter().cloned());
+        let has_room = inherited.open_playbooks.len() < MAX_IMPORT_DEPTH && self.found.plays.len() < MAX_PLAYS;
+        let path = join(parent(&at.file), split_anchor(name).1);
+        match path.filter(|path| self.tree.is_file(path) && has_room && !inherited.open_playbooks.contains(path)) {
+            Some(path) => self.read_playbook(&path, inherited),
+            None => {
+                let reason = format!(
+                    "the playbook {} is computed or missing, or imports itself",
+                    show_text(name)
+                );
+                self.found.undecided.push(Step::undecided(at, &reason));
+            }
         }
-        plays
     }
 
-    fn read_play(&mut self, play: &Data, at: &Location, variables: Vec<Variable>) -> usize {
+    fn read_play(&mut self, play: &Data, at: &Location, inherited: Inherited) {
         let directory = parent(&at.file);
-        let mut roles = yaml::list(play, "roles")
+        directory.clone_into(&mut self.tree.playbook_directory);
+
+        let mut steps = Vec::from_iter(
+            self.write_variables(&inherited.variables)
+                .map(|path| Action::VarsFile(path).into()),
+        );
+        let prompted = yaml::list(play, "vars_prompt")
             .iter()
-            .filter_map(|item| self.read_use(item, directory))
-            .collect::<Vec<_>>();
-        let listing = Lister::new(self.tree, directory).list_play(play);
-        if !listing.lines.is_empty() {
-            let role = self.add_role(&format!("{}_tasks", split_name(&at.file).0), at.to_string());
-            self.add_listing(role, listing, directory);
-            let parameters = Vec::new();
-            roles.push(RoleUse { role, parameters });
-        }
-        let patterns = yaml::get(play, "hosts").map(yaml::one_or_many).unwrap_or_default();
-        let variable_files = yaml::get(play, "vars_files").map(yaml::one_or_many).unwrap_or_default();
-        let names = |entry| {
-            yaml::one_or_many(entry)
+            .flat_map(|item| yaml::texts(&item.value, "name"));
+        steps.extend(prompted.map(|name| Action::Unknown([name.to_owned()].into()).into()));
+        for entry in yaml::get(play, "vars_files").into_iter().flat_map(yaml::one_or_many) {
+            let names = yaml::one_or_many(entry)
                 .into_iter()
                 .filter_map(yaml::text)
                 .map(str::to_owned)
-                .collect()
-        };
+                .collect::<Vec<_>>();
+            steps.push(self.choose_variables(
+                Search {
+                    directory,
+                    at,
+                    folder: "vars",
+                },
+                &names,
+                false,
+                Action::VarsFile,
+            ));
+        }
+
+        let mut roles = Vec::from_iter(self.read_tasks_of_play(play, at, &["pre_tasks"]));
+        roles.extend(
+            yaml::list(play, "roles")
+                .iter()
+                .map(|item| self.read_use(item, directory)),
+        );
+        roles.extend(self.read_tasks_of_play(play, at, &["tasks", "post_tasks", "handlers"]));
+        self.drop_needless_once(&mut roles);
+        steps.extend(roles.into_iter().map(|step| step.with(inherited.conditions.clone())));
+
         self.found.plays.push(Play {
             at: at.clone(),
             name: yaml::get(play, "name")
                 .map(|name| show("name", name))
                 .unwrap_or_default(),
-            pattern: patterns
-                .into_iter()
-                .filter_map(yaml::text)
-                .collect::<Vec<_>>()
-                .join(","),
-            variables,
-            variable_files: variable_files.into_iter().map(names).collect(),
-            roles,
+            pattern: yaml::texts(play, "hosts").join(","),
+            variables: inherited.variables,
+            steps,
         });
-        self.found.plays.len() - 1
+    }
+
+    /// Removes `.once()` from the roles that have no other use in their play.
+    fn drop_needless_once(&self, steps: &mut [Step]) {
+        let mut counts = BTreeMap::<usize, usize>::new();
+        for step in &*steps {
+            step.visit(&self.found.entries, &mut |action| {
+                if let Action::Role(entry) = action {
+                    *counts.entry(*entry).or_default() += 1;
+                }
+            });
+        }
+
+        for step in steps
+            .iter_mut()
+            .filter(|step| matches!(step.action, Action::Role(entry) if counts[&entry] == 1))
+        {
+            step.options.retain(|option| !matches!(option, StepOption::Once));
+        }
+    }
+
+    /// Returns the use of a new role that has some sections of a play.
+    fn read_tasks_of_play(&mut self, play: &Data, at: &Location, sections: &[&str]) -> Option<Step> {
+        sections.iter().find(|section| !yaml::list(play, section).is_empty())?;
+        let role = self.add_role(&format!("{}_{}", split_name(&at.file).0, sections[0]), at.to_string());
+
+        let running = sections.iter().filter(|section| **section != "handlers");
+        let tasks = running
+            .flat_map(|section| yaml::list(play, section))
+            .cloned()
+            .collect::<Vec<_>>();
+        let steps = TaskReader::read(self, parent(&at.file), &at.file, &tasks);
+        self.found.roles[role].listing =
+            Lister::new(self.tree, parent(&at.file), &self.incomplete_calls).list_play(play, sections);
+
+        self.found.entries.push(Entry {
+            role,
+            function: "step".to_owned(),
+            dependencies: Vec::new(),
+            steps,
+        });
+        Some(Action::Role(self.found.entries.len() - 1).into())
     }
 
     /// Reads an entry of `roles` or `dependencies`. `directory` is that of the playbook, or the parent of the role.
-    fn read_use(&mut self, Item { value, at, .. }: &Item, directory: &str) -> Option<RoleUse> {
+    fn read_use(&mut self, Item { value, at, .. }: &Item, directory: &str) -> Step {
         let named = ["role", "name", "src"].iter().find_map(|key| yaml::get(value, key));
-        let role = self.find_role(yaml::text(named.unwrap_or(value)).unwrap_or_default(), at, directory)?;
-        let (mut parameters, mut user) = (read_vars(value), vec![at.to_string()]);
-        for entry in yaml::entries(value) {
-            match entry.name.as_str() {
-                "name" | "role" | "tags" | "vars" | "become" => {}
-                "environment" | "module_defaults" => user.push(entry.name.clone()),
-                name if is_listed(ROLE_KEYWORDS, name) => user.push(format!("{name}: {}", show(name, &entry.value))),
-                _ => parameters.push(entry.clone()),
+        let mut step = self.use_role(
+            yaml::text(named.unwrap_or(value)).unwrap_or_default(),
+            "",
+            at,
+            directory,
+        );
+        let (keywords, parameters): (Vec<_>, Vec<_>) = yaml::entries(value)
+            .iter()
+            .cloned()
+            .partition(|key| is_listed(ROLE_KEYWORDS, &key.name));
+
+        if let Action::Role(entry) = step.action {
+            let role = self.found.entries[entry].role;
+            let others = keywords
+                .iter()
+                .filter(|key| !is_listed("become name role tags vars when", &key.name));
+            let notes = others.map(|key| match key.name.as_str() {
+                name @ ("environment" | "module_defaults") => format!("; {name}"),
+                name => format!("; {name}: {}", show(name, &key.value)),
+            });
+            if let Some(user) = self.found.roles[role].users.last_mut() {
+                user.extend(notes);
             }
+
+            let is_plain = parameters.is_empty() && keywords.iter().all(|key| !is_listed("tags vars when", &key.name));
+            step.options
+                .extend((is_plain && !self.repeatable_roles.contains(&role)).then_some(StepOption::Once));
+            step.options
+                .extend(find_unsupported(&Data::Map(keywords), "delegate_to run_once"));
         }
-        if !parameters.is_empty() {
-            let names = parameters.iter().map(|parameter| &*parameter.name).collect::<Vec<_>>();
-            user.push(format!("parameters: {}", show_text(&names.join(", "))));
-        }
-        self.found.roles[role].users.push(user.join("; "));
-        Some(RoleUse { role, parameters })
+
+        let step = self.with_variables(step, &read_vars(value), StepOption::Vars);
+        self.with_variables(step, &parameters, StepOption::Parameters)
+            .with(read_conditions(value))
     }
 
-    fn find_role(&mut self, name: &str, at: &Location, directory: &str) -> Option<usize> {
-        let relative = name.trim_start_matches("{{ playbook_dir }}/");
-        let mut directories = vec![child(directory, "roles")];
+    /// Returns the use of a role. `tasks` is the value of `tasks_from`, or empty.
+    pub(super) fn use_role(&mut self, name: &str, tasks: &str, at: &Location, directory: &str) -> Step {
+        let undecided = |problem| Step::undecided(at, &format!("the role {} {problem}", show_text(name)));
+        let Some(role) = self.find_role(name, directory) else {
+            return undecided(match yaml::is_template(split_anchor(name).1) {
+                true => "has a computed name; choose it with `Step::first_found(…)`",
+                false => "is missing; install it into the project with `ansible-galaxy`, and import again",
+            });
+        };
+
+        let tasks = if tasks.is_empty() {
+            "main"
+        } else {
+            tasks.trim_end_matches(".yml").trim_end_matches(".yaml")
+        };
+        let entry = self.read_entry_of_role(role, tasks);
+        self.found.roles[role].users.push(at.to_string());
+        entry.map_or_else(
+            || undecided("includes itself, or too many other roles"),
+            |entry| Action::Role(entry).into(),
+        )
+    }
+
+    /// Returns the variables that a step sets for later ones.
+    pub(super) fn names_set_by(&self, step: &Step) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        step.visit(&self.found.entries, &mut |action| match action {
+            Action::IncludeVars(path) => names.extend(self.names_in_files[path].iter().cloned()),
+            Action::SetFact(path) => names.extend(self.found.files[path].names.iter().cloned()),
+            _ => {}
+        });
+        names
+    }
+
+    fn find_role(&mut self, name: &str, directory: &str) -> Option<usize> {
+        let relative = split_anchor(name).1;
+        let mut directories = vec![child(&self.tree.playbook_directory, "roles")];
         directories.extend(self.layout.role_directories.iter().cloned());
         directories.extend(self.directories.iter().map(|directory| child(directory, "roles")));
-        directories.push(directory.to_owned());
+        directories.extend([directory.to_owned(), self.tree.playbook_directory.clone()]);
         let mut paths = directories
             .iter()
             .filter_map(|directory| join(directory, relative))
@@ -272,13 +385,6 @@ impl<'a> PlayReader<'a> {
         let path = paths
             .iter()
             .find(|path| !name.is_empty() && !path.is_empty() && is_role(self.tree, path));
-        if path.is_none() {
-            let reason = match yaml::is_template(relative) {
-                true => "the name of the role is computed; assign the role in src/main.rs",
-                false => "the role is missing; install it into the project with `ansible-galaxy`, and import again",
-            };
-            self.tree.report.leave(at, name, reason);
-        }
         Some(self.register_role(path?))
     }
 
@@ -292,7 +398,6 @@ impl<'a> PlayReader<'a> {
             .map_or(file_name(directory), |(_, name)| name);
         let index = self.add_role(name, directory.to_owned());
         self.role_indexes.insert(real, index);
-        self.unread_roles.push(index);
         index
     }
 
@@ -311,59 +416,87 @@ impl<'a> PlayReader<'a> {
         self.found.roles.len() - 1
     }
 
-    fn add_listing(&mut self, index: usize, listing: Listing, directory: &str) {
-        for (name, at) in &listing.roles {
-            if let Some(role) = self.find_role(name, at, directory).filter(|role| *role != index) {
-                self.found.roles[role].users.push(at.to_string());
-                let parameters = Vec::new();
-                self.found.roles[index].needs.push(RoleUse { role, parameters });
-            }
+    /// Returns the index of the entry for a role and the name of one of its files of tasks.
+    fn read_entry_of_role(&mut self, role: usize, tasks: &str) -> Option<usize> {
+        let (key, directory) = ((role, tasks.to_owned()), self.found.roles[role].origin.clone());
+        let depth = self.entry_indexes.values().filter(|index| index.is_none()).count();
+        if self.entry_indexes.contains_key(&key) || depth > MAX_IMPORT_DEPTH {
+            return *self.entry_indexes.get(&key)?;
         }
-        self.found.roles[index].listing = listing;
+        self.entry_indexes.insert(key.clone(), None);
+
+        let mut invalid = self.copy_role(role);
+        let meta = find_main(self.tree, &child(&directory, "meta")).map(|path| (self.tree.read_yaml(&path), path));
+        let meta = meta
+            .and_then(|(data, path)| data.ok_or_else(|| invalid.push(path)).ok())
+            .unwrap_or(Data::Null);
+        let repeats = yaml::get(&meta, "allow_duplicates").is_some_and(|value| value.to_json() == true);
+        self.repeatable_roles.extend(repeats.then_some(role));
+        let dependencies = yaml::list(&meta, "dependencies")
+            .iter()
+            .map(|item| self.read_use(item, parent(&directory)))
+            .collect();
+
+        let paths = [".yml", ".yaml", ".json", ""].map(|ending| format!("{directory}/tasks/{tasks}{ending}"));
+        let path = paths.iter().find(|path| self.tree.is_file(path));
+        let mut steps = Vec::new();
+        match path.map(|path| (path, self.tree.read_yaml(path))) {
+            Some((path, Some(Data::List(items)))) => steps = TaskReader::read(self, &directory, path, &items),
+            Some((_, Some(Data::Null))) => {}
+            None if tasks == "main" => {}
+            _ => invalid.push(path.unwrap_or(&paths[0]).clone()),
+        }
+        steps.extend(
+            invalid
+                .iter()
+                .map(|path| Action::Undecided(format!("{path} is computed, missing, invalid or not copied")).into()),
+        );
+
+        let name = if tasks == "main" {
+            "step".to_owned()
+        } else {
+            to_identifier(&format!("step from {tasks}"), "_")
+        };
+        let function = make_unique_name(&name, |name| {
+            self.found
+                .entries
+                .iter()
+                .any(|one| one.role == role && one.function == name)
+        });
+        self.found.entries.push(Entry {
+            role,
+            function,
+            dependencies,
+            steps,
+        });
+
+        let (index, mut count) = (self.found.entries.len() - 1, 0);
+        Step::from(Action::Role(index)).visit(&self.found.entries, &mut |_| count += 1);
+        let index = (count <= MAX_STEPS).then_some(index);
+        self.entry_indexes.insert(key, index);
+        index
     }
 
-    fn read_role(&mut self, index: usize) {
-        let directory = self.found.roles[index].origin.clone();
+    /// Copies the files of a role. Returns those with variables that the new project cannot read.
+    fn copy_role(&mut self, index: usize) -> Vec<String> {
+        let role = &mut self.found.roles[index];
         for folder in ["defaults", "files", "templates", "vars"] {
-            self.tree.copy(&child(&directory, folder));
+            self.tree.copy(&child(&role.origin, folder));
         }
-        let meta = find_main(self.tree, &child(&directory, "meta")).and_then(|path| self.tree.read_yaml(&path));
-        for item in meta.iter().flat_map(|meta| yaml::list(meta, "dependencies")) {
-            let need = self.read_use(item, parent(&directory));
-            self.found.roles[index].needs.extend(need);
-        }
-        let listing = Lister::new(self.tree, &directory).list_role();
-        self.add_listing(index, listing, parent(&directory));
-        let mut is_valid = true;
-        for folder in ["defaults", "vars"] {
-            let main = find_main(self.tree, &child(&directory, folder));
-            for path in main.map(|main| self.tree.files(&main)).unwrap_or_default() {
-                let extension = split_name(&path).1;
-                if self.tree.copies.contains_key(&path)
-                    && (extension.is_empty() || is_listed("json yaml yml", extension))
-                {
-                    let variables = read_variable_file(self.tree, &path);
-                    is_valid &= variables.is_some();
-                    let names = variables.into_iter().flatten().map(|variable| variable.name);
-                    let role = &mut self.found.roles[index];
-                    for name in names {
-                        role.overriding.extend((folder == "vars").then(|| name.clone()));
-                        role.variables.insert(name);
-                    }
-                }
-            }
-        }
-        if !is_valid {
-            let reason = "a variable file of the role is invalid; correct it, and call `.role_for(…)` in src/main.rs";
-            self.tree.leave(&directory, "", reason);
-        }
-        self.found.roles[index].has_files = is_valid && self.tree.has_copies_in(&directory);
-    }
-}
 
-fn read_vars(data: &Data) -> Vec<Variable> {
-    let maps = yaml::get(data, "vars").map(yaml::one_or_many).unwrap_or_default();
-    maps.into_iter().flat_map(yaml::entries).cloned().collect()
+        let mut paths = Vec::new();
+        for folder in ["defaults", "vars"] {
+            let main = find_main(self.tree, &child(&role.origin, folder));
+            paths.extend(main.into_iter().flat_map(|main| self.tree.files(&main)));
+        }
+        paths.retain(|path| {
+            matches!(split_name(path).1, "" | "json" | "yaml" | "yml") && !file_name(path).starts_with('.')
+        });
+        paths.retain(|path| read_variable_file(self.tree, path).is_none());
+
+        role.has_files = paths.is_empty() && self.tree.has_copies_in(&role.origin);
+        paths
+    }
 }
 
 /// Returns the variables of a copied file, or `None` if the new project cannot read it. An encrypted file has none.

@@ -13,6 +13,8 @@ pub(super) struct Report {
     pub(super) todos: Vec<String>,
     /// Errors that `check` reports for the new project.
     pub(super) errors: BTreeSet<String>,
+    /// The errors of the lint `undecided-import`.
+    pub(super) decisions: BTreeSet<String>,
 }
 
 impl Report {
@@ -57,6 +59,11 @@ impl Report {
             }));
         }
         lines.extend(self.todos.iter().map(|todo| format!("to do: {todo}")));
+        lines.extend(
+            (!self.decisions.is_empty())
+                .then(|| "undecided: `check` fails until you have dealt with these steps".to_owned()),
+        );
+        lines.extend(self.decisions.iter().map(|decision| format!("  {decision}")));
         let errors = self.errors.iter();
         lines.extend(errors.map(|error| format!("to do: correct this error of `check`: {error}")));
         lines.iter().map(|line| visible(line) + "\n").collect()

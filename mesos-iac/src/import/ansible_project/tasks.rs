@@ -1,7 +1,8 @@
 //! Lists the tasks and handlers of a role or a play as text for comments.
 
 use super::kinds::{describe_kind, short_name};
-use super::tree::{Tree, child, file_name, is_listed, join, parent, split_name};
+use super::search::Search;
+use super::tree::{Tree, child, is_listed, split_name};
 use super::yaml;
 use crate::import::passwords::hide_passwords;
 use crate::import::{Data, Item};
@@ -22,10 +23,6 @@ const MAX_SHOWN_CHARACTERS: usize = 300;
 pub(super) struct Listing {
     pub(super) lines: Vec<String>,
     pub(super) count: usize,
-    /// Roles that `import_role` and `include_role` name.
-    pub(super) roles: Vec<(String, Location)>,
-    /// Files that `include_vars` reads on every host.
-    pub(super) variable_files: Vec<String>,
 }
 
 pub(super) struct Lister<'a> {
@@ -34,25 +31,25 @@ pub(super) struct Lister<'a> {
     directory: &'a str,
     listing: Listing,
     listed_files: BTreeSet<String>,
-    has_computed_include: bool,
+    /// The reason for each `template` task that no call can replace.
+    incomplete_calls: &'a BTreeMap<Location, String>,
 }
 
 /// The position of a task in includes and blocks.
 #[derive(Clone, Copy, Default)]
 struct Nesting {
     depth: usize,
-    is_conditional: bool,
 }
 
-struct Task<'t> {
-    item: &'t Item,
-    module: &'t str,
+pub(super) struct Task<'t> {
+    pub(super) item: &'t Item,
+    pub(super) module: &'t str,
     /// Options that are single values. A value without a name has the empty name.
-    options: BTreeMap<String, String>,
+    pub(super) options: BTreeMap<String, String>,
 }
 
 impl<'t> Task<'t> {
-    fn parse(item: &'t Item) -> Self {
+    pub(super) fn parse(item: &'t Item) -> Self {
         let is_keyword = |name: &str| is_shown(name) || is_listed(OTHER_KEYWORDS, name);
         let action = yaml::entries(&item.value).iter().find(|entry| !is_keyword(&entry.name));
         let (mut module, mut options) = (action.map_or("", |action| &action.name), BTreeMap::new());
@@ -82,15 +79,23 @@ impl<'t> Task<'t> {
         Self { item, module, options }
     }
 
-    fn option(&self, names: &[&str]) -> &str {
+    pub(super) fn option(&self, names: &[&str]) -> &str {
         names
             .iter()
             .find_map(|name| self.options.get(*name))
             .map_or("", String::as_str)
     }
 
-    fn get(&self, keyword: &str) -> Option<&'t Data> {
+    pub(super) fn get(&self, keyword: &str) -> Option<&'t Data> {
         yaml::get(&self.item.value, keyword)
+    }
+
+    /// Returns whether an option of an include changes the variables or the hosts of its tasks.
+    pub(super) fn changes_scope_with(&self, option: &str) -> bool {
+        let value = self.get(self.module).and_then(|options| yaml::get(options, option));
+        let mut applied = value.into_iter().flat_map(yaml::entries);
+        self.options.contains_key(option)
+            || applied.any(|keyword| is_listed("delegate_to run_once vars when", &keyword.name))
     }
 
     fn has_loop(&self) -> bool {
@@ -98,7 +103,7 @@ impl<'t> Task<'t> {
     }
 }
 
-fn is_loop(keyword: &str) -> bool {
+pub(super) fn is_loop(keyword: &str) -> bool {
     keyword == "loop" || keyword.starts_with("with_")
 }
 
@@ -153,18 +158,22 @@ pub(super) fn find_main(tree: &Tree, directory: &str) -> Option<String> {
 }
 
 impl<'a> Lister<'a> {
-    pub(super) fn new(tree: &'a mut Tree, directory: &'a str) -> Self {
+    pub(super) fn new(
+        tree: &'a mut Tree,
+        directory: &'a str,
+        incomplete_calls: &'a BTreeMap<Location, String>,
+    ) -> Self {
         Self {
             tree,
             directory,
             listing: Listing::default(),
             listed_files: BTreeSet::new(),
-            has_computed_include: false,
+            incomplete_calls,
         }
     }
 
-    pub(super) fn list_play(mut self, play: &Data) -> Listing {
-        for section in ["pre_tasks", "tasks", "post_tasks", "handlers"] {
+    pub(super) fn list_play(mut self, play: &Data, sections: &[&str]) -> Listing {
+        for section in sections {
             if let tasks @ [_, ..] = yaml::list(play, section) {
                 self.add_heading(section);
                 self.add_tasks(tasks, Nesting::default());
@@ -181,19 +190,11 @@ impl<'a> Lister<'a> {
                 self.add_heading(section);
                 self.add_file(main, Nesting::default());
             }
-            let (known_roles, may_run) = (self.listing.roles.len(), main.is_none() || self.has_computed_include);
             for path in self.tree.files(&directory) {
                 if is_listed("yaml yml", split_name(&path).1) && !self.listed_files.contains(&path) {
                     self.add_heading(&format!("{path}, which no task above includes by name"));
-                    let nesting = Nesting {
-                        depth: 0,
-                        is_conditional: true,
-                    };
-                    self.add_file(&path, nesting);
+                    self.add_file(&path, Nesting::default());
                 }
-            }
-            if !may_run {
-                self.listing.roles.truncate(known_roles);
             }
         }
         self.listing
@@ -249,7 +250,6 @@ impl<'a> Lister<'a> {
         self.add_keywords(task, nesting);
         let inner = Nesting {
             depth: nesting.depth + 1,
-            is_conditional: nesting.is_conditional || task.has_loop() || task.get("when").is_some(),
         };
         match module {
             "block" => {
@@ -259,48 +259,30 @@ impl<'a> Lister<'a> {
                     .filter(|section| task.get(section).is_some())
                 {
                     self.add_line(nesting, &format!("  {section}"));
-                    let is_conditional = inner.is_conditional || section == "rescue";
-                    self.add_tasks(
-                        yaml::list(&task.item.value, section),
-                        Nesting {
-                            is_conditional,
-                            ..inner
-                        },
-                    );
+                    self.add_tasks(yaml::list(&task.item.value, section), inner);
                 }
             }
             "template" => self.add_template_call(task, nesting),
             "copy" if !task.options.contains_key("remote_src") => {
                 self.copy_source(at, "files", task.option(&["src"]));
             }
-            "include_vars" => {
-                let name = task.option(&["file", "", "dir"]);
-                let is_plain = !inner.is_conditional && !task.options.contains_key("name");
-                match self
-                    .copy_source(at, "vars", name)
-                    .filter(|path| is_plain && self.tree.copies.contains_key(path))
-                {
-                    Some(path) => {
-                        self.add_line(nesting, &format!("  done: src/main.rs reads {path}"));
-                        self.listing.variable_files.push(path);
-                    }
-                    None => {
-                        let reason =
-                            "`include_vars` has a condition, a loop or no fixed file; call `.included_file_for(…)`";
-                        self.tree.report.leave(at, &show_text(name), reason);
-                    }
-                }
+            "set_fact" => {
+                let nested = task
+                    .get(task.module)
+                    .into_iter()
+                    .flat_map(yaml::entries)
+                    .map(|entry| &entry.name);
+                let names: BTreeSet<_> = nested.chain(task.options.keys()).map(String::as_str).collect();
+                self.add_line(
+                    nesting,
+                    &format!("  sets: {}", show_text(&Vec::from_iter(names).join(", "))),
+                );
             }
-            _ if is_role => self
-                .listing
-                .roles
-                .push((task.option(&["name", "role"]).to_owned(), at.clone())),
             _ if is_include => {
                 let name = task.option(&["file", ""]);
                 match self.find(at, "tasks", name).filter(|_| inner.depth < MAX_DEPTH) {
                     Some(path) => self.add_file(&path, inner),
                     None => {
-                        self.has_computed_include = true;
                         let reason =
                             "the included file is computed or missing, so its tasks are not listed in this place";
                         self.tree.report.leave(at, &show_text(name), reason);
@@ -315,13 +297,8 @@ impl<'a> Lister<'a> {
         let is_hidden = task.get("no_log").is_some_and(|value| value.to_json() != false);
         for entry in yaml::entries(&task.item.value) {
             let value = match entry.name.as_str() {
-                "vars" => show_text(
-                    &yaml::entries(&entry.value)
-                        .iter()
-                        .map(|one| &*one.name)
-                        .collect::<Vec<_>>()
-                        .join(", "),
-                ),
+                "vars" if is_hidden => "<hidden>".to_owned(),
+                "vars" => show("vars", &entry.value),
                 name if is_hidden && is_loop(name) && !matches!(entry.value, Data::Template(_)) => {
                     "<hidden>".to_owned()
                 }
@@ -336,9 +313,21 @@ impl<'a> Lister<'a> {
         let found = self.copy_source(&task.item.at, "templates", task.option(&["src"]));
         let destination = Some(task.option(&["dest"])).filter(|path| !path.is_empty() && !yaml::is_template(path));
         let is_in_call = |name: &str| name == "src" && found.is_some() || name == "dest" && destination.is_some();
-        for (name, value) in task.options.iter().filter(|(name, _)| !is_in_call(name)) {
+        let obstacle = self.incomplete_calls.get(&task.item.at);
+        for (name, value) in task
+            .options
+            .iter()
+            .filter(|(name, _)| obstacle.is_some() || !is_in_call(name))
+        {
             self.add_line(nesting, &format!("  {}", show_text(&format!("{name}: {value}"))));
         }
+        if let Some(reason) = obstacle {
+            return self.add_line(
+                nesting,
+                &format!("  call `template!(PATH, ..)` yourself: {}", show_text(reason)),
+            );
+        }
+
         let variable = task
             .get("loop_control")
             .and_then(|control| yaml::get(control, "loop_var")?.text());
@@ -362,24 +351,8 @@ impl<'a> Lister<'a> {
         Some(path)
     }
 
-    /// Searches a file as Ansible does: in the role, next to the task, and then in the project.
     fn find(&self, at: &Location, folder: &str, name: &str) -> Option<String> {
-        let anchored = ["{{ role_path }}/", "{{ playbook_dir }}/"]
-            .iter()
-            .find_map(|start| name.strip_prefix(start));
-        let name = anchored.unwrap_or(name);
-        if is_listed(". ..", file_name(name)) || name.is_empty() || yaml::is_template(name) {
-            return None;
-        }
-        let (own, beside) = (child(self.directory, folder), parent(&at.file));
-        let directories = match (anchored, folder) {
-            (Some(_), _) => vec![self.directory, ""],
-            (None, "tasks") => vec![beside, &own, self.directory, ""],
-            (None, _) => vec![&own, self.directory, beside, folder, ""],
-        };
-        let mut paths = directories.into_iter().filter_map(|directory| join(directory, name));
-        paths.find(|path| {
-            self.tree.is_file(path) || folder == "files" && !path.is_empty() && self.tree.is_directory(path)
-        })
+        let directory = self.directory;
+        Search { directory, at, folder }.find(self.tree, name)
     }
 }

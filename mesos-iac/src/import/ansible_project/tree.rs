@@ -24,6 +24,8 @@ const UNREADABLE: &str = "the file is unreadable or invalid";
 /// The directory of an Ansible project. All paths are relative to it, and the path of the directory itself is empty.
 pub(super) struct Tree {
     root: PathBuf,
+    /// The value of `playbook_dir` for the tasks that are being read.
+    pub(super) playbook_directory: String,
     pub(super) report: Report,
     pub(super) copies: BTreeMap<String, ProjectFile>,
     /// Real paths of the passwords and keys that `ansible.cfg` names.
@@ -82,6 +84,7 @@ impl Tree {
         directory.read_dir()?;
         Ok(Self {
             root: directory.canonicalize()?,
+            playbook_directory: String::new(),
             report: Report::default(),
             copies: BTreeMap::new(),
             secret_files: BTreeSet::new(),
@@ -184,7 +187,7 @@ impl Tree {
     }
 
     /// Returns the content and the permissions of a file.
-    fn load(&self, path: &str) -> Result<(Vec<u8>, u32), String> {
+    pub(super) fn load(&self, path: &str) -> Result<(Vec<u8>, u32), String> {
         let real = self.real(path).ok_or("missing file")?;
         let metadata = real.metadata().map_err(|error| error.to_string())?;
         if !metadata.is_file() {

@@ -1,17 +1,17 @@
 //! Builds and checks the cluster of an environment as the new program will, to find the exceptions that it needs.
 
-use super::definition::{Assignment, Reading};
+use super::definition::Assignment;
 use super::environments::Environment;
-use super::plays::Role;
+use super::plays::Plays;
 use super::report::Report;
+use super::steps::{Action, Step, to_value};
 use crate::Compiled;
 use crate::import::ansible::Inventory;
 use crate::import::passwords::hide_passwords;
 use crate::import::program::error_to_problems;
 use crate::lint::{self, Finding, Level};
-use crate::model::{Cluster, Problem, Problems, RoleOrigin};
-use crate::words::Location;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::model::{Cluster, Inputs, Problem, Problems};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The cluster of one environment.
@@ -19,8 +19,9 @@ pub(super) struct Definition {
     pub(super) environment: Environment,
     pub(super) cluster_name: String,
     pub(super) assignments: Vec<Assignment>,
-    /// Values of `--extra-vars`, and the variables that name the environment.
-    pub(super) extra: BTreeMap<String, String>,
+    pub(super) undecided: Vec<Step>,
+    /// The variables of the inventory that nothing reads before the tasks are translated.
+    pub(super) unused: BTreeSet<String>,
     /// Connection variables with unsupported values.
     pub(super) removed: BTreeSet<String>,
     /// Settings of Ansible that an option or `~/.ssh/config` replaces.
@@ -47,13 +48,26 @@ pub(super) fn describe(problem: &Problem, project: &Path) -> String {
     hide_passwords(&text.replace(&format!("{}/", project.display()), ""))
 }
 
+/// Returns the message of `undecided-import` without the places of steps, which are in this program during a trial.
+fn describe_decision(problem: &Problem, project: &Path) -> String {
+    let mut parts = problem.message.split("the step at ");
+    let start = parts.next().unwrap_or_default();
+    let rests = parts.map(|part| {
+        part.split_once(".rs:")
+            .map_or(part, |(_, rest)| rest.trim_start_matches(char::is_numeric))
+    });
+
+    let message = [start].into_iter().chain(rests).collect::<Vec<_>>().join("a step");
+    describe(&Problem::new(problem.code, message), project)
+}
+
 impl Definition {
     /// Fills in the exceptions and the snapshot. `is_read_elsewhere` finds the warnings about files of other inventories.
     pub(super) fn try_out(
         &mut self,
         project: &Path,
         mut inventory: Inventory,
-        roles: &[Role],
+        plays: &Plays,
         is_read_elsewhere: impl Fn(&Problem) -> bool,
         report: &mut Report,
     ) {
@@ -61,7 +75,7 @@ impl Definition {
         let settings = variables.filter(|variable| variable.name.starts_with("ansible_"));
         let settings: BTreeSet<String> = settings.map(|variable| variable.name.clone()).collect();
         let (cluster, compiled) = loop {
-            let problems = match self.build(project, &inventory) {
+            let problems = match self.build(project, &inventory, plays) {
                 Ok(built) => break built,
                 Err(problems) => problems,
             };
@@ -72,9 +86,10 @@ impl Definition {
                 if let Some(name) = settings.iter().find(|name| advises(format!(".without({name:?})"))) {
                     self.removed.insert(name.clone());
                     inventory = inventory.without(name);
-                    let reason =
-                        "a value is unsupported, so no host gets this variable; set the connection in src/main.rs";
-                    report.leave_file(&self.environment.path, name, reason);
+                    let reason = format!(
+                        "`{name}` has an unsupported value, so no host gets it; set the connection in src/main.rs"
+                    );
+                    self.undecided.push(Action::Undecided(reason).into());
                 } else if let Some(name) = settings.iter().find(|name| advises(format!(".ignore([{name:?}])"))) {
                     self.ignored.insert(name.clone());
                     let reason = "this setting of Ansible has no counterpart in a definition; see `apply --help` for logins and sudo";
@@ -87,18 +102,30 @@ impl Definition {
                     .extend(problems.iter().map(|problem| describe(problem, project)));
             }
         };
-        self.snapshot = self.format_snapshot(&cluster, &compiled, roles);
-        let findings = lint::check(&cluster, &compiled);
+        // Only a resource can fail to serialize.
+        self.snapshot = crate::internal::format_snapshot(&cluster, &compiled).unwrap_or_default();
+        let connections = cluster
+            .clone()
+            .with_inputs(&Inputs::default())
+            .err()
+            .unwrap_or_default();
         report
             .errors
-            .extend(findings.errors().iter().map(|problem| describe(problem, project)));
+            .extend(connections.iter().map(|problem| describe(problem, project)));
+
         let (mut has_shared_files, mut is_suspicious) = (false, false);
-        for Finding { lint, problem } in &findings.found {
-            if lint.name == lint::UNUSED_VARIABLE.name {
-                self.allowed
-                    .insert(("UNUSED_VARIABLE", "TODO: remove when the roles declare their resources"));
+        self.unused = mesos_iac_core::internal::find_unused_variables(&cluster);
+        for Finding { lint, problem } in lint::check(&cluster, &compiled)
+            .found
+            .iter()
+            .filter(|one| one.lint.name != lint::UNUSED_VARIABLE.name)
+        {
+            if lint.name == lint::UNDECIDED_IMPORT.name {
+                report.decisions.insert(describe_decision(problem, project));
             } else if is_read_elsewhere(problem) {
                 has_shared_files = true;
+            } else if lint.level == Level::Error {
+                report.errors.insert(describe(problem, project));
             } else if lint.level == Level::Warning {
                 is_suspicious |= lint.name == lint::SUSPICIOUS_IMPORT.name;
                 report.add_todo(format!(
@@ -113,23 +140,23 @@ impl Definition {
         }
     }
 
-    fn build(&self, project: &Path, inventory: &Inventory) -> Result<(Cluster, Compiled), Problems> {
-        let cluster = Cluster::new(&self.cluster_name).hosts(inventory.group("all"));
+    fn build(&self, project: &Path, inventory: &Inventory, plays: &Plays) -> Result<(Cluster, Compiled), Problems> {
+        let cluster = Cluster::new(&self.cluster_name)
+            .facts_file(project.join("facts.json"))
+            .hosts(inventory.group("all"));
         let mut variables = inventory
             .variable_files()
             .ignore(&self.ignored)
             .ignore_encrypted_files();
-        for (name, value) in &self.extra {
+        for (name, value) in &self.environment.extra {
             variables = variables.extra(name, value);
         }
-        for Assignment { pattern, readings, .. } in &self.assignments {
-            for (reading, path) in readings {
-                variables = match reading {
-                    Reading::Role => variables.role_for(pattern, project.join(path)),
-                    Reading::File => variables.file_for(pattern, project.join(path)),
-                    Reading::IncludedFile => variables.included_file_for(pattern, project.join(path)),
-                };
-            }
+        let assigned = self
+            .assignments
+            .iter()
+            .map(|one| (one.pattern.as_str(), &plays.plays[one.play].steps));
+        for (pattern, steps) in assigned.chain([("all", &self.undecided)]) {
+            variables = variables.play(pattern, steps.iter().map(|step| to_value(step, plays, project)));
         }
         let cluster = cluster
             .build()
@@ -137,43 +164,5 @@ impl Definition {
             .map_err(error_to_problems)?;
         let compiled = cluster.compile()?;
         Ok((cluster, compiled))
-    }
-
-    /// Returns the text of `assert_grouped_snapshot!` for roles without resources. This program lacks their types.
-    fn format_snapshot(&self, cluster: &Cluster, compiled: &Compiled, roles: &[Role]) -> String {
-        let names = compiled.hosts.iter().map(crate::CompiledHost::name).collect::<Vec<_>>();
-        let positions: BTreeMap<&str, usize> = names.iter().map(|name| name.as_str()).zip(0..).collect();
-        let mut hosts_of_roles = BTreeMap::<String, BTreeSet<usize>>::new();
-        for assignment in self
-            .assignments
-            .iter()
-            .filter(|assignment| !assignment.hosts.is_empty())
-        {
-            let hosts = assignment
-                .hosts
-                .iter()
-                .map(|host| crate::import::imported_host_name(host));
-            let hosts = hosts
-                .filter_map(|host| positions.get(host.as_str()).copied())
-                .collect::<Vec<_>>();
-            for role in &assignment.roles {
-                hosts_of_roles.entry(roles[*role].name()).or_default().extend(&hosts);
-            }
-        }
-
-        let mut compiled = compiled.clone();
-        for (role, hosts) in hosts_of_roles {
-            let origin = RoleOrigin {
-                role,
-                at: Location::caller(),
-                included_by: None,
-                rollout: None,
-            };
-            hosts
-                .into_iter()
-                .for_each(|host| compiled.hosts[host].provenance.roles.push(origin.clone()));
-        }
-        // Only a resource can fail to serialize.
-        crate::internal::format_snapshot(cluster, &compiled).unwrap_or_default()
     }
 }

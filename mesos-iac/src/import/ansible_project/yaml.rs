@@ -39,6 +39,15 @@ pub(super) fn text(data: &Data) -> Option<&str> {
     }
 }
 
+/// Returns the texts of the entry `key`, which is one text or a list.
+pub(super) fn texts<'d>(data: &'d Data, key: &str) -> Vec<&'d str> {
+    get(data, key)
+        .into_iter()
+        .flat_map(one_or_many)
+        .filter_map(text)
+        .collect()
+}
+
 pub(super) fn is_template(text: &str) -> bool {
     ["{{", "{%", "{#"].iter().any(|start| text.contains(start))
 }
@@ -79,7 +88,7 @@ pub(super) fn entry_to_line(entry: &Variable) -> String {
     format!("{key}: {}", to_line(value))
 }
 
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     let escape = |c: char| match c {
         '"' | '\\' | '\n' | '\t' => c.escape_default().to_string(),
         _ if c.is_ascii_graphic() || c == ' ' || c.is_alphanumeric() => c.to_string(),

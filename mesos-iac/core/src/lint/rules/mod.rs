@@ -18,7 +18,7 @@ mod unit_settings;
 mod units;
 pub(super) mod unread;
 mod upgrades;
-mod variables;
+pub(crate) mod variables;
 
 pub use crate::model::warnings::{
     AMENDMENT_MISSES_HOST, DECIMAL_MODE, DEPRECATED_ATTRIBUTE, JOB_MISREAD, SUDO_PATTERN,

@@ -2,8 +2,9 @@
 
 use crate::lint::{Finding, Level, Lint, LintCx};
 use crate::lint_rule;
-use crate::model::nearest;
-use crate::model::variables::{Definition, Rank, UNUSED_KEY_NAME, unused_key_problem};
+use crate::model::variables::{Rank, UNUSED_KEY_NAME, unused_key_problem};
+use crate::model::{Cluster, nearest};
+use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lint for a key within a variable for which the Rust type has no field.
@@ -51,14 +52,22 @@ fn check_variables(cx: &LintCx<'_>) {
     }
     findings.into_values().for_each(|finding| cx.report(finding));
     if !definitions.is_empty() {
-        report_unused_variables(cx, &definitions);
+        report_unused_variables(cx);
     }
 }
 
-fn report_unused_variables(cx: &LintCx<'_>, definitions: &[&Definition]) {
-    let mut known: BTreeSet<&str> = cx.cluster().attributes().keys().map(String::as_str).collect();
+/// Returns the names of all variables of the inventory that nothing reads. The cluster must be compiled.
+#[cfg(feature = "controller")]
+#[must_use]
+pub fn find_unused_variables(cluster: &Cluster) -> BTreeSet<String> {
+    separate_unused(cluster).0.into_keys().map(str::to_owned).collect()
+}
+
+/// Returns the unused variables with their places, and the names of the others.
+fn separate_unused(cluster: &Cluster) -> (BTreeMap<&str, &Location>, BTreeSet<&str>) {
+    let mut known: BTreeSet<&str> = cluster.attributes().keys().map(String::as_str).collect();
     let mut unused = BTreeMap::new();
-    for definition in definitions {
+    for definition in cluster.variable_definitions() {
         if definition.uses.is_read() || !matches!(definition.rank, Rank::Group | Rank::Host) {
             known.insert(&definition.name);
         } else if !definition.is_untrusted && !definition.name.starts_with("ansible_") {
@@ -66,8 +75,13 @@ fn report_unused_variables(cx: &LintCx<'_>, definitions: &[&Definition]) {
             *first = (*first).min(&definition.at);
         }
     }
-    let named = cx.cluster().mentioned_variables();
+    let named = cluster.mentioned_variables();
     unused.retain(|name, _| !known.contains(name) && !named.contains(name));
+    (unused, known)
+}
+
+fn report_unused_variables(cx: &LintCx<'_>) {
+    let (unused, known) = separate_unused(cx.cluster());
     for (name, at) in unused.into_iter().take(MAX_FINDINGS) {
         let hint = nearest(
             name,

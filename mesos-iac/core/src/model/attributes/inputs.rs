@@ -103,7 +103,7 @@ impl Cluster {
         };
         for input in &inputs.attributes {
             if variables.contains(&input.key) {
-                self.override_variable(input, &Vec::from_iter(0..self.hosts.len()));
+                self.override_variable(input, &(0..self.hosts.len()).collect::<Vec<_>>());
                 continue;
             }
             match self.parse_assignment(input) {
