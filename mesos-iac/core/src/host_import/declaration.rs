@@ -16,7 +16,7 @@ const READ_ON_USE: &str = "/etc/apt /etc/cron.d /etc/cron.daily /etc/cron.hourly
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Link {
     After,
-    /// A reload would be a guess, because daemons ignore some settings in it.
+    Reload,
     Restart,
     /// A command instead of a service depends on the resource.
     Rerun,
@@ -26,6 +26,7 @@ impl Link {
     pub(super) const fn method(self) -> &'static str {
         match self {
             Self::After => "after",
+            Self::Reload => "reload_on",
             Self::Restart => "restart_on",
             Self::Rerun => "rerun_on",
         }
@@ -155,6 +156,7 @@ impl Declaration {
                     let unit = service(short_unit(name));
                     match link {
                         Link::After => drop(cx.add(unit.after(own))),
+                        Link::Reload => drop(cx.add(unit.reload_on(own))),
                         Link::Restart => drop(cx.add(unit.restart_on(own))),
                         Link::Rerun => drop(
                             cx.add(

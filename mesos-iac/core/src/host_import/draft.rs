@@ -67,6 +67,11 @@ fn topic_of(name: &str) -> String {
     stem.trim_end_matches("-server").to_owned()
 }
 
+/// Returns whether a reload puts each line of a file into force. A daemon may ignore any other setting until its restart.
+fn is_reloaded_completely(path: &str) -> bool {
+    path.starts_with("/etc/nftables") || is_listed("nftables.conf pg_hba.conf pg_ident.conf", file_name(path))
+}
+
 /// Returns whether a unit or a file of settings names a path, or something below it.
 fn names_path(text: &str, path: &str) -> bool {
     path.starts_with('/') && paths_in(text).any(|word| is_at_or_below(path, word))
@@ -369,6 +374,9 @@ impl<'h> Drafter<'_, 'h> {
             let is_read = details.readers.contains(&service.unit);
             let is_related = texts[0].is_some() && item.name.split('/').any(|word| word == topic_of(&service.unit));
             let link = match item.sort {
+                _ if (is_read || is_configured) && service.can_reload && is_reloaded_completely(&item.name) => {
+                    Link::Reload
+                }
                 _ if is_read => Link::Restart,
                 Sort::File | Sort::Link | Sort::Directory if is_named => Link::Restart,
                 Sort::Data if is_named || is_related => Link::After,

@@ -5,7 +5,7 @@ use super::draft::Drafter;
 use crate::code::{Built, built, call};
 use crate::kinds::{directory, file, symlink};
 use crate::survey::item::{Body, Change, Item, Node, NodeKind, Permissions, Sort, State};
-use crate::survey::known::SUDO;
+use crate::survey::known::{SUDO, is_certificate};
 use crate::survey::names::is_within;
 use crate::survey::secrets::WITHHELD_REASON;
 
@@ -118,6 +118,9 @@ impl Drafter<'_, '_> {
                     Some(content) => {
                         default_mode = (!content.value.is_secret()).then_some(0o644);
                         own = call!(own, content(content));
+                        if is_certificate(path) && !self.sources.is_inline {
+                            own = call!(own, only_if_missing());
+                        }
                     }
                     None if *body == Body::Packaged => {}
                     // A declaration without content would create an empty file on a rebuilt host.

@@ -166,7 +166,9 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>, marks_files: bool) -
             code += &write_links(&links.remove(statement.name.as_str()).unwrap_or_default());
         }
         let binding = variable.map(|name| format!("let {name} = ")).unwrap_or_default();
-        let remark = if marks_files && statement.restarts_nothing() {
+        let remark = if code.contains(").only_if_missing()") {
+            "// A program may renew this file. To replace it from here, remove `.only_if_missing()`.\n"
+        } else if marks_files && statement.restarts_nothing() {
             "// A change restarts nothing.\n"
         } else {
             ""
@@ -199,7 +201,7 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>, marks_files: bool) -
 pub(super) fn write_safeguards(role: &DraftedRole<'_>) -> String {
     let links = role.statements.iter().flat_map(|statement| &statement.services);
     let units = links
-        .filter(|(_, link)| **link == Link::Restart)
+        .filter(|(_, link)| matches!(link, Link::Reload | Link::Restart))
         .map(|(unit, _)| short_unit(unit));
 
     let write = |unit| {

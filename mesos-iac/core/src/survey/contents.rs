@@ -1,10 +1,9 @@
 //! Adds to the items what a declaration needs: contents, permissions, and the services that read them.
 
-use super::accounts::is_person;
 use super::disk::{Kind, Stat};
 use super::files::MAX_COPIED_BYTES;
 use super::item::{ActiveService, Answer, Body, Change, Contents, Details, Item, Node, NodeKind, Sort, State};
-use super::jobs::JobFiles;
+use super::jobs::{JobFiles, has_settings_ending};
 use super::known::UNITS;
 use super::names::{ancestors, file_name, is_listed, is_within, parent};
 use super::surveyor::{Surveyor, ask};
@@ -100,31 +99,40 @@ impl Surveyor<'_> {
         if let Some((_, program)) = find_writer(path) {
             return Err(format!("{program} writes it; restore it from a backup"));
         }
-        if item.change == Change::Permissions || item.sort == Sort::Data {
-            return Ok(());
+
+        match item.sort {
+            _ if item.change == Change::Permissions => {}
+            Sort::Directory if !known::is_skipped(path) && self.has_data(path, jobs) => item.sort = Sort::Data,
+            Sort::Directory | Sort::Data => {}
+            _ => self.require_setting(path, jobs, is_within("/boot /lib /usr", path))?,
         }
+        Ok(())
+    }
+
+    fn has_data(&self, directory: &str, jobs: &JobFiles) -> bool {
+        self.disk.list(directory).iter().any(|(path, stat)| match stat.kind {
+            _ if known::is_litter(path) => false,
+            Kind::Directory => self.has_data(path, jobs),
+            _ => self.require_setting(path, jobs, false).is_err(),
+        })
+    }
+
+    /// Returns the reason why a program may write a file. `is_among_programs` is true in a directory of the system.
+    fn require_setting(&self, path: &str, jobs: &JobFiles, is_among_programs: bool) -> Result<(), &'static str> {
+        let configures_package =
+            is_within("/etc", path) && has_settings_ending(path) && self.database.find_provider(path).is_some();
+
         if jobs.written.contains(path) {
-            return Err("a job writes it".to_owned());
-        }
-
-        let is_of_settings = known::is_place_of_settings(path);
-        if item.sort == Sort::Directory {
-            if !is_of_settings && !known::is_skipped(path) && self.has_other_files(path, jobs) {
-                item.sort = Sort::Data;
-            }
-            return Ok(());
-        }
-
-        let belongs_to_daemon = |stat: Stat| stat.uid != 0 && !is_person(stat.uid) && stat.mode & 0o200 != 0;
-        if jobs.read.contains(path) || self.database.paths.contains_key(path) || is_within(CLOSED_BY_CUSTOM, path) {
+            Err("a job writes it")
+        } else if jobs.read.contains(path)
+            || self.database.paths.contains_key(path)
+            || is_within(CLOSED_BY_CUSTOM, path)
+        {
             Ok(())
-        } else if !is_of_settings && !is_within("/boot /lib /usr", path) {
-            Err("it may be data; restore it from a backup, or declare it with `unmanaged --rust`".to_owned())
-        } else if self.database.find_provider(path).is_none() && self.disk.stat(path).is_some_and(belongs_to_daemon) {
-            Err(
-                "its owner is a service, which may write it; if it does not, declare it with `unmanaged --rust`"
-                    .to_owned(),
-            )
+        } else if !known::is_place_of_settings(path) && !is_among_programs {
+            Err("it may be data; restore it from a backup, or declare it with `unmanaged --rust`")
+        } else if self.belongs_to_daemon(path) && !configures_package {
+            Err("its owner is a service, which may write it; if it does not, declare it with `unmanaged --rust`")
         } else {
             Ok(())
         }
@@ -224,7 +232,8 @@ impl Surveyor<'_> {
             let starts_on_demand = !is_enabled && property("TriggeredBy=").is_some_and(|units| !units.is_empty());
 
             // A restart would run a job again, or end one connection of a socket.
-            let is_job = has("Type=oneshot") && has("RemainAfterExit=no") || starts_on_demand && unit.contains('@');
+            let is_job = has("Type=oneshot") && has("RemainAfterExit=no")
+                || starts_on_demand && (unit.contains('@') || !property("TriggeredBy=")?.contains(".socket"));
             if is_job || !is_enabled && !starts_on_demand && !has("ActiveState=active") {
                 return None;
             }

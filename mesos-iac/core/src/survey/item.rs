@@ -328,14 +328,14 @@ pub(crate) enum Body {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "released agents send these fields")]
+#[expect(clippy::struct_excessive_bools, reason = "the fields are independent")]
 pub(crate) struct ActiveService {
     pub(crate) unit: String,
     /// The added package that brings the unit.
     pub(crate) package: Option<String>,
     pub(crate) is_enabled: bool,
     pub(crate) can_reload: bool,
-    /// True if only a socket, a timer or a path starts the service.
+    /// True if only a socket starts the service.
     #[serde(default)]
     pub(crate) starts_on_demand: bool,
     #[serde(default)]

@@ -1,5 +1,6 @@
 //! Finds the files that units and jobs run, read or write. Outside of the places of settings, an import takes no others.
 
+use super::accounts::is_person;
 use super::disk::Kind;
 use super::files::MAX_COPIED_BYTES;
 use super::item::{Change, Details, Item, Sort, State};
@@ -12,7 +13,7 @@ use crate::model::define::ignore::Subject;
 use std::collections::BTreeSet;
 
 const SCRIPT_ENDINGS: &str = "bash js php pl py rb sh";
-const SETTINGS_ENDINGS: &str = "cfg cnf conf env ini properties toml yaml yml";
+const SETTINGS_ENDINGS: &str = "cfg cnf conf ini properties toml yaml yml";
 
 /// Limit on the files that are followed.
 const MAX_FILES: usize = 2000;
@@ -28,7 +29,16 @@ pub(super) struct JobFiles {
 fn outputs_in(line: &str) -> impl Iterator<Item = &str> {
     let markers = [">", " tee ", " tee -a ", " -o ", " -O ", " --output ", " -out "];
     let rests = markers.into_iter().flat_map(|marker| line.split(marker).skip(1));
-    rests.filter_map(|rest| paths_in(rest.split_whitespace().next()?).next())
+    let copies = line.split([';', '&', '|']).filter(|command| {
+        command
+            .split_whitespace()
+            .any(|word| is_listed("cp install ln mv rsync scp", file_name(word)))
+    });
+
+    let targets = copies.filter_map(|command| command.split_whitespace().next_back());
+    rests
+        .chain(targets)
+        .filter_map(|rest| paths_in(rest.split_whitespace().next()?).next())
 }
 
 impl Surveyor<'_> {
@@ -41,9 +51,9 @@ impl Surveyor<'_> {
                 Sort::Link if is_within("/etc", path) => {
                     let target = self.disk.resolve(path).filter(|target| self.is_plain_file(target));
                     open.extend(target.clone().filter(|_| is_job(path)).map(|target| (target, "root")));
-                    files
-                        .read
-                        .extend(target.filter(|target| !is_certificate(target) && !self.is_deployed(target)));
+                    files.read.extend(target.filter(|target| {
+                        !known::is_certificate(target) && !self.is_deployed(target) && !self.belongs_to_daemon(target)
+                    }));
                 }
                 Sort::File if is_job(path) => open.push((path.to_owned(), "root")),
                 _ => {}
@@ -56,7 +66,9 @@ impl Surveyor<'_> {
                 files.written.extend(outputs_in(line).map(str::to_owned));
                 for path in paths_in(line).filter(|path| self.is_plain_file(path)) {
                     let ending = file_name(path).rsplit_once('.').unwrap_or_default().1;
-                    if line.starts_with("EnvironmentFile") || is_listed(SETTINGS_ENDINGS, ending) {
+                    let is_setting =
+                        has_settings_ending(path) && !self.belongs_to_daemon(path) && !self.is_deployed(path);
+                    if line.starts_with("EnvironmentFile") || ending == "env" || is_setting {
                         files.read.insert(path.to_owned());
                     } else if self.is_program(path, ending)
                         && !self.is_deployed(path)
@@ -127,13 +139,16 @@ impl Surveyor<'_> {
         }
     }
 
-    /// Returns whether a tree has a file or link that no job reads.
-    pub(super) fn has_other_files(&self, directory: &str, files: &JobFiles) -> bool {
-        self.disk.list(directory).iter().any(|(path, stat)| match stat.kind {
-            Kind::Directory => self.has_other_files(path, files),
-            _ => !files.read.contains(path) && !known::is_litter(path),
-        })
+    pub(super) fn belongs_to_daemon(&self, path: &str) -> bool {
+        self.disk
+            .stat(path)
+            .is_some_and(|stat| stat.uid != 0 && !is_person(stat.uid) && stat.mode & 0o200 != 0)
     }
+}
+
+pub(super) fn has_settings_ending(path: &str) -> bool {
+    path.rsplit_once('.')
+        .is_some_and(|(_, ending)| is_listed(SETTINGS_ENDINGS, ending))
 }
 
 fn is_job(path: &str) -> bool {
@@ -141,9 +156,4 @@ fn is_job(path: &str) -> bool {
         || path == "/etc/rc.local"
         || is_within(UNITS, path)
         || known::unit_of_file(path).is_some()
-}
-
-/// Returns whether a client of ACME may renew a file.
-fn is_certificate(path: &str) -> bool {
-    is_listed("cer crt key pem", path.rsplit('.').next().unwrap_or_default())
 }

@@ -110,6 +110,15 @@ pub(super) fn is_place_of_settings(path: &str) -> bool {
     is_within(PLACES_OF_SETTINGS, path)
 }
 
+/// Returns whether a client of ACME may renew a file.
+pub(crate) fn is_certificate(path: &str) -> bool {
+    is_listed("cer crt key pem", path.rsplit('.').next().unwrap_or_default())
+        && !is_within(
+            "/etc/apt /etc/pki/ca-trust /usr/local/share/ca-certificates /usr/share/keyrings",
+            path,
+        )
+}
+
 pub(super) fn is_sensitive(path: &str) -> bool {
     is_within(SENSITIVE, path)
 }

@@ -110,11 +110,16 @@ impl Layout {
     }
 
     /// Returns the inventories that `ansible.cfg` names, or else all files that can be one.
-    pub(super) fn find_inventories(&self, tree: &mut Tree) -> Vec<String> {
-        let mut named = self.inventories.clone();
-        named.retain(|path| !path.is_empty() && tree.real(path).is_some());
-        if !named.is_empty() {
-            return named;
+    pub(super) fn find_inventories(&self, tree: &mut Tree) -> Result<Vec<String>, String> {
+        match &self.inventories[..] {
+            [] => {}
+            [path] if !path.is_empty() && tree.real(path).is_some() => return Ok(vec![path.clone()]),
+            [path] => return Err(format!("ansible.cfg names the missing inventory {path:?}")),
+            paths => {
+                return Err(format!(
+                    "ansible.cfg merges the inventories {paths:?}; move them into one directory"
+                ));
+            }
         }
 
         let files = list_candidates(tree, "", 0);
@@ -129,7 +134,7 @@ impl Layout {
                 .any(|(_, other)| !parent(path).is_empty() && parent(other) == parent(path))
         };
         let possible = possible.iter().filter(|(_, path)| is_beside(path));
-        certain.iter().chain(possible).map(|(_, path)| path.clone()).collect()
+        Ok(certain.iter().chain(possible).map(|(_, path)| path.clone()).collect())
     }
 
     /// Returns the directories of all roles, including those that no play uses.

@@ -178,7 +178,10 @@ impl Source {
             playbooks = only(layout::find_playbooks(&mut tree), "playbook")?;
         }
         if inventories.is_empty() {
-            inventories = only(layout.find_inventories(&mut tree), "inventory")?;
+            let found = layout
+                .find_inventories(&mut tree)
+                .map_err(|problem| error(&problem).hint("use `--inventory PATH`"));
+            inventories = only(found?, "inventory")?;
         }
 
         let mut plays = PlayReader::read(&mut tree, &layout, &playbooks);

@@ -147,7 +147,7 @@ impl<'a> PlayReader<'a> {
 
     fn read_playbook(&mut self, path: &str, mut inherited: Inherited) {
         if self.directories.insert(parent(path).to_owned()) {
-            for folder in ["files", "templates", "vars"] {
+            for folder in ["files", "group_vars", "templates", "vars"] {
                 self.tree.copy(&child(parent(path), folder));
             }
         }

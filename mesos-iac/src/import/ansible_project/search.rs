@@ -1,7 +1,8 @@
 //! Finds the files that tasks name.
 
-use super::tree::{Tree, child, file_name, is_listed, join, parent};
+use super::tree::{Tree, child, file_name, is_encrypted, is_listed, join, parent};
 use super::yaml::is_template;
+use crate::import::Data;
 use crate::words::Location;
 use std::collections::BTreeMap;
 
@@ -78,6 +79,16 @@ impl Search<'_> {
             let paths = match is_narrow(&top) && !top.is_empty() {
                 true => tree.files(&top),
                 false if !start.is_empty() => tree.list(&top),
+                false if self.folder == "vars" && top == self.directory => {
+                    let has_variables = |tree: &Tree, path: &str| match tree.peek_yaml(path) {
+                        Ok(data) => matches!(data, Data::Map(_)),
+                        Err(_) => tree.load(path).is_ok_and(|(content, _)| is_encrypted(&content)),
+                    };
+                    tree.list(&top)
+                        .into_iter()
+                        .filter(|path| has_variables(tree, path))
+                        .collect()
+                }
                 false => continue,
             };
 

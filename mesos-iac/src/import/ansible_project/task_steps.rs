@@ -25,7 +25,9 @@ pub(super) struct TaskReader<'r, 'a> {
     open_files: Vec<String>,
     /// The names in the `vars` of the enclosing tasks.
     local_names: Vec<String>,
+    /// The names of `register`. One step at the start serves all that no earlier task has set.
     registered: BTreeSet<String>,
+    set_names: BTreeSet<String>,
     templates: TemplateCalls,
     count: usize,
 }
@@ -127,6 +129,7 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             open_files: vec![file.to_owned()],
             local_names: Vec::new(),
             registered: BTreeSet::new(),
+            set_names: BTreeSet::new(),
             templates: TemplateCalls::default(),
             count: 0,
         };
@@ -167,7 +170,11 @@ impl<'r, 'a> TaskReader<'r, 'a> {
                 return self.with_keywords(steps, task, false);
             }
             "import_tasks" | "include" | "include_tasks" => {
-                let steps = self.read_included_tasks(search("tasks"), &candidates);
+                let mut steps = self.read_included_tasks(search("tasks"), &candidates);
+                for step in steps.iter_mut().filter(|_| task.changes_scope_with("apply")) {
+                    step.options
+                        .push(StepOption::Unsupported(format!("{at}: `apply` is not converted")));
+                }
                 return self.with_keywords(steps, task, candidates.uses_loop);
             }
             "template" => {
@@ -207,10 +214,19 @@ impl<'r, 'a> TaskReader<'r, 'a> {
                 &format!("`{module}` is not converted; put the hosts into that group of the inventory"),
             ),
             "meta" if task.option(&[""]).starts_with("end_") => unconverted(&format!("`meta: {}`", task.option(&[""]))),
-            _ => return Vec::new(),
+            _ => match task
+                .get("register")
+                .and_then(Data::text)
+                .filter(|name| self.set_names.contains(*name))
+            {
+                Some(name) => return vec![Action::Unknown([name.to_owned()].into()).into()],
+                None => return Vec::new(),
+            },
         };
 
-        self.templates.set_later(&self.reader.names_set_by(&step), at);
+        let names = self.reader.names_set_by(&step);
+        self.templates.set_later(&names, at);
+        self.set_names.extend(names);
         self.with_keywords(vec![step], task, candidates.uses_loop)
     }
 
@@ -269,10 +285,13 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             !is_computed || !self.open_files.contains(path) && *path != child(self.directory, "tasks/main.yml")
         });
 
-        let cases: BTreeMap<_, _> = files
-            .into_iter()
-            .map(|(name, path)| (name, self.read_file(search, path)))
-            .collect();
+        // The cases exclude each other, so none sets a variable for the templates of another.
+        let (mut cases, mut templates, known) = (BTreeMap::new(), Vec::new(), self.templates.earlier.len());
+        for (name, path) in files {
+            cases.insert(name, self.read_file(search, path));
+            templates.extend(self.templates.earlier.drain(known..));
+        }
+        self.templates.earlier.extend(templates);
         if cases.values().all(Vec::is_empty) && (!cases.is_empty() || candidates.is_optional) {
             return Vec::new();
         }

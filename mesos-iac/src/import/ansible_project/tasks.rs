@@ -322,10 +322,7 @@ impl<'a> Lister<'a> {
             self.add_line(nesting, &format!("  {}", show_text(&format!("{name}: {value}"))));
         }
         if let Some(reason) = obstacle {
-            return self.add_line(
-                nesting,
-                &format!("  call `template!(PATH, ..)` yourself: {}", show_text(reason)),
-            );
+            return self.add_line(nesting, &format!("  call `template!(PATH, ..)` yourself: {reason}"));
         }
 
         let variable = task

@@ -14,7 +14,7 @@ const TEXT_OPTIONS: &str = "block_end_string block_start_string comment_end_stri
 #[derive(Default)]
 pub(super) struct TemplateCalls {
     /// The tasks so far, each with the names that its template may read.
-    earlier: Vec<(Location, BTreeSet<String>)>,
+    pub(super) earlier: Vec<(Location, BTreeSet<String>)>,
     /// The reason for each task that gets no call.
     pub(super) incomplete: BTreeMap<Location, String>,
 }
@@ -60,6 +60,9 @@ impl TemplateCalls {
             .chain(reads_others.then_some("templates"))
         {
             names.extend(words_below(tree, &child(search.directory, folder)));
+        }
+        for folder in ["group_vars", "vars"] {
+            names.extend(words_below(tree, &child(&tree.playbook_directory, folder)));
         }
 
         if let Some(option) = task.options.keys().find(|name| is_listed(TEXT_OPTIONS, name)) {

@@ -69,6 +69,8 @@ server {
 }
 END
 systemctl restart nginx
+printf '#!/bin/sh\ncd /etc/ssl && cp "$RENEWED_LINEAGE/cert.pem" mail.pem\n' | put /etc/letsencrypt/renewal-hooks/deploy/mail 755
+cp /etc/letsencrypt/live/shop.example.org/cert.pem /etc/ssl/mail.pem
 
 useradd -m anna
 echo anna:PLANTED-first | chpasswd

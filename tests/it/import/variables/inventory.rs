@@ -154,7 +154,7 @@ fn null_of_a_mapped_attribute_stays_null() {
     let project = Project::with_variables("mapped_limit: null");
     let inventory = project.inventory();
 
-    let cluster = super::probed(&inventory, |host| {
+    let cluster = probed(&inventory, |host| {
         template!(source = "{{ mapped_limit | to_json }}", Limits, dialect = "ansible").render(host)
     });
     assert_eq!(

@@ -101,7 +101,7 @@ impl Step {
         Self::new(Action::Set(path.into(), Rank::IncludedFile))
     }
 
-    /// Does the same with a higher precedence, and evaluates the expressions with the variables of this step.
+    /// Sets variables for all later steps of the host, and evaluates their expressions with the variables of this step.
     #[track_caller]
     pub fn set_fact(path: impl Into<PathBuf>) -> Self {
         Self::new(Action::Set(path.into(), Rank::Fact))

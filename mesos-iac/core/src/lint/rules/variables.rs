@@ -75,7 +75,7 @@ fn separate_unused(cluster: &Cluster) -> (BTreeMap<&str, &Location>, BTreeSet<&s
             *first = (*first).min(&definition.at);
         }
     }
-    let named = cluster.mentioned_variables();
+    let named = cluster.mentioned_variables(|text| vec![text]);
     unused.retain(|name, _| !known.contains(name) && !named.contains(name));
     (unused, known)
 }

@@ -30,6 +30,16 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
+/// Returns the parts of a template that are in its tags.
+fn tags(text: &str) -> Vec<&str> {
+    let between = |[start, end]: [&'static str; 2]| {
+        text.split(start)
+            .skip(1)
+            .filter_map(move |rest| Some(rest.rsplit_once(end)?.0))
+    };
+    [["{{", "}}"], ["{%", "%}"]].into_iter().flat_map(between).collect()
+}
+
 impl Cluster {
     pub(crate) fn variable_definitions(&self) -> Vec<&Definition> {
         let (mut all, mut seen) = (Vec::new(), HashSet::new());
@@ -43,12 +53,14 @@ impl Cluster {
     }
 
     /// Returns the names that expressions, conditions and templates may read, also in a branch that no host takes.
-    pub(crate) fn mentioned_variables(&self) -> HashSet<&str> {
+    /// `parts` selects the parts of each text in which to search.
+    pub(crate) fn mentioned_variables(&self, parts: fn(&str) -> Vec<&str>) -> HashSet<&str> {
+        let words = |text| parts(text).into_iter().flat_map(words);
         let (mut names, mut seen) = (HashSet::new(), HashSet::new());
         for definition in self.variable_definitions() {
             definition
                 .value
-                .visit_expressions(&mut |expression| names.extend(words(&expression.text)));
+                .visit_expressions(&mut |expression| names.extend(words(expression.text.as_str())));
         }
 
         let sets = self
@@ -57,7 +69,11 @@ impl Cluster {
             .filter_map(|host| Some(&host.variables.as_ref()?.class.set));
         for set in sets.filter(|set| seen.insert(Arc::as_ptr(set))) {
             names.extend(set.renamed.iter().map(|(variable, _)| variable.as_str()));
-            names.extend(set.mentions.iter().flat_map(|text| words(text).chain([text.as_str()])));
+            names.extend(
+                set.mentions
+                    .iter()
+                    .flat_map(|text| words(text.as_str()).chain([text.as_str()])),
+            );
         }
 
         let sources = registry::templates().into_iter().map(|template| &template.source);
@@ -74,7 +90,7 @@ impl Cluster {
             .variable_definitions()
             .into_iter()
             .map(|definition| definition.name.as_str());
-        let names = defined.chain(self.mentioned_variables());
+        let names = defined.chain(self.mentioned_variables(tags));
         let names = names.filter(|name| {
             !name.is_empty() && !name.starts_with("ansible_") && !mesos_iac_jinja::is_host_variable(name)
         });

@@ -145,6 +145,9 @@ impl<'w> HostView<'w> {
                     let name = to_text(&node)?;
                     match choice.cases.iter().position(|case| *case == name) {
                         Some(found) => return Ok(found == *own),
+                        None if name.contains('/') && std::path::Path::new(&name).exists() => {
+                            return Err(doubt(format!("`first_found` has no case for the file {name}"), true));
+                        }
                         None => tried.push(name),
                     }
                 }
