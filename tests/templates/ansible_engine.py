@@ -57,11 +57,15 @@ def restrict_lookups():
     lookup_loader.get = get
 
 
+def ignore_plugins():
+    """Keeps Ansible from running the plugins of a role or a playbook."""
+    ansible.playbook.add_all_plugin_dirs = ansible.playbook.role.add_all_plugin_dirs = lambda _: None
+
+
 def load_only_variables_of_roles():
-    """Keeps Ansible from running the plugins of a role, and from needing its dependencies and modules."""
+    """Keeps Ansible from needing the dependencies and modules of a role."""
     role, load = ansible.playbook.role.Role, ansible.playbook.role.Role._load_role_yaml
     role._load_role_yaml = lambda self, part, **named: load(self, part, **named) if part in ("defaults", "vars") else None
-    ansible.playbook.role.add_all_plugin_dirs = lambda _: None
 
 
 def order_sets():
@@ -144,4 +148,4 @@ warnings.simplefilter("ignore")
 Display().deprecated = Display().warning = Display().error_as_warning = lambda *_, **__: None
 init_plugin_loader()
 restrict_lookups()
-load_only_variables_of_roles()
+ignore_plugins()

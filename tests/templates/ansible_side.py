@@ -15,12 +15,13 @@ from ansible.vars.plugins import get_vars_from_path
 
 import hosts
 import passwords
-from ansible_engine import EVENTS, Loader, Variables, order_sets, render, speed_up
+from ansible_engine import EVENTS, Loader, Variables, load_only_variables_of_roles, order_sets, render, speed_up
 from ansible_tasks import find_task, task_values, template_tasks
 
 GUESSES = ["text", ["text"], {"name": "text", "key": "text", "value": {"name": "text"}}, 1]
 MAX_GUESSED_NAMES = 30
 
+load_only_variables_of_roles()
 order_sets()
 speed_up()
 

@@ -5,9 +5,13 @@ Both tools read the unchanged variable files through an inventory of three hosts
 `template!(PATH, ..)`, and passwords are secrets. Prints each error and each difference, and fails if there is a difference.
 Without a directory, compares roles in the Python package `ansible`. Needs Python 3.11 with venv. Installs Ansible into
 target/templates, and caches its results there.
+
+With --project, compares the roles and texts that each host gets from the project's own plays with those of the compiled import.
+MESOS_IAC_PREBUILT=COMMAND:RLIB replaces the build of mesos-iac.
 """
 import argparse
 import collections
+import configparser
 import hashlib
 import json
 import os
@@ -19,6 +23,8 @@ import sys
 sys.dont_write_bytecode = not sys.pycache_prefix
 
 import mesos_iac_side
+import project_import
+import project_report
 import report
 from repository import Repository
 
@@ -30,6 +36,7 @@ PACKAGES = ["ansible==12.3.0", "ansible-core==2.19.15", "jmespath==1.1.0", "neta
 DEFAULT_COLLECTIONS = ["community/mongodb", "community/zabbix", "grafana/grafana"]
 # The scripts that Ansible's results depend on.
 ANSIBLE_SCRIPTS = ["ansible_engine.py", "ansible_side.py", "ansible_tasks.py", "hosts.py", "passwords.py", "repository.py"]
+PLAY_SCRIPTS = ["ansible_engine.py", "ansible_plays.py", "hosts.py"]
 
 
 def enter_environment():
@@ -80,7 +87,7 @@ def ansible_results(repository, workspace):
 
 
 def compare(directories, is_ansible_only):
-    options = None if is_ansible_only else mesos_iac_side.library_options(TARGET)
+    options = None if is_ansible_only else mesos_iac_side.build_product(TARGET)[1]
     print_summary = report.print_ansible_summary if is_ansible_only else report.print_summary
     all_templates, all_variables = collections.Counter(), collections.Counter()
     for directory in directories:
@@ -97,19 +104,59 @@ def compare(directories, is_ansible_only):
     return int(not is_ansible_only and (both["different"] > 0 or both["same"] == 0))
 
 
+def play_results(project, settings, workspace):
+    """Returns the roles and texts of a project. Runs Ansible only if a file, an option or a script has changed."""
+    paths = sorted(path for path in project.root.rglob("*") if path.is_file() and ".git" not in path.parts)
+    paths += [HERE / name for name in PLAY_SCRIPTS]
+    key = digest([PACKAGES, project, [(path, digest(path.read_bytes())) for path in paths]])
+    saved = workspace / "ansible.json"
+    if not saved.exists() or json.loads(saved.read_text())["key"] != key:
+        # Other settings of the project, and other formats of inventories, could run its code.
+        roles = [str(project.root / path) for path in settings.get("roles_path", "roles").split(":")]
+        os.environ.update(ANSIBLE_ROLES_PATH=":".join(roles), ANSIBLE_INVENTORY_ENABLED="yaml,ini",
+                          ANSIBLE_HASH_BEHAVIOUR=settings.get("hash_behaviour", "replace"))
+        from ansible_plays import collect
+
+        saved.write_text(json.dumps({"key": key} | collect(project, settings.get("ansible_managed"))))
+    return json.loads(saved.read_text())
+
+
+def compare_project(arguments):
+    root = arguments.project.resolve()
+    configuration = configparser.ConfigParser(default_section="defaults", interpolation=None, inline_comment_prefixes=";")
+    configuration.read(root / "ansible.cfg")
+    settings = configuration.defaults()
+    inventory = os.path.normpath(arguments.inventory or settings.get("inventory", "hosts"))
+    project = project_import.Project(root, arguments.playbook, inventory, arguments.extra_vars)
+    workspace = CACHE / "projects" / f"{root.name}-{digest(project)[:6]}"
+    workspace.mkdir(parents=True, exist_ok=True)
+
+    expected = play_results(project, settings, workspace)
+    if arguments.ansible_only:
+        return 0
+    actual = project_import.run(project, expected, workspace / "imported", *mesos_iac_side.build_product(TARGET))
+    return project_report.compare(root, expected, actual)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("directories", nargs="*", type=pathlib.Path, help="directories that contain roles")
     parser.add_argument("--ansible-only", action="store_true", help="only cache Ansible's results, and compile nothing")
     parser.add_argument("--record", action="store_true", help="save Ansible's results for cases.txt in answers.json")
+    parser.add_argument("--project", type=pathlib.Path, help="directory of an Ansible project")
+    parser.add_argument("--playbook", default="site.yml", help="playbook in the project; default: site.yml")
+    parser.add_argument("--inventory", help="inventory in the project; default: that of ansible.cfg, or hosts")
+    parser.add_argument("--extra-vars", action="append", default=[], metavar="NAME=VALUE", help="variable for the project")
     arguments = parser.parse_args()
-    for directory in arguments.directories:
+    for directory in filter(None, [*arguments.directories, arguments.project]):
         if not directory.is_dir():
             parser.error(f"missing directory {directory}")
     if pathlib.Path(sys.prefix).resolve() != PYTHON.parents[1].resolve():
         return enter_environment()
     if arguments.record:
         return record()
+    if arguments.project:
+        return compare_project(arguments)
     installed = next(PYTHON.parents[1].glob("lib/*/site-packages/ansible_collections"))
     directories = arguments.directories or [HERE.parent / "variables/cases", *(installed / name for name in DEFAULT_COLLECTIONS)]
     return compare([directory.resolve() for directory in directories], arguments.ansible_only)

@@ -24,14 +24,14 @@ def inventory(groups):
     return "\n".join([*lines, ""])
 
 
-def saved_facts(name):
+def saved_facts(name, hosts=HOSTS):
     """Returns the facts of a host as `facts --save` stores them."""
-    link = {"mac": f"02:00:00:00:00:{HOSTS[name][-2:]}", "mtu": 1500}
-    address = {"address": HOSTS[name], "prefix": 24}
+    link = {"mac": f"02:00:00:00:00:{int(hosts[name].split('.')[-1]) % 100:02}", "mtu": 1500}
+    address = {"address": hosts[name], "prefix": 24}
     return {
         "hostname": name, "fqdn": f"{name}.example.org", "os": {"id": "debian", "version": "12"}, "os_release": "12.5",
         "os_codename": "bookworm", "arch": "x86_64", "kernel": "6.1.0-18-amd64", "processors": 4, "cores": 2,
-        "sockets": 1, "memory_mib": 7940, "swap_mib": 0, "addresses": [HOSTS[name]],
+        "sockets": 1, "memory_mib": 7940, "swap_mib": 0, "addresses": [hosts[name]],
         "interfaces": [{"name": "eth0", **link, "addresses": [address]}],
         "default_ipv4": {"interface": "eth0", **link, **address, "gateway": "192.0.2.1"}, "default_ipv6": None,
         "disks": [{"name": "sda", "path": "/dev/sda", "size_bytes": 2**34, "is_rotational": False, "is_system": True}],
@@ -45,10 +45,10 @@ def facts_file():
     return json.dumps({"format": 1, "cluster": "comparison", "hosts": hosts}, indent=1)
 
 
-def gathered_facts(name):
+def gathered_facts(name, hosts=HOSTS):
     """Returns the same facts as the module `setup` reports them."""
-    link = {"macaddress": saved_facts(name)["default_ipv4"]["mac"], "mtu": 1500}
-    address = {"address": HOSTS[name], "broadcast": "192.0.2.255", "netmask": "255.255.255.0", "network": "192.0.2.0",
+    link = {"macaddress": saved_facts(name, hosts)["default_ipv4"]["mac"], "mtu": 1500}
+    address = {"address": hosts[name], "broadcast": "192.0.2.255", "netmask": "255.255.255.0", "network": "192.0.2.0",
                "prefix": "24"}
     facts = {
         "hostname": name, "nodename": name, "fqdn": f"{name}.example.org", "domain": "example.org",
@@ -58,7 +58,7 @@ def gathered_facts(name):
         "python_version": "3.11.2",
         "kernel": "6.1.0-18-amd64", "pkg_mgr": "apt", "service_mgr": "systemd", "memtotal_mb": 7940, "swaptotal_mb": 0,
         "processor_vcpus": 4, "processor_nproc": 4, "processor_cores": 2, "processor_count": 1,
-        "processor_threads_per_core": 2, "all_ipv4_addresses": [HOSTS[name]], "all_ipv6_addresses": [],
+        "processor_threads_per_core": 2, "all_ipv4_addresses": [hosts[name]], "all_ipv6_addresses": [],
         "interfaces": ["eth0"], "eth0": {"device": "eth0", **link, "ipv4": address},
         "default_ipv4": {"gateway": "192.0.2.1", "interface": "eth0", **address, **link}, "default_ipv6": {},
         "devices": {"sda": {"rotational": "0", "sectors": 2**25}}, "selinux": {"status": "disabled"},

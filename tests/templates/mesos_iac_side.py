@@ -12,18 +12,24 @@ KEYWORDS = set("""abstract as async await become box break const continue do dyn
     virtual where while yield""".split())
 
 
-def library_options(target):
-    """Builds mesos-iac, and returns the options with which rustc finds it."""
+def build_product(target):
+    """Builds mesos-iac. Returns the path of its command, and the options with which rustc finds its library."""
+    if prebuilt := os.environ.get("MESOS_IAC_PREBUILT"):
+        command, library = (pathlib.Path(path).resolve() for path in prebuilt.split(os.pathsep))
+        return command, ["-L", f"dependency={library.parent}", "--extern", f"mesos_iac={library}"]
+
     # An example and `--workspace` select the features of `cargo test --workspace`, so its libraries are reused.
     # `--quiet` would hide a build of several minutes, and a wait for the lock of another Cargo process.
-    build = ["cargo", "build", "--workspace", "--example", "nginx_workers", f"--target-dir={target}",
+    build = ["cargo", "build", "--workspace", "--bin", "mesos-iac", "--example", "nginx_workers", f"--target-dir={target}",
              "--message-format=json-render-diagnostics"]
-    options = ["-L", f"dependency={target}/debug/deps"]
+    command, options = None, ["-L", f"dependency={target}/debug/deps"]
     for message in map(json.loads, subprocess.check_output(build, cwd=HERE.parents[1]).splitlines()):
         options += [f"-L{path}" for path in message.get("linked_paths", [])]
         if message["reason"] == "compiler-artifact" and message["target"]["name"] == "mesos_iac":
             options += ["--extern", f"mesos_iac={message['filenames'][0]}"]
-    return options
+        if message.get("executable") and message["target"]["name"] == "mesos-iac":
+            command = message["executable"]
+    return command, options
 
 
 def function_of(number, template):

@@ -1,0 +1,9 @@
+wants_debug: false
+upto_inventory: inventory
+upto_play: inventory
+upto_file: inventory
+upto_role_vars: inventory
+upto_use_vars: inventory
+upto_included: inventory
+upto_fact: inventory
+upto_parameter: inventory

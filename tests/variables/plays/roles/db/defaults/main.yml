@@ -1,0 +1,2 @@
+owner: db
+peers: db

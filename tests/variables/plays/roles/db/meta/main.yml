@@ -1,0 +1,3 @@
+dependencies:
+  - base
+  - {role: listener, bind: db}

@@ -1,0 +1,2 @@
+- include_vars: paths.yml
+- template: {src: values.j2, dest: /etc/db}

@@ -1,0 +1,9 @@
+upto_defaults: defaults
+upto_inventory: defaults
+upto_play: defaults
+upto_file: defaults
+upto_role_vars: defaults
+upto_use_vars: defaults
+upto_included: defaults
+upto_fact: defaults
+upto_parameter: defaults

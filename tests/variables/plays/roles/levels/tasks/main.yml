@@ -1,0 +1,1 @@
+- template: {src: values.j2, dest: /etc/levels}

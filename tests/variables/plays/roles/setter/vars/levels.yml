@@ -1,0 +1,3 @@
+upto_included: included
+upto_fact: included
+upto_parameter: included

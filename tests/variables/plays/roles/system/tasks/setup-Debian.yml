@@ -1,0 +1,2 @@
+- set_fact: {service: apache2.service}
+- template: {src: values.j2, dest: /etc/apache2}

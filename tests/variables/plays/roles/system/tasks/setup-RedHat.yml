@@ -1,0 +1,2 @@
+- set_fact: {service: httpd.service}
+- template: {src: values.j2, dest: /etc/httpd}

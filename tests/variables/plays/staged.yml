@@ -1,0 +1,4 @@
+- name: Imported with variables and a condition
+  hosts: all
+  vars: {stage: play, owner: play}
+  roles: [listener]
