@@ -127,10 +127,10 @@ imported_ansible_project() {
     [[ $(mesos-iac import ansible source/tests/imported/ansible-project --into shop "${choices[@]}" || echo "status $?") == *'status 3' ]]
     cd shop
     cargo fmt --check
-    without_warnings cargo test --quiet
-    grep -q 'ok. 2 passed' "$place/output"
     [[ $(cargo run --quiet -- check 2>&1 || echo "status $?") == *'acme.postgresql is missing'*'status 1' ]]
     sed -i -z 's/Step::undecided([^)]*),//; s/::{self, Step}//' src/main.rs
+    without_warnings cargo test --quiet
+    grep -q 'ok. 2 passed' "$place/output"
     for inventory in staging production; do
         INVENTORY=$inventory without_warnings cargo run --quiet -- check --deny-warnings
     done

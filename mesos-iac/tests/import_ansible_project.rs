@@ -573,3 +573,15 @@ fn failure_leaves_no_files() {
         assert!(!place.path("shop").exists());
     }
 }
+
+#[test]
+fn hooks_that_may_include_each_other_stay_small() {
+    let tasks = "- set_fact: { a: 1 }\n- { include_tasks: '{{ item }}', loop: '{{ hooks }}' }";
+    let paths = ["main", "a", "b", "c", "d", "e"].map(|name| format!("roles/app/tasks/{name}.yml"));
+    let mut files = vec![PLAYBOOK, INVENTORY];
+    files.extend(paths.iter().map(|path| (path.as_str(), tasks)));
+
+    let place = Place::new(&files);
+    assert_has(&place.import(3, &[]), &["undecided:"]);
+    assert_eq!(place.read("src/roles/app.rs").matches("Step::set_fact").count(), 6);
+}

@@ -23,12 +23,13 @@ pub(super) struct TaskReader<'r, 'a> {
     /// Directory of the role or of the playbook.
     directory: &'r str,
     open_files: Vec<String>,
-    /// The names in the `vars` of the enclosing tasks.
+    /// The names in the `vars` and loops of the enclosing tasks.
     local_names: Vec<String>,
     /// The names of `register`. One step at the start serves all that no earlier task has set.
     registered: BTreeSet<String>,
     set_names: BTreeSet<String>,
     templates: TemplateCalls,
+    is_in_choice: bool,
     count: usize,
 }
 
@@ -103,6 +104,15 @@ impl PlayReader<'_> {
         let mut cases = BTreeMap::new();
         for name in names {
             for (value, path) in search.find_all(self.tree, name) {
+                // As a case, this file would make each variable of its role wait for the facts in the name.
+                if names.len() == 1
+                    && !is_optional
+                    && yaml::is_template(split_anchor(name).1)
+                    && path.ends_with("vars/main.yml")
+                {
+                    continue;
+                }
+
                 self.tree.copy(&path);
                 let step = match read_variable_file(self.tree, &path) {
                     Some(variables) => {
@@ -131,6 +141,7 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             registered: BTreeSet::new(),
             set_names: BTreeSet::new(),
             templates: TemplateCalls::default(),
+            is_in_choice: false,
             count: 0,
         };
         let steps = this.read_tasks(tasks);
@@ -146,7 +157,10 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             let outer = self.local_names.len();
             self.local_names
                 .extend(read_vars(&item.value).into_iter().map(|variable| variable.name));
-            steps.extend(self.read_task(&Task::parse(item)));
+            let task = Task::parse(item);
+            self.local_names.extend(task.loop_names_beyond_call());
+
+            steps.extend(self.read_task(&task));
             self.local_names.truncate(outer);
         }
         steps
@@ -285,6 +299,16 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             !is_computed || !self.open_files.contains(path) && *path != child(self.directory, "tasks/main.yml")
         });
 
+        // Files that may each include all others would multiply without end.
+        if is_computed && self.is_in_choice && !files.is_empty() {
+            return vec![Step::undecided(
+                search.at,
+                "a computed include within another one is not converted",
+            )];
+        }
+        let was_in_choice = self.is_in_choice;
+        self.is_in_choice |= is_computed;
+
         // The cases exclude each other, so none sets a variable for the templates of another.
         let (mut cases, mut templates, known) = (BTreeMap::new(), Vec::new(), self.templates.earlier.len());
         for (name, path) in files {
@@ -292,6 +316,8 @@ impl<'r, 'a> TaskReader<'r, 'a> {
             templates.extend(self.templates.earlier.drain(known..));
         }
         self.templates.earlier.extend(templates);
+        self.is_in_choice = was_in_choice;
+
         if cases.values().all(Vec::is_empty) && (!cases.is_empty() || candidates.is_optional) {
             return Vec::new();
         }

@@ -98,6 +98,20 @@ impl<'t> Task<'t> {
             || applied.any(|keyword| is_listed("delegate_to run_once vars when", &keyword.name))
     }
 
+    /// Returns the variables of the loop, except the item of a `template`, which its call passes.
+    pub(super) fn loop_names_beyond_call(&self) -> Vec<String> {
+        let control = |name| yaml::get(self.get("loop_control")?, name)?.text();
+        let passes_on =
+            self.has_loop() && short_name(self.module) != "template" && self.get("with_first_found").is_none();
+
+        let item = passes_on.then(|| control("loop_var").unwrap_or("item"));
+        [item, control("index_var"), control("extended").map(|_| "ansible_loop")]
+            .into_iter()
+            .flatten()
+            .map(str::to_owned)
+            .collect()
+    }
+
     fn has_loop(&self) -> bool {
         yaml::entries(&self.item.value).iter().any(|entry| is_loop(&entry.name))
     }

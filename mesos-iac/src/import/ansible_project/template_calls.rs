@@ -19,18 +19,16 @@ pub(super) struct TemplateCalls {
     pub(super) incomplete: BTreeMap<Location, String>,
 }
 
+/// Returns the words in the tags of a text.
 fn words(text: &str) -> impl Iterator<Item = String> {
-    let tags = text
-        .split('{')
-        .filter(|part| !part.is_empty())
-        .skip(usize::from(!text.starts_with('{')));
-    tags.flat_map(|tag| {
-        tag.split("}}")
-            .next()
-            .unwrap_or(tag)
-            .split(|c: char| !c.is_alphanumeric() && c != '_')
-    })
-    .map(str::to_owned)
+    let between = |[start, end]: [&'static str; 2]| {
+        text.split(start)
+            .skip(1)
+            .filter_map(move |rest| Some(rest.rsplit_once(end)?.0))
+    };
+    let tags = [["{{", "}}"], ["{%", "%}"]].into_iter().flat_map(between);
+    tags.flat_map(|tag| tag.split(|c: char| !c.is_alphanumeric() && c != '_'))
+        .map(str::to_owned)
 }
 
 fn words_below(tree: &Tree, directory: &str) -> Vec<String> {
@@ -74,7 +72,7 @@ impl TemplateCalls {
             self.incomplete.insert(
                 search.at.clone(),
                 format!(
-                    "pass the `vars` after `..`, as `NAME = VALUE`: {}",
+                    "pass these variables after `..`, as `NAME = VALUE`: {}",
                     local_names.join(", ")
                 ),
             );

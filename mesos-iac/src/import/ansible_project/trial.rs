@@ -122,8 +122,14 @@ impl Definition {
         {
             if lint.name == lint::UNDECIDED_IMPORT.name {
                 report.decisions.insert(describe_decision(problem, project));
-            } else if is_read_elsewhere(problem) {
+            } else if problem.message.contains("the inventory has no") {
                 has_shared_files = true;
+                if !is_read_elsewhere(problem) {
+                    report.add_todo(format!(
+                        "ignore this if another inventory needs the file: {}",
+                        describe(problem, project)
+                    ));
+                }
             } else if lint.level == Level::Error {
                 report.errors.insert(describe(problem, project));
             } else if lint.level == Level::Warning {

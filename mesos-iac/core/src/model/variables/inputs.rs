@@ -149,7 +149,8 @@ impl Cluster {
 
         let mut problems = Problems::new();
         for (index, name, at, text) in values {
-            let host = &mut self.hosts_mut()[index];
+            self.inventory = crate::model::Inventory::default();
+            let host = &mut self.hosts[index];
             if let Err(reason) = text.and_then(|text| host.set_computed_connection(&name, text)) {
                 let problem = Problem::new(Code::InvalidValue, format!("cannot evaluate `{name}`: {reason}"));
                 let hint = "a connection reads only the variables of the inventory, `.extra(…)` and `--set`";

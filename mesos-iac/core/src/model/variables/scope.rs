@@ -255,8 +255,9 @@ impl VariableScope {
         let role = || definitions?.role(&self.0.viewpoint);
         let text = |path: &std::path::Path| path.display().to_string().into();
         let is_in_play = !self.0.viewpoint.is_inventory();
+        let is_in_step = matches!(self.0.viewpoint, Viewpoint::Position(_));
         Some(Node::Scalar(match name {
-            _ if is_in_play && UNSUPPORTED_SETTINGS.contains(&name) => {
+            _ if is_in_play && UNSUPPORTED_SETTINGS.contains(&name) || name == "ansible_play_name" && is_in_step => {
                 return Some(Node::failed(format!(
                     "unsupported variable `{name}`, which only Ansible sets: give it a value with `.extra(…)`"
                 )));
