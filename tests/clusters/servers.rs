@@ -94,6 +94,18 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
             cluster.role(app.database_as("shop", "reports"))
         }
         "backups" => cluster.role(Backups).set(BackupSettings::PASSWORD, other),
+        "before-clients" => {
+            let app = |name| App::new(name, ["/bin/sleep", "infinity"]);
+            cluster
+                .hosts_matching("server", |host| {
+                    host.role(Database::new("shop", password.clone()).before_clients())
+                        .role(MariaDatabase::new("shop", password.clone()).before_clients())
+                        .role(Redis::new(password.clone()).before_clients())
+                })
+                .role(app("orders").database("shop"))
+                .role(app("blog").maria_database("shop"))
+                .role(app("sessions").redis())
+        }
         "ben" => cluster.role(account("ben").sudo()),
         "ben-left" => cluster.role(account("ben").sudo().disabled()),
         "carl" => cluster.role(account("carl").uid(4711).sudo_with_password(password).sudo_on("*")),

@@ -135,7 +135,12 @@ impl Declares for App {
         let variables = self
             .environment
             .to_file(cx, self.port.map(|port| ("PORT", port.to_string())))?;
-        let variables = cx.add(file(&path).content(variables).mode(0o600));
+        let variables = cx.add(
+            file(&path)
+                .content(variables)
+                .mode(0o600)
+                .after(self.environment.applied_logins(cx)),
+        );
         self.environment.guard_databases(cx, name, &path, variables)?;
         let mut unit = service_unit(name, name, &self.command)
             .service("EnvironmentFile", path)

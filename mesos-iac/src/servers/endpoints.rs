@@ -119,7 +119,7 @@ impl Port {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "an endpoint has no effect until it is passed to `cx.expose`"]
 pub struct Client {
-    service: Arc<str>,
+    pub(super) service: Arc<str>,
     is_built_in: bool,
 }
 

@@ -3,6 +3,7 @@
 use super::checks::check_word;
 use super::database::Database;
 use super::endpoints::{Client, addresses_of};
+use super::logins::LoginsApplied;
 use super::mariadb::MariaDatabase;
 use super::redis::Redis;
 use crate::prelude::*;
@@ -93,15 +94,26 @@ macro_rules! environment_methods {
 pub(super) use environment_methods;
 
 impl Environment {
+    /// Returns the clients that log in with a password.
+    fn logins(&self) -> impl Iterator<Item = Client> {
+        let postgres = self.postgres.iter().map(|access| Database::client(&access.database));
+        let mariadb = self
+            .mariadb
+            .iter()
+            .map(|access| MariaDatabase::client(&access.database));
+        postgres.chain(mariadb).chain(self.uses_redis.then(Redis::client))
+    }
+
+    /// Returns the signals that the environment file waits for.
+    pub(super) fn applied_logins(&self, cx: &Cx<'_>) -> Vec<Observed<()>> {
+        self.logins()
+            .filter_map(|client| LoginsApplied::find(cx, &client))
+            .collect()
+    }
+
     pub(super) fn expose_clients(&self, cx: &mut ExposeCx<'_>) {
-        if let Some(access) = &self.postgres {
-            cx.expose(Database::client(&access.database));
-        }
-        if let Some(access) = &self.mariadb {
-            cx.expose(MariaDatabase::client(&access.database));
-        }
-        if self.uses_redis {
-            cx.expose(Redis::client());
+        for client in self.logins() {
+            cx.expose(client);
         }
         for variable in self.variables.values() {
             if let Variable::AddressesOf(service) = variable {

@@ -45,6 +45,7 @@ pub struct RedisSettings {
 #[must_use = "a role has no effect until it is passed to `.role(…)`"]
 pub struct Redis {
     password: Secret,
+    is_before_clients: bool,
 }
 
 /// The data that a client needs to connect to [`Redis`]; see [`Redis::login`].
@@ -70,7 +71,17 @@ impl Endpoint for ServedRedis {}
 impl Redis {
     /// Creates the role for a server with this password.
     pub const fn new(password: Secret) -> Self {
-        Self { password }
+        Self {
+            password,
+            is_before_clients: false,
+        }
+    }
+
+    /// Lets apps and PHP pools keep their login until the server has the new one. Their runs then need this host.
+    /// Do not use it for clients that pull, because `publish` cannot wait for a change on another host.
+    pub const fn before_clients(mut self) -> Self {
+        self.is_before_clients = true;
+        self
     }
 
     /// Returns the endpoint that a role exposes to get access to the server.
@@ -158,6 +169,9 @@ impl Declares for Redis {
         cx.expose(ServedRedis { port, password });
         cx.expose(Saved::dump(SERVICE, [SNAPSHOT_SCRIPT, &port.to_string()]));
         cx.expose(Alert::service_down("redis-server"));
+        if self.is_before_clients {
+            super::logins::LoginsApplied::expose(cx, Self::client(), Vec::new())?;
+        }
         Ok(())
     }
 

@@ -10,6 +10,10 @@ pub(super) const TESTS: &[Test] = &[
     ("postgres_moves_to_another_port", postgres_moves_to_another_port),
     ("mariadb_keeps_data_and_clients", mariadb_keeps_data_and_clients),
     ("redis_keeps_data_and_clients", redis_keeps_data_and_clients),
+    (
+        "clients_keep_password_until_server_has_new_one",
+        clients_keep_password_until_server_has_new_one,
+    ),
 ];
 
 fn with_sesame<'b>(host: &Host<'b>, roles: &str) -> Program<'b> {
@@ -270,4 +274,30 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
     host.prune();
     host.sh("systemctl restart redis-server");
     works();
+}
+
+fn clients_keep_password_until_server_has_new_one(host: &Host<'_>) {
+    host.start_with("");
+    let with = |password| host.cluster("before-clients").with_env_var("PASSWORD", password);
+    let assert_in_force = |password: &str| {
+        for client in host.all_in_group() {
+            for app in ["orders", "blog", "sessions"] {
+                client.sh(&format!(
+                    "grep -qz PASSWORD={password} /proc/{}/environ",
+                    client.pid_of(app).trim()
+                ));
+            }
+        }
+        host.sh(&psql("shop", password, "SELECT 1"));
+        host.sh(&format!("mariadb -h 127.0.0.1 -u shop -p{password} -e 'SELECT 1'"));
+        host.sh(&format!("REDISCLI_AUTH={password} redis-cli ping | grep -x PONG"));
+    };
+    with("old-sesame").apply();
+
+    let typos = "postgres work_mem=lots\nmariadb no_such_option=1\nredis maxmemory=lots";
+    with("new-sesame").entries(typos).fails("logins of");
+    assert_in_force("old-sesame");
+
+    with("new-sesame").converge();
+    assert_in_force("new-sesame");
 }
