@@ -15,6 +15,14 @@ fn cluster_with_service_restarted_by(watched: CommandBuilder<Complete>) -> Clust
     })
 }
 
+fn cluster_with_leaver(declare: fn(&mut Cx<'_>)) -> ClusterBuilder {
+    crate::kinds::steps::cluster(move |cx| {
+        cx.add(user("bob").absent());
+        cx.add(group("interns").absent());
+        declare(cx);
+    })
+}
+
 /// Role with a yum repository.
 #[derive(Role, Clone)]
 #[role(name = "mirrored")]
@@ -89,6 +97,21 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lint::CRLF_LINES,
             bad: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\r\nclientPort=2181\r\n")]),
             good: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\nclientPort=2181\n")]),
+        },
+        Case {
+            lint: &lint::ABSENT_ACCOUNT,
+            bad: || cluster_with_leaver(|cx| _ = cx.add(group_member("adm", "bob"))),
+            good: || cluster_with_leaver(|cx| _ = cx.add(group_member("adm", "bob").absent())),
+        },
+        Case {
+            lint: &lint::ABSENT_ACCOUNT,
+            bad: || cluster_with_leaver(|cx| _ = cx.add(directory("/srv/notes").group("interns"))),
+            good: || cluster_with_leaver(|cx| _ = cx.add(directory("/srv/notes").group("adm"))),
+        },
+        Case {
+            lint: &lint::CRLF_LINES,
+            bad: || cluster_with_files([("/etc/php.ini", "; note\r\nengine = On\r\n")]),
+            good: || cluster_with_files([("/etc/php.ini", "; note\r\nengine = On\n")]),
         },
         Case {
             lint: &lint::CRLF_LINES,

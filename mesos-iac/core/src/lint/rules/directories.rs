@@ -27,7 +27,7 @@ lint_rule!(check_directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTEN
 
 /// Directories that are assumed to exist on a new host. The list has the standard Unix directories and the directories
 /// of a minimal Debian installation with systemd and sshd.
-const STANDARD_DIRECTORIES: [&str; 115] = [
+const STANDARD_DIRECTORIES: [&str; 116] = [
     "/",
     "/bin",
     "/boot",
@@ -132,6 +132,7 @@ const STANDARD_DIRECTORIES: [&str; 115] = [
     "/usr/share/keyrings",
     "/usr/src",
     "/var",
+    "/var/backups",
     "/var/cache",
     "/var/lib",
     "/var/local",

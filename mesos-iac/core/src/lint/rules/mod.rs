@@ -1,5 +1,6 @@
 //! The built-in lint rules, which apply to every cluster.
 
+mod accounts;
 mod attributes;
 mod boot;
 pub(crate) mod directories;
@@ -23,6 +24,7 @@ pub(crate) mod variables;
 pub use crate::model::warnings::{
     AMENDMENT_MISSES_HOST, DECIMAL_MODE, DEPRECATED_ATTRIBUTE, JOB_MISREAD, SUDO_PATTERN,
 };
+pub use accounts::ABSENT_ACCOUNT;
 pub use attributes::{ATTRIBUTE_CLASH, TEMPLATE_IN_ATTRIBUTE};
 pub use boot::LOST_AT_BOOT;
 pub use directories::{DIRECTORY_AFTER_ITS_CONTENT, MISSING_DIRECTORY};

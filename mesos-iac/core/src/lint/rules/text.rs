@@ -72,9 +72,13 @@ fn check_text(cx: &LintCx<'_>) {
             .iter()
             .filter(|file| file.path.starts_with("/etc/") || file.text.starts_with("#!"))
         {
+            let is_comment = |line: &str| line.starts_with(['#', ';']) && !line.starts_with("#!");
             // Use `split('\n')`, because `lines()` would remove the `\r`.
             if file.text.contains('\r')
-                && let Some(line) = file.text.split('\n').position(|line| line.ends_with('\r'))
+                && let Some(line) = file
+                    .text
+                    .split('\n')
+                    .position(|line| line.ends_with('\r') && !is_comment(line))
             {
                 let message = format!("line {} of {} ends with `\\r\\n`", line + 1, file.path);
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
