@@ -441,6 +441,74 @@ fn template_call_is_complete_or_missing() {
 }
 
 #[test]
+fn later_fact_withholds_call_through_any_variable() {
+    let tasks = "- template: { src: a.j2, dest: /1 }\n- template: { src: b.j2, dest: /2 }\n- set_fact: { tls: true }";
+    for source in [
+        (
+            "site.yml",
+            "- { hosts: all, vars: { scheme: '{{ tls }}' }, roles: [app] }",
+        ),
+        (
+            "site.yml",
+            "- { hosts: all, roles: [{ role: app, scheme: '{{ tls }}' }] }",
+        ),
+        ("host_vars/web-1.yml", "scheme: ['{{ tls }}']"),
+        ("hosts", "[web]\nweb-1 port=1 scheme='{{ tls }}'"),
+    ] {
+        let place = Place::new(&[
+            PLAYBOOK,
+            INVENTORY,
+            (TASKS.0, tasks),
+            ("roles/app/defaults/main.yml", "url: '{{ scheme }}'"),
+            ("roles/app/templates/a.j2", "{{ url }}"),
+            ("roles/app/templates/b.j2", "{{ inventory_hostname }}"),
+            source,
+        ]);
+        place.import(0, &[]);
+
+        assert_has(
+            &place.read("src/roles/app.rs"),
+            &["sets `tls` later", "write: file(\"/2\")"],
+        );
+    }
+}
+
+#[test]
+fn roles_of_rescue_and_handlers_need_a_decision() {
+    let playbook = "- { hosts: all, roles: [app, { role: spare, when: has_failed | default(false) }] }";
+    for (tasks, reason) in [
+        (
+            (
+                TASKS.0,
+                "- { block: [ping: {}], rescue: [include_role: { name: spare }] }",
+            ),
+            "after a failure",
+        ),
+        (
+            (
+                TASKS.0,
+                "- { block: [ping: {}], rescue: [set_fact: { has_failed: true }] }",
+            ),
+            "after a failure",
+        ),
+        (
+            ("roles/app/handlers/main.yml", "- set_fact: { has_failed: true }"),
+            "after a change",
+        ),
+    ] {
+        let place = Place::new(&[
+            (PLAYBOOK.0, playbook),
+            INVENTORY,
+            TASKS,
+            ("roles/spare/tasks/main.yml", TASKS.1),
+            tasks,
+        ]);
+
+        assert_has(&place.import(3, &[]), &["undecided: `check` fails", reason]);
+    }
+}
+
+#[test]
 fn several_candidates_need_an_option() {
     let place = Place::new(&[
         TASKS,

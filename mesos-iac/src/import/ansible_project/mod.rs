@@ -417,7 +417,7 @@ fn report_encrypted_files(tree: &mut Tree) -> bool {
         let is_content = path.split('/').any(|part| part == "files" || part == "templates");
         has_variables |= !is_content;
         tree.report.add_todo(match is_content {
-            true => format!("read {path} with `Secret::from_ansible_vault(…)`"),
+            true => format!("read {path} with `Secret::from_ansible_vault(…).exact()`"),
             false => format!("set ANSIBLE_VAULT_PASSWORD_FILE: without it, the program skips {path}"),
         });
     }

@@ -6,6 +6,7 @@ use super::search::{Search, split_anchor};
 use super::steps::{Action, Entry, Step, StepOption};
 use super::task_steps::TaskReader;
 use super::tasks::{Lister, Listing, find_main, show, show_text};
+use super::template_calls::Readers;
 use super::tree::{Tree, child, file_name, is_encrypted, is_listed, join, parent, split_name};
 use super::yaml;
 use crate::import::code::{make_unique_name, to_identifier};
@@ -93,6 +94,8 @@ pub(super) struct PlayReader<'a> {
     pub(super) incomplete_calls: BTreeMap<Location, String>,
     /// The names of the variables in each copied file that a step reads.
     pub(super) names_in_files: BTreeMap<String, Vec<String>>,
+    /// Filled when a task first sets a variable after a template.
+    pub(super) readers: Option<Readers>,
     role_indexes: BTreeMap<PathBuf, usize>,
     /// The entry for each role and file of tasks. It is `None` while it is being read.
     entry_indexes: BTreeMap<(usize, String), Option<usize>>,
@@ -114,6 +117,7 @@ impl<'a> PlayReader<'a> {
             },
             incomplete_calls: BTreeMap::new(),
             names_in_files: BTreeMap::new(),
+            readers: None,
             role_indexes: BTreeMap::new(),
             entry_indexes: BTreeMap::new(),
             repeatable_roles: BTreeSet::new(),
@@ -276,7 +280,10 @@ impl<'a> PlayReader<'a> {
             .flat_map(|section| yaml::list(play, section))
             .cloned()
             .collect::<Vec<_>>();
-        let steps = TaskReader::read(self, parent(&at.file), &at.file, &tasks);
+        let mut steps = TaskReader::read(self, parent(&at.file), &at.file, &tasks);
+        if sections.contains(&"handlers") {
+            steps.extend(self.read_handlers(parent(&at.file), &at.file, yaml::list(play, "handlers")));
+        }
         self.found.roles[role].listing =
             Lister::new(self.tree, parent(&at.file), &self.incomplete_calls).list_play(play, sections);
 
@@ -287,6 +294,15 @@ impl<'a> PlayReader<'a> {
             steps,
         });
         Some(Action::Role(self.found.entries.len() - 1).into())
+    }
+
+    /// Returns a step for the roles and variables of handlers. Only a run of Ansible shows whether they apply.
+    fn read_handlers(&mut self, directory: &str, file: &str, handlers: &[Item]) -> Option<Step> {
+        let mut steps = TaskReader::read(self, directory, file, handlers);
+        steps.retain(|step| !matches!(step.action, Action::Unknown(_)));
+
+        let reason = format!("{file}: a handler runs only after a change");
+        Some(Step::group(steps)?.with([StepOption::Unsupported(reason)]))
     }
 
     /// Reads an entry of `roles` or `dependencies`. `directory` is that of the playbook, or the parent of the role.
@@ -445,6 +461,11 @@ impl<'a> PlayReader<'a> {
             Some((_, Some(Data::Null))) => {}
             None if tasks == "main" => {}
             _ => invalid.push(path.unwrap_or(&paths[0]).clone()),
+        }
+        if let Some(path) = find_main(self.tree, &child(&directory, "handlers"))
+            && let Ok(Data::List(handlers)) = self.tree.peek_yaml(&path)
+        {
+            steps.extend(self.read_handlers(&directory, &path, &handlers));
         }
         steps.extend(
             invalid

@@ -178,9 +178,11 @@ impl<'r, 'a> TaskReader<'r, 'a> {
         let candidates = Candidates::of(task);
         let step = match module {
             "block" => {
-                let steps = ["block", "always"]
-                    .map(|section| self.read_tasks(yaml::list(value, section)))
-                    .concat();
+                let [block, rescue, always] =
+                    ["block", "rescue", "always"].map(|section| self.read_tasks(yaml::list(value, section)));
+                let reason = StepOption::Unsupported(format!("{at}: `rescue` runs only after a failure"));
+                let rescue = Step::group(rescue).map(|step| step.with([reason]));
+                let steps = block.into_iter().chain(rescue).chain(always).collect();
                 return self.with_keywords(steps, task, false);
             }
             "import_tasks" | "include" | "include_tasks" => {
@@ -239,7 +241,8 @@ impl<'r, 'a> TaskReader<'r, 'a> {
         };
 
         let names = self.reader.names_set_by(&step);
-        self.templates.set_later(&names, at);
+        self.templates
+            .set_later(self.reader.tree, &mut self.reader.readers, &names, at);
         self.set_names.extend(names);
         self.with_keywords(vec![step], task, candidates.uses_loop)
     }

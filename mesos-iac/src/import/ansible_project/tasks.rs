@@ -261,6 +261,12 @@ impl<'a> Lister<'a> {
             }
         };
         self.add_line(nesting, &format!("  {action}"));
+        if module == "user"
+            && task.option(&["state"]) != "absent"
+            && task.option(&["create_home", "createhome"]).is_empty()
+        {
+            self.add_line(nesting, "  add `.create_home()`, which is Ansible's default");
+        }
         self.add_keywords(task, nesting);
         let inner = Nesting {
             depth: nesting.depth + 1,

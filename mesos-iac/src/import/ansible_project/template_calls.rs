@@ -3,7 +3,9 @@
 
 use super::search::Search;
 use super::tasks::Task;
-use super::tree::{Tree, child, is_listed};
+use super::tree::{Tree, child, is_listed, split_name};
+use super::yaml;
+use crate::import::{Data, decode_text};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +30,7 @@ fn words(text: &str) -> impl Iterator<Item = String> {
     };
     let tags = [["{{", "}}"], ["{%", "%}"]].into_iter().flat_map(between);
     tags.flat_map(|tag| tag.split(|c: char| !c.is_alphanumeric() && c != '_'))
+        .filter(|word| !word.is_empty())
         .map(str::to_owned)
 }
 
@@ -42,6 +45,71 @@ fn words_below(tree: &Tree, directory: &str) -> Vec<String> {
         .collect()
 }
 
+/// For each name, the variables anywhere in the project whose expressions have that name.
+#[derive(Default)]
+pub(super) struct Readers(BTreeMap<String, BTreeSet<String>>);
+
+impl Readers {
+    fn find(tree: &Tree) -> Self {
+        let mut readers = Self::default();
+        for path in tree.peek_files() {
+            if !is_listed(" ini json yaml yml", split_name(&path).1) && !path.contains("_vars/") {
+                continue;
+            }
+            let text = tree
+                .load(&path)
+                .map(|(content, _)| decode_text(&content).0)
+                .unwrap_or_default();
+            if !yaml::is_template(&text) {
+                continue;
+            }
+
+            match tree.peek_yaml(&path) {
+                Ok(data @ (Data::Map(_) | Data::List(_))) => readers.add_data(&data, matches!(data, Data::Map(_))),
+                _ => text.lines().for_each(|line| readers.add_inventory_line(line)),
+            }
+        }
+        readers
+    }
+
+    fn add(&mut self, variable: &str, expression: &str) {
+        for name in words(expression) {
+            self.0.entry(name).or_default().insert(variable.to_owned());
+        }
+    }
+
+    fn add_inventory_line(&mut self, line: &str) {
+        for (position, _) in line.match_indices('=') {
+            let (start, value) = line.split_at(position);
+            self.add(start.split_whitespace().next_back().unwrap_or_default(), value);
+        }
+    }
+
+    /// In plays and tasks, only the keys below `vars` and `roles` are variables.
+    fn add_data(&mut self, data: &Data, has_variables: bool) {
+        if let Data::List(items) = data {
+            items.iter().for_each(|item| self.add_data(&item.value, has_variables));
+        }
+        for entry in yaml::entries(data) {
+            if has_variables {
+                self.add(&entry.name, &yaml::to_line(&entry.value).replace("\\n", " "));
+            }
+            self.add_data(&entry.value, has_variables || is_listed("roles vars", &entry.name));
+        }
+    }
+
+    /// Returns a name, and the variables that may change with it.
+    fn affected_by(&self, name: &str) -> BTreeSet<String> {
+        let (mut affected, mut open) = (BTreeSet::new(), vec![name]);
+        while let Some(name) = open.pop() {
+            if affected.insert(name.to_owned()) {
+                open.extend(self.0.get(name).into_iter().flatten().map(String::as_str));
+            }
+        }
+        affected
+    }
+}
+
 impl TemplateCalls {
     /// Adds a task. `local_names` are the `vars` of the task, and of its blocks and includes.
     pub(super) fn add(&mut self, tree: &mut Tree, search: Search<'_>, task: &Task<'_>, local_names: &[String]) {
@@ -53,14 +121,8 @@ impl TemplateCalls {
             || ["extends", "import", "include", "lookup"]
                 .iter()
                 .any(|word| names.contains(*word));
-        for folder in ["defaults", "vars"]
-            .into_iter()
-            .chain(reads_others.then_some("templates"))
-        {
-            names.extend(words_below(tree, &child(search.directory, folder)));
-        }
-        for folder in ["group_vars", "vars"] {
-            names.extend(words_below(tree, &child(&tree.playbook_directory, folder)));
+        if reads_others {
+            names.extend(words_below(tree, &child(search.directory, "templates")));
         }
 
         if let Some(option) = task.options.keys().find(|name| is_listed(TEXT_OPTIONS, name)) {
@@ -81,9 +143,20 @@ impl TemplateCalls {
     }
 
     /// Records that the task at `at` sets variables.
-    pub(super) fn set_later(&mut self, names: &BTreeSet<String>, at: &Location) {
-        for (task, read) in &self.earlier {
-            if let Some(name) = names.intersection(read).next() {
+    pub(super) fn set_later(
+        &mut self,
+        tree: &Tree,
+        readers: &mut Option<Readers>,
+        names: &BTreeSet<String>,
+        at: &Location,
+    ) {
+        if self.earlier.is_empty() {
+            return;
+        }
+
+        for name in names {
+            let changed = readers.get_or_insert_with(|| Readers::find(tree)).affected_by(name);
+            for (task, _) in self.earlier.iter().filter(|(_, read)| !read.is_disjoint(&changed)) {
                 let reason = format!("{at} sets `{name}` later; pass its earlier value after `..`");
                 self.incomplete.entry(task.clone()).or_insert(reason);
             }

@@ -186,6 +186,22 @@ impl Tree {
         files
     }
 
+    /// Returns the files of the project that are not hidden. Follows no link to a directory, and reports nothing.
+    pub(super) fn peek_files(&self) -> Vec<String> {
+        let (mut files, mut open) = (Vec::new(), vec![String::new()]);
+        while let Some(directory) = open.pop() {
+            for entry in self.root.join(&directory).read_dir().into_iter().flatten().flatten() {
+                let path = child(&directory, &entry.file_name().to_string_lossy());
+                match entry.file_type() {
+                    _ if file_name(&path).starts_with('.') => {}
+                    Ok(kind) if kind.is_dir() => open.push(path),
+                    _ => files.push(path),
+                }
+            }
+        }
+        files
+    }
+
     /// Returns the content and the permissions of a file.
     pub(super) fn load(&self, path: &str) -> Result<(Vec<u8>, u32), String> {
         let real = self.real(path).ok_or("missing file")?;
