@@ -37,5 +37,9 @@ pub(crate) fn cluster() -> Result<Cluster> {
         .variable_files()
         .role("roles/app")
         .named("app_workers", WORKERS);
+    let variables = match std::env::var("PLAY_FILE") {
+        Ok(path) => variables.play("all", [ansible::Step::vars_file(path), ansible::Step::role(App)]),
+        Err(_) => variables,
+    };
     variables.plain_text(["vault_users.*.name"]).apply_to(cluster)
 }

@@ -108,6 +108,21 @@ fn explain_shows_the_chain_of_references() {
 }
 
 #[test]
+fn explain_starts_with_the_value_in_a_play() {
+    let lab = lab();
+    fs::write(lab.path("play.yml"), "zone: test\ndomain: 'shop.{{ zone }}'\n").unwrap();
+    let explained = lab.run_with(&["explain", "web-1", "app_url"], |command| {
+        command.envs([("ANSIBLE_VAULT_PASSWORD_FILE", "password"), ("PLAY_FILE", "play.yml")]);
+    });
+
+    let text = explained.expect(0).stdout;
+    assert!(text.starts_with("app_url on web-1, in "), "{text}");
+    for part in ["https://app.shop.test/", "role default", "(play, play.yml:1)"] {
+        assert!(text.contains(part), "{text}");
+    }
+}
+
+#[test]
 fn explain_suggests_a_variable() {
     let explained = run(&lab(), &["explain", "web-1", "app_shceme"]).expect(1);
     assert!(explained.stderr.contains("did you mean `app_scheme`?"), "{explained}");

@@ -136,6 +136,46 @@ fn inputs_override_variables() {
 }
 
 #[test]
+fn input_names_the_source_of_a_secret() {
+    let secret = "old: {mesos_iac.secret: {environment: OLD}}\nx: '{{ old }}'";
+    for (variables, value, expected) in [
+        (secret, "env:NEW", "«env:NEW»"),
+        (secret, "file:/run/new", "«file:/run/new»"),
+        ("x: changeme", "age:all.age#x", "«age:all.age#x»"),
+        ("x: none", "vault:8200", "vault:8200"),
+    ] {
+        let project = Project::new(&[("hosts", "a"), ("play.yml", variables)]);
+        let cluster = with_plays(
+            &project,
+            vec![("all", vec![Step::vars_file(project.path("play.yml")), probe()])],
+        );
+
+        assert_eq!(project.results(&with_set(cluster, "x", value).unwrap()), expected);
+    }
+}
+
+#[test]
+fn input_sets_a_variable_of_a_computed_template() {
+    let project = Project::new(&[
+        ("hosts", "a kind=shop"),
+        (
+            "roles/web/defaults/main.yml",
+            "x: \"{{ lookup('template', 'sites/' ~ kind) }}\"",
+        ),
+        ("roles/web/templates/sites/shop", "{{ is_shop_closed | default('no') }}"),
+    ]);
+    let cluster = with_plays(
+        &project,
+        vec![("all", vec![probe().directory(project.path("roles/web"))])],
+    );
+
+    assert_eq!(
+        project.results(&with_set(cluster, "is_shop_closed", "today").unwrap()),
+        "today"
+    );
+}
+
+#[test]
 fn connections_take_expressions() {
     let project = Project::new(&[(
         "hosts",

@@ -136,7 +136,7 @@ pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
 fn variables_for<'c>(cluster: &'c Cluster, host: usize, spec: &AttributeSpec) -> Vec<&'c Definition> {
     let definitions = cluster.hosts_and_pools()[host].variables.as_ref();
     definitions
-        .map(|own| own.all_of(own.variable_of(&spec.name)))
+        .map(|own| HostView::new(cluster, host).definitions_of(own.variable_of(&spec.name)))
         .unwrap_or_default()
 }
 

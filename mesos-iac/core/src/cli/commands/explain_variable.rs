@@ -1,7 +1,6 @@
 //! Explains where the value of a variable comes from.
 
 use super::explain::Explanation;
-use crate::model::variables::Definition;
 use crate::model::variables::role_uses::at_position;
 use crate::model::{Cluster, HostView, short_role_name};
 use mesos_iac_jinja::Node;
@@ -14,26 +13,54 @@ const MAX_VALUE_CHARS: usize = 100;
 /// Maximum number of levels of references.
 const MAX_LEVELS: usize = 40;
 
-/// Returns the definitions of a variable of a host. The first overrides the others.
-pub(super) fn definitions_of<'c>(cluster: &'c Cluster, host: usize, name: &str) -> Vec<&'c Definition> {
-    let definitions = cluster.hosts_and_pools()[host].variables.as_ref();
-    definitions
-        .map(|definitions| definitions.all_of(name))
-        .unwrap_or_default()
+/// Explains a variable for each use of a role. Returns `None` if the host has no such variable.
+pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Option<Explanation> {
+    let view = HostView::new(cluster, host);
+    let outside = explain_definitions(cluster, host, name);
+    let mut uses = Vec::<(Explanation, Vec<String>)>::new();
+    for (position, role) in view.role_uses(|_, _| true) {
+        let own = at_position(&view, *position, || explain_definitions(cluster, host, name));
+        let role = short_role_name(role.name()).to_string();
+        match uses.iter_mut().find(|(other, _)| other.json == own.json) {
+            Some((_, roles)) => roles.push(role),
+            None if own.lines.is_empty() => {}
+            None => uses.push((own, vec![role])),
+        }
+    }
+
+    let (label, mut lines) = (view.label(), Vec::new());
+    let mut add = |place: &str, one: &Explanation| {
+        lines.push(format!(
+            "{name} on {label}{place}: {}",
+            one.json["value"].as_str().unwrap_or_default()
+        ));
+        lines.extend_from_slice(&one.lines);
+    };
+    let mut json = json!({ "host": label, "variable": name, "value": outside.json["value"], "definitions": outside.json["definitions"] });
+    if uses.iter().all(|(own, _)| own.json == outside.json) {
+        add("", &outside);
+        return (!outside.lines.is_empty()).then_some(Explanation { lines, json });
+    }
+
+    for (own, roles) in &mut uses {
+        add(&format!(", in {}", roles.join(", ")), own);
+        own.json["roles"] = json!(roles);
+    }
+    json["uses"] = uses.into_iter().map(|(own, _)| own.json).collect();
+    Some(Explanation { lines, json })
 }
 
-/// Explains a variable: its value, its definitions, and the variables that its expressions name.
-pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Explanation {
-    let (variables, label) = (
-        HostView::new(cluster, host).variables(),
-        cluster.hosts_and_pools()[host].name(),
-    );
+/// Lists the definitions of a variable, and the variables that the active one names.
+fn explain_definitions(cluster: &Cluster, host: usize, name: &str) -> Explanation {
+    let view = HostView::new(cluster, host);
+    let variables = view.variables();
     let value = variables
         .find(name)
         .map(|node| variables.show_evaluated(&node))
         .unwrap_or_default();
-    let (mut lines, mut listed) = (vec![format!("{name} on {label}: {value}")], Vec::new());
-    for (index, definition) in definitions_of(cluster, host, name).into_iter().enumerate() {
+
+    let (mut lines, mut listed) = (Vec::new(), Vec::new());
+    for (index, definition) in view.definitions_of(name).into_iter().enumerate() {
         let (state, text) = (
             if index == 0 { "active" } else { "overridden" },
             variables.show_written(&definition.value),
@@ -51,40 +78,8 @@ pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Ex
         }
         listed.push(json);
     }
-    let mut json = json!({ "host": label, "variable": name, "value": value, "definitions": listed });
-    if let uses @ [_, ..] = &explain_uses(cluster, host, name, &mut lines)[..] {
-        lines[0] = format!(
-            "{name} on {label}, outside of its plays: {}",
-            if listed.is_empty() { "(undefined)" } else { &value }
-        );
-        json["uses"] = uses.into();
-    }
+    let json = json!({ "value": value, "definitions": listed });
     Explanation { lines, json }
-}
-
-/// Appends the value in each use of a role that has another one than the inventory, and returns these as JSON.
-pub(super) fn explain_uses(cluster: &Cluster, host: usize, name: &str, lines: &mut Vec<String>) -> Vec<Value> {
-    let host = HostView::new(cluster, host);
-    let read = || {
-        let (definition, variables) = (host.variable_for(name)?, host.variables());
-        Some((
-            variables.show_evaluated(&variables.find(name)?),
-            definition.rank.to_string(),
-            definition.at.to_string(),
-        ))
-    };
-
-    let (outside, mut uses) = (read(), Vec::new());
-    for (position, role) in host.role_uses(|_, _| true) {
-        if let Some((value, kind, origin)) =
-            at_position(&host, *position, read).filter(|own| Some(own) != outside.as_ref())
-        {
-            let role = short_role_name(role.name());
-            lines.push(format!("  in role {role}: {}  ({kind}, {origin})", shorten(&value)));
-            uses.push(json!({ "role": role, "value": value, "kind": kind, "origin": origin }));
-        }
-    }
-    uses
 }
 
 pub(super) fn shorten(text: &str) -> String {
@@ -149,7 +144,10 @@ impl Chain<'_> {
             .cluster
             .assignments(self.host, own.map_or(name, |own| own.attribute_of(name)))
             .pop();
-        let (kind, origin) = match (assigned, definitions_of(self.cluster, self.host, name).first()) {
+        let (kind, origin) = match (
+            assigned,
+            HostView::new(self.cluster, self.host).definitions_of(name).first(),
+        ) {
             (Some((scope, assignment)), _) => (scope.to_string(), Some(assignment.origin.to_string())),
             (None, Some(definition)) => (definition.rank.to_string(), Some(definition.at.to_string())),
             (None, None) => match self.cluster.attributes().get(name) {

@@ -158,7 +158,12 @@ impl Cluster {
                     .keys()
                     .chain(self.variable_definitions().iter().map(|one| &one.name))
                     .map(String::as_str),
-                "run `list attributes --all` to see all attributes",
+                match self.variable_definitions().is_empty() {
+                    true => "run `list attributes --all` to see all attributes",
+                    false => {
+                        "run `list attributes --all` to see all attributes; give a new variable a default in a file"
+                    }
+                },
             )));
         };
         let parsed = match value {

@@ -104,6 +104,21 @@ impl<'w> HostView<'w> {
         Some(self.winner_for(attribute)?.definition)
     }
 
+    /// Returns the definitions of a variable that the running code sees. The first overrides the others.
+    #[cfg(feature = "controller")]
+    pub(crate) fn definitions_of(&self, name: &str) -> Vec<&'w Definition> {
+        let viewpoint = self.viewpoint(None, false);
+        let winner = self.find_winner(name, &viewpoint).map(|winner| &**winner.definition);
+        let fixed = self
+            .host()
+            .variables
+            .iter()
+            .flat_map(|all| all.all_of(name, &viewpoint));
+
+        let others = fixed.filter(|other| winner.is_none_or(|winner| !std::ptr::eq(winner, *other)));
+        winner.into_iter().chain(others).collect()
+    }
+
     fn winner_for(&self, attribute: &str) -> Option<Winner<'w>> {
         let definitions = self.host().variables.as_ref()?;
         self.find_winner(definitions.variable_of(attribute), &self.viewpoint(None, false))

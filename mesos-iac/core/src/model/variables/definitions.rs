@@ -244,8 +244,8 @@ impl HostDefinitions {
 
     /// Returns the definitions of a variable. The first overrides the others.
     #[cfg(feature = "controller")]
-    pub(crate) fn all_of(&self, name: &str) -> Vec<&Definition> {
-        let mut all: Vec<_> = self.candidates(name, &Viewpoint::Play).collect();
+    pub(super) fn all_of(&self, name: &str, viewpoint: &Viewpoint) -> Vec<&Definition> {
+        let mut all: Vec<_> = self.candidates(name, viewpoint).collect();
         all.sort_by_key(|(precedence, _)| *precedence);
         all.into_iter().rev().map(|(_, definition)| &**definition).collect()
     }

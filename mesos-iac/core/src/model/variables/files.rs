@@ -69,7 +69,7 @@ impl Places {
     }
 }
 
-fn read(path: &Path) -> Result<String, String> {
+pub(super) fn read(path: &Path) -> Result<String, String> {
     let mut text = String::new();
     let file = std::fs::File::open(path).map(|file| file.take(MAX_TEXT_BYTES as u64 + 1));
     match file.and_then(|mut file| file.read_to_string(&mut text)) {

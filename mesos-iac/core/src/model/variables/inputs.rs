@@ -3,16 +3,17 @@
 use super::definitions::{Definition, HostClass, HostDefinitions, Rank, Uses, Viewpoint};
 use super::free_value::FreeValue;
 use super::scope::VariableScope;
-use crate::model::template::to_node;
+use crate::model::template::{secret_node, to_node};
 use crate::model::{Cluster, Code, HostView, InputValue, Problem, Problems, RawValue, registry};
-use crate::words::Location;
+use crate::words::{Location, SecretSource};
 use mesos_iac_jinja::{MARK, Node, Scope as _};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 use std::sync::Arc;
 
 /// Converts an input. Text stays text unless it is a boolean, an integer, a list or a map, so `1.10` keeps its zero.
-fn to_value(value: &RawValue) -> Node {
+fn to_value(value: &RawValue, replaces_secret: impl Fn() -> bool) -> Node {
     let json = match value {
         RawValue::Data(json) => json.clone(),
         RawValue::Text(text) => {
@@ -20,9 +21,39 @@ fn to_value(value: &RawValue) -> Node {
             parsed.unwrap_or_else(|| text.as_str().into())
         }
     };
-    match json.to_string().contains(MARK) {
-        true => Node::failed("invalid character U+10FFFF in an input"),
-        false => to_node(&json),
+    if json.to_string().contains(MARK) {
+        return Node::failed("invalid character U+10FFFF in an input");
+    }
+
+    match json.as_str().and_then(|text| text.parse().ok()) {
+        // `file:///srv/packages` and `vault:8200` are usual settings.
+        Some(SecretSource::File(_) | SecretSource::Vault(_)) if !replaces_secret() => to_node(&json),
+        Some(source) => secret_node(source),
+        None => to_node(&json),
+    }
+}
+
+/// Returns whether a variable has a secret, in the inventory or in a use of a role.
+fn has_secret(host: &HostView<'_>, name: &str) -> bool {
+    let uses = host
+        .role_uses(|_, _| true)
+        .map(|(position, _)| Viewpoint::Position(*position));
+    uses.chain([Viewpoint::Play]).any(|viewpoint| {
+        matches!(resolve(host, name, viewpoint), Some(Node::Scalar(value)) if value.to_string().contains(MARK))
+    })
+}
+
+/// Adds the names in the templates below a directory. The program embeds no template whose path is computed.
+fn add_names_in_templates(directory: &Path, names: &mut HashSet<String>) {
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            add_names_in_templates(&path, names);
+        } else if path.is_file()
+            && let Ok(text) = super::files::read(&path)
+        {
+            names.extend(tags(&text).into_iter().flat_map(words).map(str::to_owned));
+        }
     }
 }
 
@@ -84,13 +115,32 @@ impl Cluster {
         names
     }
 
+    fn names_in_template_folders(&self) -> HashSet<String> {
+        let (mut names, mut seen) = (HashSet::new(), HashSet::new());
+        for class in self
+            .hosts()
+            .iter()
+            .filter_map(|host| Some(&host.variables.as_ref()?.class))
+        {
+            let directories = class.roles.iter().map(|role| &role.directory).chain([&class.set.root]);
+            for directory in directories.filter(|directory| seen.insert(*directory)) {
+                add_names_in_templates(&directory.join("templates"), &mut names);
+            }
+        }
+        names
+    }
+
     /// Returns the variables that inputs can set, and that no attribute takes.
     pub(crate) fn settable_variables(&self) -> HashSet<String> {
         let defined = self
             .variable_definitions()
             .into_iter()
             .map(|definition| definition.name.as_str());
-        let names = defined.chain(self.mentioned_variables(tags));
+        let on_disk = self.names_in_template_folders();
+
+        let names = defined
+            .chain(self.mentioned_variables(tags))
+            .chain(on_disk.iter().map(String::as_str));
         let names = names.filter(|name| {
             !name.is_empty() && !name.starts_with("ansible_") && !mesos_iac_jinja::is_host_variable(name)
         });
@@ -102,9 +152,17 @@ impl Cluster {
 
     /// Overrides all definitions of a variable on some hosts, as Ansible's `--extra-vars` does.
     pub(in crate::model) fn override_variable(&mut self, input: &InputValue, hosts: &[usize]) {
+        let replaces_secret = || {
+            hosts
+                .iter()
+                .any(|index| has_secret(&HostView::new(self, *index), &input.key))
+        };
+        let value = to_value(&input.value, replaces_secret);
+        self.inventory = crate::model::Inventory::default();
+
         let definition = Arc::new(Definition {
             name: input.key.clone(),
-            value: to_value(&input.value),
+            value,
             at: Location {
                 file: input.origin.clone(),
                 line: 1,
@@ -165,7 +223,10 @@ fn evaluate(host: &HostView<'_>, name: &str) -> Result<String, String> {
     let unread = "the host lacks this variable; read the inventory with `.variable_files()`";
     host.find_winner(name, &Viewpoint::Inventory).ok_or(unread)?;
 
-    let scope = VariableScope::from_viewpoint(host, Viewpoint::Inventory, None, Vec::new());
-    let node = VariableScope::enter(host, || Some(scope.get(&[name.to_owned()])?.resolve(&scope)));
-    FreeValue::text_of(&node.ok_or(unread)?)
+    FreeValue::text_of(&resolve(host, name, Viewpoint::Inventory).ok_or(unread)?)
+}
+
+fn resolve(host: &HostView<'_>, name: &str, viewpoint: Viewpoint) -> Option<Node> {
+    let scope = VariableScope::from_viewpoint(host, viewpoint, None, Vec::new());
+    VariableScope::enter(host, || Some(scope.get(&[name.to_owned()])?.resolve(&scope)))
 }
