@@ -17,6 +17,7 @@ pub(super) fn group() -> Group {
         ("changed_fact_stops_only_its_users", changed_fact_stops_only_its_users),
         ("default_route_agrees_with_ip", default_route_agrees_with_ip),
         ("address_on_loopback_is_no_route", address_on_loopback_is_no_route),
+        ("deprecated_address_is_no_default", deprecated_address_is_no_default),
         ("fqdn_comes_from_dns", fqdn_comes_from_dns),
         (
             "default_address_is_the_route_source",
@@ -65,6 +66,16 @@ fn address_on_loopback_is_no_route(client: &Host<'_>) {
     client.program_for_all("route").run(&["facts", "--save"], 0);
     client.apply("route");
     assert_eq!(client.sh("cat /srv/route; ip -6 route show default"), "None");
+}
+
+fn deprecated_address_is_no_default(client: &Host<'_>) {
+    client.sh("set -e; ip link add v0 up type veth peer name v1; ip link set v1 up
+        ip address add 2001:db8::3/64 dev v0 nodad; ip address add 2001:db8::2/64 dev v0 nodad preferred_lft 0
+        ip -6 route add default via 2001:db8::1; ip route get 2001:db8:1::1 | grep 'src 2001:db8::3'");
+
+    client.program_for_all("route").run(&["facts", "--save"], 0);
+    client.apply("route");
+    client.sh("grep 2001:db8::3 /srv/route");
 }
 
 fn token_from_json_reaches_other_host(client: &Host<'_>) {
