@@ -60,6 +60,7 @@ fn assert_choices(project: &Project<'_>) {
     ] {
         assert!(project.left_over.contains(name), "{name}");
     }
+    assert!(!project.left_over.contains("/root/.pgpass"));
     for script in ["files/root/rates.sh", "files/var/backups/dump.sh"] {
         assert!(project.read(script).starts_with("#!/bin/sh\n"));
     }
@@ -77,7 +78,7 @@ fn assert_choices(project: &Project<'_>) {
     let check = project.program.run(&["check"], 0);
     let findings = format!("{}{}", check.stdout, check.stderr);
     assert!(
-        findings.matches("[secret-readable]").count() == 1 && findings.contains("api.service contains a secret"),
+        findings.matches("warning[").count() == 1 && findings.contains("api.service contains a secret"),
         "{findings}"
     );
 }
@@ -116,13 +117,15 @@ fn assert_typos_stop_no_daemon(project: &Project<'_>, host: &Host<'_>) {
     project.edit(&[
         (SITE_FILE, "return", "retrun"),
         (SSH_FILE, "VersionAddendum second", "Verison third"),
+        ("files/etc/postgresql/15/main/pg_hba.conf", "/24 md5", "/24 mb5"),
     ]);
     project
         .program
         .run(&["apply"], 4)
         .assert_output_contains("retrun")
-        .assert_output_contains("Verison");
+        .assert_output_contains("Verison")
+        .assert_output_contains("invalid authentication method");
 
     assert_eq!(host.sh(SITE), "second");
-    host.sh("systemctl restart nginx ssh");
+    host.sh("systemctl restart nginx ssh postgresql && pg_isready");
 }

@@ -123,6 +123,13 @@ impl Drafter<'_, '_> {
                         }
                     }
                     None if *body == Body::Packaged => {}
+                    None if *body == Body::Withheld && self.sources.is_inline => {
+                        let code = with_permissions!(own, permissions, None::<u32>, false).code;
+                        let advice =
+                            format!("store it with `secrets edit`, and declare `{code}.content(SECRET.exact())`");
+                        self.leave(path, &format!("{WITHHELD_REASON}; {advice}"));
+                        return None;
+                    }
                     // A declaration without content would create an empty file on a rebuilt host.
                     None => {
                         let binary = "it is not text; copy it with `fetch`";

@@ -151,7 +151,10 @@ pub(crate) fn write_project(
     }
     let (cluster, compiled) = trial::compile(name, hosts, &mut drafts)?;
     let findings = lint::check(&cluster, &compiled).found;
-    let errors = findings.iter().filter(|finding| finding.lint.level == Level::Error);
+    // A directory that the import does not declare comes with a package.
+    let errors = findings
+        .iter()
+        .filter(|finding| finding.lint.level == Level::Error || finding.lint.name == lint::MISSING_DIRECTORY.name);
     let mut allowed = BTreeSet::new();
     allowed.extend(errors.map(|finding| finding.lint.name));
     let (roles, left_over) = (find_roles(hosts, &drafts), group_left_over(hosts, &drafts));

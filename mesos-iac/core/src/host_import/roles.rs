@@ -13,6 +13,22 @@ const MIN_SHARED_RESOURCES: usize = 5;
 /// Size of the largest tuple of dependencies.
 const MAX_TUPLE: usize = 8;
 
+/// Daemons that cannot test one of their files alone, each with the call that tests all files. A reload of PostgreSQL
+/// succeeds even with rules that prevent its next start.
+const TESTS: [(&str, &str); 2] = [
+    ("nginx", r#".command(["nginx", "-t"])"#),
+    (
+        "postgresql",
+        r##".script(r#"cd /; for socket in /run/postgresql/.s.PGSQL.*[0-9]; do
+                    [ -S "$socket" ] || continue
+                    errors=$(runuser -u postgres -- psql -XAtw -p "${socket##*.}" -c "
+                        SELECT format('pg_hba.conf:%s: %s', line_number, error)
+                        FROM pg_hba_file_rules WHERE type IS NULL") || exit
+                    [ -z "$errors" ] || { echo "$errors"; exit 1; }
+                done"#)"##,
+    ),
+];
+
 /// Indices of hosts.
 pub(super) type HostSet = BTreeSet<usize>;
 
@@ -204,14 +220,15 @@ pub(super) fn write_safeguards(role: &DraftedRole<'_>) -> String {
         .filter(|(_, link)| matches!(link, Link::Reload | Link::Restart))
         .map(|(unit, _)| short_unit(unit));
 
-    let write = |unit| {
+    let write = |unit: &str| {
         let name = format!("{}/{unit}", role.name.replace('_', "-"));
-        // nginx cannot test one of its files alone, so `.verify(…)` does not serve it.
-        let test = if unit == "nginx" {
-            r#".command(["nginx", "-t"])"#
-        } else {
-            ""
-        };
+        let stem = unit
+            .split('@')
+            .next()
+            .unwrap_or(unit)
+            .trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+        let test = TESTS.iter().find(|(daemon, _)| stem == *daemon);
+        let test = test.map_or("", |(_, call)| call);
         format!("cx.add(safeguard({name:?}){test}.restores_files().before(resource::<Service>({unit:?})));\n")
     };
     units.collect::<BTreeSet<_>>().into_iter().map(write).collect()

@@ -27,6 +27,9 @@ const CLOSED_BY_CUSTOM: &str = "/etc/audit /etc/crontab \
 const CLOSED_SETTINGS: &str = "pg_hba.conf pg_ident.conf after.rules after6.rules before.rules before6.rules user.rules user6.rules \
     redis.conf rules.v4 rules.v6";
 
+/// Files in which the jobs of root and of services find their passwords.
+const LOGINS: &str = ".msmtprc .my.cnf .netrc .pgpass";
+
 /// Sources of packages whose services read their files by themselves, or must not restart.
 const WITHOUT_READERS: &str = "apt cron cronie dbus glibc ifupdown pam systemd util-linux";
 
@@ -127,6 +130,7 @@ impl Surveyor<'_> {
         } else if jobs.read.contains(path)
             || self.database.paths.contains_key(path)
             || is_within(CLOSED_BY_CUSTOM, path)
+            || is_listed(LOGINS, file_name(path)) && !is_within("/home", path)
         {
             Ok(())
         } else if !known::is_place_of_settings(path) && !is_among_programs {

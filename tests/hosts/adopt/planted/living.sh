@@ -72,6 +72,10 @@ systemctl restart nginx
 printf '#!/bin/sh\ncd /etc/ssl && cp "$RENEWED_LINEAGE/cert.pem" mail.pem\n' | put /etc/letsencrypt/renewal-hooks/deploy/mail 755
 cp /etc/letsencrypt/live/shop.example.org/cert.pem /etc/ssl/mail.pem
 
+get postgresql
+echo 'host shop shop 192.0.2.0/24 md5' >>/etc/postgresql/15/main/pg_hba.conf
+echo '*:*:shop:shop:PLANTED-database' | put /root/.pgpass 600
+
 useradd -m anna
 echo anna:PLANTED-first | chpasswd
 mkdir /backup /srv/uploads /mnt/uploads
