@@ -141,6 +141,22 @@ pub(crate) fn joined(text: String) -> Value {
     }
 }
 
+/// Returns whether only line breaks follow a secret YAML document, which ends with a line break of its own.
+pub(crate) fn ends_with_yaml(text: &str) -> bool {
+    let text = Some(text.trim_end_matches('\n')).filter(|text| text.ends_with(MARK));
+    let Some(Piece::Mark(mark)) = text.and_then(|text| split_at_marks(text)?.pop()) else {
+        return false;
+    };
+
+    let filter = mark
+        .parts
+        .iter()
+        .rfind(|part| matches!(part, Part::Code(code) if code.starts_with(" | ")));
+    [" | to_yaml", " | to_nice_yaml"]
+        .iter()
+        .any(|name| filter == Some(&code(name)))
+}
+
 fn knowledge_of(value: &Value) -> Option<Knowledge> {
     Mark::of(value).map(|mark| mark.knowledge)
 }

@@ -79,6 +79,19 @@ fn encrypted_values_keep_line_breaks_and_types() {
 }
 
 #[test]
+fn secret_yaml_ends_with_one_line_break() {
+    let lab = lab();
+    set(
+        &lab,
+        "app_url: \"{{ {'port': vault_port} | to_nice_yaml(indent=2) }}\\n\"\n",
+    );
+    run(&lab, &["apply", "--sandbox", "{lab}/sandbox"]).expect(0);
+
+    let written = lab.read("sandbox/web-1/etc/shop.conf");
+    assert!(written.contains("url port: 5432\n\n# web-1"), "{written}");
+}
+
+#[test]
 fn secrets_list_names_the_origin_of_a_derived_secret() {
     let source = "ansible-vault:group_vars/all/vault.yml#vault_password";
     let listed = run(&lab(), &["secrets", "list", source]).expect(0);
