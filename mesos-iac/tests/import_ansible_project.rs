@@ -509,6 +509,18 @@ fn roles_of_rescue_and_handlers_need_a_decision() {
 }
 
 #[test]
+fn tasks_name_what_their_kinds_leave_behind() {
+    let tasks = "- cron: { name: a, job: b }\n- user: { name: a }\n- blockinfile: { path: /a, block: b }";
+    let place = Place::new(&[PLAYBOOK, INVENTORY, (TASKS.0, tasks)]);
+    place.import(0, &[]);
+
+    assert_has(
+        &place.read("src/roles/app.rs"),
+        &["would run twice", ".create_home()", ".markers("],
+    );
+}
+
+#[test]
 fn several_candidates_need_an_option() {
     let place = Place::new(&[
         TASKS,

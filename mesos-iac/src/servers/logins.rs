@@ -43,7 +43,7 @@ impl LoginsApplied {
     /// Exposes a signal that follows `logins`, or else the whole role.
     pub(super) fn expose(cx: &mut ExposeCx<'_>, client: Client, logins: Vec<crate::Dependency>) -> Result<()> {
         let signal = completed(format!("logins of {}", client.service));
-        let signal = cx.observe(logins.into_iter().fold(signal, |signal, login| signal.after(login)))?;
+        let signal = cx.observe(logins.into_iter().fold(signal, crate::Observation::after))?;
         cx.expose(Self { client, signal });
         Ok(())
     }

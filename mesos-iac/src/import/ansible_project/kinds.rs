@@ -96,6 +96,27 @@ kinds! {
     "x509_certificate openssl_certificate" => certificate,
 }
 
+/// Modules whose results differ from those of their kinds, each with the way to take a host over.
+const DIFFERENCES: [(&str, &str); 5] = [
+    ("user", "Ansible creates the home by default; add `.create_home()`"),
+    (
+        "cron",
+        "`cron_job` writes /etc/cron.d/NAME, so a job in a crontab would run twice; run the task once with `state: absent`, or declare the whole table with `mesos_iac::crontab`",
+    ),
+    (
+        "blockinfile",
+        "give `.markers(…)` the markers of Ansible's block, or the file gets a second block",
+    ),
+    (
+        "apt_repository deb822_repository yum_repository",
+        "use the name of Ansible's file, or declare that file as absent",
+    ),
+    (
+        "sysctl pam_limits",
+        "the kind writes a file of its own; remove Ansible's entry with `line(…).absent()`",
+    ),
+];
+
 /// Modules that need no resource, each with its replacement.
 const REPLACEMENTS: [(&str, &str); 5] = [
     ("include_vars set_fact", "see the steps above"),
@@ -127,4 +148,11 @@ pub(super) fn describe_kind(module: &str) -> String {
         "none; {}",
         replacement.map_or("use `command`, or write a kind", |(_, text)| text)
     )
+}
+
+pub(super) fn describe_difference(module: &str) -> Option<&'static str> {
+    DIFFERENCES
+        .iter()
+        .find(|(modules, _)| is_listed(modules, module))
+        .map(|(_, text)| *text)
 }

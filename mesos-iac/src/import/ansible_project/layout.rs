@@ -257,7 +257,7 @@ pub(super) fn report_unseen(tree: &mut Tree, directory: &str) {
                 "this playbook is not imported; if its state must last, import again with `--playbook`",
             );
         } else if !tree.has_seen(&path) && !is_irrelevant {
-            let reason = "no imported play or role names this path; copy it if a template or task needs it";
+            let reason = "no imported play or role names this path; copy it if a template or task needs it, or name it with `--inventory`";
             tree.leave(&path, "", reason);
         }
     }

@@ -418,7 +418,7 @@ fn report_encrypted_files(tree: &mut Tree) -> bool {
         has_variables |= !is_content;
         tree.report.add_todo(match is_content {
             true => format!("read {path} with `Secret::from_ansible_vault(…).exact()`"),
-            false => format!("set ANSIBLE_VAULT_PASSWORD_FILE: without it, the program skips {path}"),
+            false => format!("set ANSIBLE_VAULT_PASSWORD_FILE: without it, the program skips {path}, and no role can read its variables"),
         });
     }
     has_variables

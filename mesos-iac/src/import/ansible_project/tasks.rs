@@ -1,6 +1,6 @@
 //! Lists the tasks and handlers of a role or a play as text for comments.
 
-use super::kinds::{describe_kind, short_name};
+use super::kinds::{describe_difference, describe_kind, short_name};
 use super::search::Search;
 use super::tree::{Tree, child, is_listed, split_name};
 use super::yaml;
@@ -261,11 +261,8 @@ impl<'a> Lister<'a> {
             }
         };
         self.add_line(nesting, &format!("  {action}"));
-        if module == "user"
-            && task.option(&["state"]) != "absent"
-            && task.option(&["create_home", "createhome"]).is_empty()
-        {
-            self.add_line(nesting, "  add `.create_home()`, which is Ansible's default");
+        if let Some(difference) = describe_difference(module).filter(|_| task.option(&["state"]) != "absent") {
+            self.add_line(nesting, &format!("  note: {difference}"));
         }
         self.add_keywords(task, nesting);
         let inner = Nesting {

@@ -20,7 +20,7 @@ pub(super) fn explain_variable(cluster: &Cluster, host: usize, name: &str) -> Op
     let mut uses = Vec::<(Explanation, Vec<String>)>::new();
     for (position, role) in view.role_uses(|_, _| true) {
         let own = at_position(&view, *position, || explain_definitions(cluster, host, name));
-        let role = short_role_name(role.name()).to_string();
+        let role = short_role_name(role.name()).to_owned();
         match uses.iter_mut().find(|(other, _)| other.json == own.json) {
             Some((_, roles)) => roles.push(role),
             None if own.lines.is_empty() => {}
