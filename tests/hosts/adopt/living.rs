@@ -25,6 +25,7 @@ pub(super) fn imported_servers_live_on(host: &Host<'_>) {
     hosts[1].sh(API);
     host.sh(
         "set -e; /root/rates.sh; /var/backups/dump.sh; echo anna:PLANTED-second | chpasswd
+        echo pass >>/opt/worker/worker.py
         REQUESTS_CA_BUNDLE=/run/acme.crt certbot renew -q --force-renewal --no-random-sleep-on-renew
         readlink /etc/letsencrypt/live/shop.example.org/cert.pem | grep cert2",
     );
@@ -117,6 +118,7 @@ fn assert_typos_stop_no_daemon(project: &Project<'_>, host: &Host<'_>) {
     project.edit(&[
         (SITE_FILE, "return", "retrun"),
         (SSH_FILE, "VersionAddendum second", "Verison third"),
+        ("files/etc/nftables.conf", "dport 7", "dport 9"),
         ("files/etc/postgresql/15/main/pg_hba.conf", "/24 md5", "/24 mb5"),
     ]);
     project
@@ -124,8 +126,9 @@ fn assert_typos_stop_no_daemon(project: &Project<'_>, host: &Host<'_>) {
         .run(&["apply"], 4)
         .assert_output_contains("retrun")
         .assert_output_contains("Verison")
+        .assert_output_contains("delete the table inet bans")
         .assert_output_contains("invalid authentication method");
 
     assert_eq!(host.sh(SITE), "second");
-    host.sh("systemctl restart nginx ssh postgresql && pg_isready");
+    host.sh("systemctl restart nginx ssh postgresql && pg_isready && nft list table inet bans");
 }

@@ -293,7 +293,14 @@ impl Run<'_, '_> {
             Some(reason) => {
                 let causes = self.take_causes_of_failure(catalog, &mut orphans);
                 for orphan in &orphans {
-                    self.finish_orphan(orphan, OrphanOutcome::Kept(reason.clone()));
+                    let access = crate::kinds::describe_lasting_access(orphan.id.kind.as_str());
+                    let advice = access.filter(|_| orphan.ownership == Ownership::Adopted);
+                    let advice =
+                        advice.map(|access| format!("; {access}, unless you declare it or its user as absent"));
+                    self.finish_orphan(
+                        orphan,
+                        OrphanOutcome::Kept(reason.clone() + &advice.unwrap_or_default()),
+                    );
                 }
                 if !causes.is_empty() {
                     self.prune_orphans(catalog, &causes);

@@ -14,8 +14,23 @@ const MIN_SHARED_RESOURCES: usize = 5;
 const MAX_TUPLE: usize = 8;
 
 /// Daemons that cannot test one of their files alone, each with the call that tests all files. A reload of PostgreSQL
-/// succeeds even with rules that prevent its next start.
-const TESTS: [(&str, &str); 2] = [
+/// succeeds even with rules that prevent its next start. That of a firewall can delete the rules of Docker or fail2ban.
+const TESTS: [(&str, &str); 4] = [
+    (
+        "nftables",
+        r##".script(r#"files=$(grep -rhsv '^ *#' /etc/nftables* /etc/sysconfig/nftables.conf)
+                echo "$files" | grep -q 'flush ruleset' || exit 0
+                ! nft list tables | while read -r _ family name; do
+                    echo "$files" | grep -Eq "table +($family +)?$name\b" ||
+                        echo "'flush ruleset' would delete the table $family $name; replace it, for each of your" \
+                            "tables, with 'table FAMILY NAME' and 'delete table FAMILY NAME'"
+                done | grep ."#)"##,
+    ),
+    (
+        "netfilter-persistent",
+        r##".script(r#"! iptables-save | grep -Eo '^:(DOCKER|f2b-|KUBE-|LIBVIRT_|NETAVARK)[^ ]*' |
+                sed 's/^:/a restart would reset the chain /; s/$/; restart its program afterwards/' | grep ."#)"##,
+    ),
     ("nginx", r#".command(["nginx", "-t"])"#),
     (
         "postgresql",

@@ -194,7 +194,7 @@ impl Surveyor<'_> {
                 .iter()
                 .filter(|(package, _)| self.added_package_of(*package).as_deref() == Some(name));
             data.extend(
-                own.filter(|(_, path)| self.has_written_file(path, 3))
+                own.filter(|(_, path)| self.has_written_file(path, 6))
                     .map(|(_, path)| path.clone()),
             );
         }

@@ -253,11 +253,15 @@ impl Surveyor<'_> {
         if parent(path) == "/var/lib"
             && (is_given || cover.is_some() || explanation.is_some() || self.is_state_of_package(path))
         {
-            self.data_directories.extend(
+            let name = file_name(path);
+            let by_name = || {
                 self.database
-                    .find_provider(path)
-                    .map(|package| (package, path.to_owned())),
-            );
+                    .index_of(name)
+                    .or_else(|| Some(self.packaged_unit(&format!("{name}.service"))?.1))
+            };
+            let package = by_name().or_else(|| self.database.find_provider(path));
+            self.data_directories
+                .extend(package.map(|package| (package, path.to_owned())));
             return None;
         }
         place.is_generated = !is_given && explanation == Some(Explanation::Packages);

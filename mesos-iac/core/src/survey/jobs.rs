@@ -60,8 +60,10 @@ impl Surveyor<'_> {
             }
         }
 
-        while let Some((source, user)) = open.pop().filter(|_| files.read.len() < MAX_FILES) {
+        let mut followed = BTreeSet::new();
+        while let Some((source, user)) = open.pop().filter(|_| followed.len() < MAX_FILES) {
             let text = self.read_with_home(&source, user);
+            let is_daemon = text.contains("[Service]") && !text.contains("Type=oneshot");
             for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
                 files.written.extend(outputs_in(line).map(str::to_owned));
                 for path in paths_in(line).filter(|path| self.is_plain_file(path)) {
@@ -72,8 +74,11 @@ impl Surveyor<'_> {
                         files.read.insert(path.to_owned());
                     } else if self.is_program(path, ending)
                         && !self.is_deployed(path)
-                        && files.read.insert(path.to_owned())
+                        && followed.insert(path.to_owned())
                     {
+                        files
+                            .read
+                            .extend((!self.is_application(path, is_daemon)).then(|| path.to_owned()));
                         open.push((path.to_owned(), user));
                     }
                 }
@@ -107,6 +112,20 @@ impl Surveyor<'_> {
     fn is_program(&self, path: &str, ending: &str) -> bool {
         let starts_program = |content: Vec<u8>| content.starts_with(b"#!") || content.starts_with(b"\x7fELF");
         is_listed(SCRIPT_ENDINGS, ending) || self.disk.read(path, MAX_COPIED_BYTES).is_some_and(starts_program)
+    }
+
+    /// Returns whether a deployment may replace a program. Among applications, only the shell scripts of jobs are settings.
+    fn is_application(&self, path: &str, is_daemon: bool) -> bool {
+        let text = self.read_with_home(path, "");
+        let interpreter = text
+            .lines()
+            .next()
+            .filter(|line| line.starts_with("#!"))
+            .unwrap_or(path);
+        let is_shell = interpreter
+            .split([' ', '/', '.'])
+            .any(|word| is_listed("bash dash sh", word));
+        !known::is_place_of_settings(path) && !is_within("/root", path) && (is_daemon || !is_shell)
     }
 
     /// Returns whether Git or the package manager of a language replaces a file.

@@ -72,7 +72,13 @@ systemctl restart nginx
 printf '#!/bin/sh\ncd /etc/ssl && cp "$RENEWED_LINEAGE/cert.pem" mail.pem\n' | put /etc/letsencrypt/renewal-hooks/deploy/mail 755
 cp /etc/letsencrypt/live/shop.example.org/cert.pem /etc/ssl/mail.pem
 
-get postgresql
+get postgresql nftables
+echo 'add rule inet filter input tcp dport 7 drop' >>/etc/nftables.conf
+systemctl -q enable --now nftables
+nft add table inet bans
+echo 'import time; time.sleep(9999)' | put /opt/worker/worker.py
+printf '[Service]\nExecStart=/usr/bin/python3 /opt/worker/worker.py\n' | put /etc/systemd/system/worker.service
+systemctl start worker
 echo 'host shop shop 192.0.2.0/24 md5' >>/etc/postgresql/15/main/pg_hba.conf
 echo '*:*:shop:shop:PLANTED-database' | put /root/.pgpass 600
 
