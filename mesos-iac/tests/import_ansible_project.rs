@@ -510,13 +510,19 @@ fn roles_of_rescue_and_handlers_need_a_decision() {
 
 #[test]
 fn tasks_name_what_their_kinds_leave_behind() {
-    let tasks = "- cron: { name: a, job: b }\n- user: { name: a }\n- blockinfile: { path: /a, block: b }";
+    let tasks = "- cron: { name: a, job: b }\n- user: { name: a }\n- blockinfile: { path: /a, block: b }\n- { template: { src: a, dest: /b, force: false }, become: no }";
     let place = Place::new(&[PLAYBOOK, INVENTORY, (TASKS.0, tasks)]);
     place.import(0, &[]);
 
     assert_has(
         &place.read("src/roles/app.rs"),
-        &["would run twice", ".create_home()", ".markers("],
+        &[
+            "would run twice",
+            ".create_home()",
+            ".markers(",
+            ")).only_if_missing()",
+            "resources run as root",
+        ],
     );
 }
 

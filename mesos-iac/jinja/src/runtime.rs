@@ -306,7 +306,7 @@ pub fn evaluate(program: &Program, context: Context) -> Result<Node> {
 fn with_final_line_breaks(output: String, program: &Program) -> String {
     let lost = program
         .final_line_breaks
-        .saturating_sub(count_final_line_breaks(&output) + usize::from(crate::secrets::ends_with_yaml(&output)));
+        .saturating_sub(count_final_line_breaks(&output) + usize::from(secrets::ends_with_yaml(&output)));
     output + &"\n".repeat(lost)
 }
 

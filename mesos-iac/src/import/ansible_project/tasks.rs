@@ -10,10 +10,10 @@ use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keywords of a task that the list shows with their values.
-const SHOWN_KEYWORDS: &str = "become_user changed_when delegate_to failed_when ignore_errors listen loop no_log notify \
+const SHOWN_KEYWORDS: &str = "become become_user changed_when delegate_to failed_when ignore_errors listen loop no_log notify \
     register run_once until when";
 /// All other keywords. The remaining key of a task is its module.
-const OTHER_KEYWORDS: &str = "always any_errors_fatal args async become become_exe become_flags become_method check_mode \
+const OTHER_KEYWORDS: &str = "always any_errors_fatal args async become_exe become_flags become_method check_mode \
     collections connection debugger delay delegate_facts diff environment ignore_unreachable loop_control module_defaults \
     name poll port remote_user rescue retries static sudo sudo_user tags throttle timeout vars";
 const MAX_DEPTH: usize = 64;
@@ -110,6 +110,13 @@ impl<'t> Task<'t> {
             .flatten()
             .map(str::to_owned)
             .collect()
+    }
+
+    /// Returns whether the option `force` may be false.
+    fn keeps_existing_file(&self) -> bool {
+        self.options
+            .get("force")
+            .is_some_and(|value| !is_listed("1 on true yes", &value.to_lowercase()))
     }
 
     fn has_loop(&self) -> bool {
@@ -264,6 +271,18 @@ impl<'a> Lister<'a> {
         if let Some(difference) = describe_difference(module).filter(|_| task.option(&["state"]) != "absent") {
             self.add_line(nesting, &format!("  note: {difference}"));
         }
+        if task.get("become_user").is_some() || task.get("become").is_some_and(|value| value.to_json() == false) {
+            self.add_line(
+                nesting,
+                "  note: resources run as root; add `.owner(…)` and `.group(…)`, or `.user(…)`",
+            );
+        }
+        if module == "copy" && task.keeps_existing_file() {
+            self.add_line(
+                nesting,
+                "  note: with `force: false`, write `file(…).only_if_missing()`",
+            );
+        }
         self.add_keywords(task, nesting);
         let inner = Nesting {
             depth: nesting.depth + 1,
@@ -352,9 +371,14 @@ impl<'a> Lister<'a> {
         let source = found.map_or_else(|| computed.to_owned(), |path| format!("{path:?}, .."));
         let path = destination.map_or_else(|| "dest".to_owned(), |path| format!("{path:?}"));
         let item = item.unwrap_or_default();
+        let rest = if task.keeps_existing_file() {
+            ".only_if_missing()"
+        } else {
+            ""
+        };
         self.add_line(
             nesting,
-            &format!("  write: file({path}).content(template!({source}{item}))"),
+            &format!("  write: file({path}).content(template!({source}{item})){rest}"),
         );
     }
 
