@@ -128,12 +128,14 @@ imported_ansible_project() {
     cd shop
     cargo fmt --check
     [[ $(cargo run --quiet -- check 2>&1 || echo "status $?") == *'acme.postgresql is missing'*'status 1' ]]
-    sed -i -z 's/Step::undecided([^)]*),//; s/::{self, Step}//' src/main.rs
+    sed -i -z 's/Step::undecided([^)]*),//' src/main.rs
     without_warnings cargo test --quiet
     grep -q 'ok. 2 passed' "$place/output"
     for inventory in staging production; do
         INVENTORY=$inventory without_warnings cargo run --quiet -- check --deny-warnings
     done
+    echo 'port: 81' >group_vars/webs.yml
+    [[ $(cargo run --quiet -- check 2>&1) == *group_vars/webs.yml* ]]
     sed -i 's/_cx:/cx:/; s|// *write: \(file("/etc/nginx/nginx.conf").*\)|cx.add(\1);|' src/roles/nginx.rs
     INVENTORY=production cargo run --quiet -- render web-1 | tee "$place/output"
     grep -q 'server_name www.production.example.org:8080;' "$place/output"

@@ -114,16 +114,10 @@ impl Program<'_> {
 
     pub(super) fn main_file(&self) -> ProjectFile {
         let body = self.function_body();
-        let mut imports = vec![match body.lines().any(|line| line.trim_start().starts_with("Step::")) {
+        let import = match body.lines().any(|line| line.trim_start().starts_with("Step::")) {
             true => "use mesos_iac::import::ansible::{self, Step};",
             false => "use mesos_iac::import::ansible;",
-        }];
-        imports.extend(
-            self.definitions
-                .iter()
-                .any(|one| !one.allowed.is_empty())
-                .then_some("use mesos_iac::lint;"),
-        );
+        };
         let mut functions = match self.has_several() {
             true => fill(
                 template!("several.rs.in"),
@@ -149,7 +143,7 @@ impl Program<'_> {
         let tests = tests.collect::<Vec<_>>().join("\n");
         ProjectFile::text(
             "src/main.rs",
-            fill(template!("main.rs.in"), &[&imports.join("\n"), &functions, &tests]),
+            fill(template!("main.rs.in"), &[import, &functions, &tests]),
         )
     }
 
@@ -189,13 +183,6 @@ impl Program<'_> {
         if self.has_encrypted_files {
             options.push(template!("skip.rs.in").trim_end().to_owned());
         }
-        options.extend(self.for_each(|definition| {
-            let calls = definition
-                .allowed
-                .iter()
-                .map(|(lint, reason)| format!("allow(&lint::{lint}, {reason:?})"));
-            assign("cluster", &calls.collect::<Vec<_>>())
-        }));
         sections.extend(Some(options.join("\n")).filter(|code| !code.is_empty()));
         for (play, index) in self.plays.plays.iter().zip(0..) {
             let blocks = self.for_each(|definition| {
@@ -234,11 +221,22 @@ impl Program<'_> {
         } else {
             ""
         };
+        let allowed: BTreeSet<_> = self
+            .definitions
+            .iter()
+            .flat_map(|definition| &definition.allowed)
+            .collect();
+        let allowed = (!allowed.is_empty()).then(|| {
+            format!(
+                "let inventory = inventory.allow_files({:?});\n",
+                Vec::from_iter(allowed)
+            )
+        });
         let start = format!(
-            "let inventory = {};\nlet {}cluster = Cluster::new({name}){facts}.hosts(inventory.group(\"all\"));\n\
+            "let inventory = {};\n{}let cluster = Cluster::new({name}){facts}.hosts(inventory.group(\"all\"));\n\
              let {}variables = inventory.variable_files();",
             self.inventory_code(),
-            mutable("cluster"),
+            allowed.unwrap_or_default(),
             mutable("variables"),
         );
         sections.insert(0, start);

@@ -26,8 +26,8 @@ pub(super) struct Definition {
     pub(super) removed: BTreeSet<String>,
     /// Settings of Ansible that an option or `~/.ssh/config` replaces.
     pub(super) ignored: BTreeSet<String>,
-    /// The constant of each allowed lint, with the reason.
-    pub(super) allowed: BTreeSet<(&'static str, &'static str)>,
+    /// The variable files of groups and hosts that the inventory lacks.
+    pub(super) allowed: BTreeSet<String>,
     pub(super) snapshot: String,
 }
 
@@ -113,7 +113,6 @@ impl Definition {
             .errors
             .extend(connections.iter().map(|problem| describe(problem, project)));
 
-        let (mut has_shared_files, mut is_suspicious) = (false, false);
         self.unused = mesos_iac_core::internal::find_unused_variables(&cluster);
         for Finding { lint, problem } in lint::check(&cluster, &compiled)
             .found
@@ -123,7 +122,11 @@ impl Definition {
             if lint.name == lint::UNDECIDED_IMPORT.name {
                 report.decisions.insert(describe_decision(problem, project));
             } else if problem.message.contains("the inventory has no") {
-                has_shared_files = true;
+                let files = problem
+                    .places
+                    .iter()
+                    .filter_map(|place| Path::new(&place.at.file).strip_prefix(project).ok());
+                self.allowed.extend(files.map(|path| path.display().to_string()));
                 if !is_read_elsewhere(problem) {
                     report.add_todo(format!(
                         "ignore this if another inventory needs the file: {}",
@@ -133,16 +136,11 @@ impl Definition {
             } else if lint.level == Level::Error {
                 report.errors.insert(describe(problem, project));
             } else if lint.level == Level::Warning {
-                is_suspicious |= lint.name == lint::SUSPICIOUS_IMPORT.name;
                 report.add_todo(format!(
                     "correct this warning of `check`: {}",
                     describe(problem, project)
                 ));
             }
-        }
-        if has_shared_files && !is_suspicious {
-            self.allowed
-                .insert(("SUSPICIOUS_IMPORT", "some variable files belong to other inventories"));
         }
     }
 

@@ -139,12 +139,16 @@ impl VariableReader<'_> {
             if let Some(path) = paths.next() {
                 variables.insert(index, self.read_path(&path)?);
                 paths.for_each(|other| {
-                    self.warn_about_skipped_file(&other, &format!("only {} is read", path.display()));
+                    self.warn_about_skipped_file(&other, &format!("only {} is read", path.display()), "");
                 });
             }
         }
         for path in unread {
-            self.warn_about_skipped_file(&path, &format!("the inventory has no {kind} with this name"));
+            self.warn_about_skipped_file(
+                &path,
+                &format!("the inventory has no {kind} with this name"),
+                "; if another inventory reads it, use `inventory.allow_files(…)`",
+            );
         }
         Ok(variables)
     }
@@ -158,6 +162,7 @@ impl VariableReader<'_> {
                 self.warn_about_skipped_file(
                     path,
                     "expected a file named `*.yml`, `*.yaml` or `*.json`, or a name without an extension",
+                    "",
                 );
             }
             is_read
@@ -196,10 +201,13 @@ impl VariableReader<'_> {
     }
 
     /// Warns that a variable file is skipped. Does not warn about backup and documentation files.
-    fn warn_about_skipped_file(&mut self, path: &Path, reason: &str) {
+    fn warn_about_skipped_file(&mut self, path: &Path, reason: &str, alternative: &str) {
         if !SKIPPED_EXTENSIONS.contains(&extension(path).as_str()) {
             let problem = error_at(&start_of(path), format!("variable file is skipped: {reason}"));
-            add_problem_within_limit(self.warnings, problem.hint("rename or remove the file"));
+            add_problem_within_limit(
+                self.warnings,
+                problem.hint(format!("rename or remove the file{alternative}")),
+            );
         }
     }
 }

@@ -200,6 +200,22 @@ impl Inventory {
         &self.encrypted_files
     }
 
+    /// Ends the warnings about variable files that only other inventories read, such as `group_vars/production.yml`.
+    #[must_use]
+    pub fn allow_files<'p>(mut self, paths: impl IntoIterator<Item = &'p str>) -> Self {
+        let paths: Vec<&str> = paths.into_iter().collect();
+        let is_listed = |file: &str| paths.iter().any(|path| Path::new(file).ends_with(path));
+
+        for warning in std::mem::take(&mut self.warnings) {
+            if !warning.message.contains("the inventory has no")
+                || !warning.places.iter().any(|place| is_listed(&place.at.file))
+            {
+                self.warnings.push(warning);
+            }
+        }
+        self
+    }
+
     /// Returns warnings about ignored or surprising content, such as duplicate keys.
     #[must_use]
     pub fn warnings(&self) -> &Problems {
