@@ -296,7 +296,7 @@ impl Run<'_, '_> {
                     let access = crate::kinds::describe_lasting_access(orphan.id.kind.as_str());
                     let advice = access.filter(|_| orphan.ownership == Ownership::Adopted);
                     let advice =
-                        advice.map(|access| format!("; {access}, unless you declare it or its user as absent"));
+                        advice.map(|access| format!("; {access}, unless it or its user is declared as absent"));
                     self.finish_orphan(
                         orphan,
                         OrphanOutcome::Kept(reason.clone() + &advice.unwrap_or_default()),

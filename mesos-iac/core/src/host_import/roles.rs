@@ -199,6 +199,8 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>, marks_files: bool) -
         let binding = variable.map(|name| format!("let {name} = ")).unwrap_or_default();
         let remark = if code.contains(").only_if_missing()") {
             "// A program may renew this file. To replace it from here, remove `.only_if_missing()`.\n"
+        } else if !marks_files && statement.section == Section::Services && code.contains(".running()") {
+            "// Add `.restart_on(…)` for each file of this service that the definition already has.\n"
         } else if marks_files && statement.restarts_nothing() {
             "// A change restarts nothing.\n"
         } else {

@@ -10,7 +10,7 @@ use super::names::{ancestors, file_name, is_listed, is_within};
 use super::surveyor::Surveyor;
 use crate::kinds::CRONTAB_DIRECTORIES;
 use crate::model::define::ignore::Subject;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 const SCRIPT_ENDINGS: &str = "bash js php pl py rb sh";
 const SETTINGS_ENDINGS: &str = "cfg cnf conf ini properties toml yaml yml";
@@ -32,13 +32,41 @@ fn outputs_in(line: &str) -> impl Iterator<Item = &str> {
     let copies = line.split([';', '&', '|']).filter(|command| {
         command
             .split_whitespace()
-            .any(|word| is_listed("cp install ln mv rsync scp", file_name(word)))
+            .any(|word| is_listed("cp install ln mv rsync scp sponge", file_name(word)))
+            || command.contains("sed -i")
     });
 
     let targets = copies.filter_map(|command| command.split_whitespace().next_back());
     rests
         .chain(targets)
         .filter_map(|rest| paths_in(rest.split_whitespace().next()?).next())
+}
+
+/// Replaces the variables of a shell that hold a path, as in `OUT=$DIR/list`, and drops double quotes.
+fn expand_paths(script: &str) -> String {
+    let (mut paths, mut expanded) = (HashMap::<String, String>::new(), String::new());
+    for line in script.lines() {
+        let mut parts = line.split('$');
+        let mut line = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let end = part
+                .find(|c: char| !c.is_alphanumeric() && c != '_')
+                .unwrap_or(part.len());
+            let (name, rest) = part
+                .strip_prefix('{')
+                .and_then(|part| part.split_once('}'))
+                .unwrap_or_else(|| part.split_at(end));
+            line.extend(paths.get(name).map_or(["$", part], |path| [path, rest]));
+        }
+        line.retain(|c| c != '"');
+
+        for (name, value) in line.split([' ', '\t', ';']).filter_map(|word| word.split_once('=')) {
+            let path = value.rsplit(":-").next().unwrap_or(value).trim_matches(['\'', '}']);
+            paths.extend((path.starts_with('/') && path.len() < 256).then(|| (name.to_owned(), path.to_owned())));
+        }
+        expanded.extend([&line, "\n"]);
+    }
+    expanded
 }
 
 impl Surveyor<'_> {
@@ -62,7 +90,7 @@ impl Surveyor<'_> {
 
         let mut followed = BTreeSet::new();
         while let Some((source, user)) = open.pop().filter(|_| followed.len() < MAX_FILES) {
-            let text = self.read_with_home(&source, user);
+            let text = expand_paths(&self.read_with_home(&source, user));
             let is_daemon = text.contains("[Service]") && !text.contains("Type=oneshot");
             for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
                 files.written.extend(outputs_in(line).map(str::to_owned));
@@ -175,4 +203,23 @@ fn is_job(path: &str) -> bool {
         || path == "/etc/rc.local"
         || is_within(UNITS, path)
         || known::unit_of_file(path).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn outputs_are_found_through_variables() {
+        for script in [
+            "OUT=/etc/a/list\ndate > \"$OUT\"",
+            "readonly DIR='/etc/a'\nOUT=\"$DIR\"/list\ninstall -m644 $TMP ${OUT}",
+            "DIR=${1:-/etc/a}\nsed -i 1d ${DIR}/list",
+        ] {
+            let text = super::expand_paths(script);
+            assert_eq!(
+                text.lines().flat_map(super::outputs_in).collect::<Vec<_>>(),
+                ["/etc/a/list"],
+                "{script}"
+            );
+        }
+    }
 }
