@@ -79,7 +79,7 @@ fn assert_choices(project: &Project<'_>) {
     let check = project.program.run(&["check"], 0);
     let findings = format!("{}{}", check.stdout, check.stderr);
     assert!(
-        findings.matches("warning[").count() == 1 && findings.contains("api.service contains a secret"),
+        findings.matches("warning: [").count() == 1 && findings.contains("api.service contains a secret"),
         "{findings}"
     );
 }

@@ -166,7 +166,7 @@ pub(super) const TESTS: &[Test] = &[
             assert!(code.contains(part), "{part}: {code}");
         }
         assert!(!code.contains("hunter22") && !code.contains("/etc/c"), "{code}");
-        assert!(!code.contains(r#"file("/etc/b.conf")"#), "{code}");
+        assert!(!code.contains(r#"cx.add(file("/etc/b.conf")"#), "{code}");
         // The job is taken over where it is.
         host.program("crontab").run(&["plan", "--detailed-exitcode"], 0);
         assert!(

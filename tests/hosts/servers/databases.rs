@@ -278,9 +278,28 @@ fn redis_keeps_data_and_clients(host: &Host<'_>) {
 
 fn clients_keep_password_until_server_has_new_one(host: &Host<'_>) {
     host.start_with("");
-    let with = |password| host.cluster("before-clients").with_env_var("PASSWORD", password);
+    // The definition has one release of Debian, so only Debian 12 has a client on another host.
+    let mut clients = host.all_in_group();
+    clients.retain(|client| client.sh("cut -c1-2 /etc/debian_version") == host.sh("cut -c1-2 /etc/debian_version"));
+    let describe = |client: &Host<'_>| {
+        (
+            client.name,
+            format!("[host.{}]\naddress = '{}'\n", client.name, client.address()),
+        )
+    };
+    let (names, inputs): (Vec<_>, String) = clients.iter().map(describe).unzip();
+    let inputs = host.bed.write_temp_file("inputs.toml", inputs);
+
+    let with = |password| {
+        let program = host
+            .cluster("before-clients")
+            .with_env_var("TESTBED_HOSTS", &names.join(" "));
+        program
+            .with_options(["--inputs", &inputs])
+            .with_env_var("PASSWORD", password)
+    };
     let assert_in_force = |password: &str| {
-        for client in host.all_in_group() {
+        for client in &clients {
             for app in ["orders", "blog", "sessions"] {
                 client.sh(&format!(
                     "grep -qz PASSWORD={password} /proc/{}/environ",

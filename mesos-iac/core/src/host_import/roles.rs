@@ -18,18 +18,20 @@ const MAX_TUPLE: usize = 8;
 const TESTS: [(&str, &str); 4] = [
     (
         "nftables",
-        r##".script(r#"files=$(grep -rhsv '^ *#' /etc/nftables* /etc/sysconfig/nftables.conf)
-                echo "$files" | grep -q 'flush ruleset' || exit 0
+        r##".script(r#"files=$(grep -rhsv '^ *#' --include='*.conf' --include='*.nft' /etc/nftables* /etc/sysconfig/nftables*)
+                { echo "$files"; systemctl show -p ExecReload nftables; } | grep -q 'flush ruleset' || exit 0
+                nft list chains | grep -Eo 'chain (DOCKER|f2b-|KUBE-|LIBVIRT_|NETAVARK)[^ ]*' |
+                    sed 's/$/ belongs to another program, and would be deleted/' | grep . && status=1
                 ! nft list tables | while read -r _ family name; do
                     echo "$files" | grep -Eq "table +($family +)?$name\b" ||
-                        echo "'flush ruleset' would delete the table $family $name; replace it, for each of your" \
-                            "tables, with 'table FAMILY NAME' and 'delete table FAMILY NAME'"
-                done | grep ."#)"##,
+                        echo "'flush ruleset' would delete the table $family $name; in the files and in ExecReload," \
+                            "replace it with 'table FAMILY NAME' and 'delete table FAMILY NAME' for tables that only you use"
+                done | grep . && exit "${status-0}" || exit 1"#)"##,
     ),
     (
         "netfilter-persistent",
         r##".script(r#"! iptables-save | grep -Eo '^:(DOCKER|f2b-|KUBE-|LIBVIRT_|NETAVARK)[^ ]*' |
-                sed 's/^:/a restart would reset the chain /; s/$/; restart its program afterwards/' | grep ."#)"##,
+                sed 's/^:/a restart would reset the chain /; s/$/; if you accept that, restart its program after each change/' | grep ."#)"##,
     ),
     ("nginx", r#".command(["nginx", "-t"])"#),
     (
@@ -38,7 +40,7 @@ const TESTS: [(&str, &str); 4] = [
                     [ -S "$socket" ] || continue
                     errors=$(runuser -u postgres -- psql -XAtw -p "${socket##*.}" -c "
                         SELECT format('pg_hba.conf:%s: %s', line_number, error)
-                        FROM pg_hba_file_rules WHERE type IS NULL") || exit
+                        FROM pg_hba_file_rules WHERE type IS NULL") || continue
                     [ -z "$errors" ] || { echo "$errors"; exit 1; }
                 done"#)"##,
     ),

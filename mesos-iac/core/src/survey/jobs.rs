@@ -33,12 +33,23 @@ fn outputs_in(line: &str) -> impl Iterator<Item = &str> {
         command
             .split_whitespace()
             .any(|word| is_listed("cp install ln mv rsync scp sponge", file_name(word)))
-            || command.contains("sed -i")
     });
 
-    let targets = copies.filter_map(|command| command.split_whitespace().next_back());
+    let targets = copies.filter_map(|command| command.split_whitespace().rfind(|word| !word.contains('>')));
+    // The expression of sed may contain each separator, so all later paths count.
+    let edits = line.split("sed ").skip(1).filter(|rest| {
+        rest.split(' ').any(|word| {
+            ["-i", "-Ei", "-ri", "--in-place"]
+                .iter()
+                .any(|option| word.starts_with(option))
+        })
+    });
+    let edited = edits
+        .flat_map(str::split_whitespace)
+        .filter(|word| word.starts_with('/'));
     rests
         .chain(targets)
+        .chain(edited)
         .filter_map(|rest| paths_in(rest.split_whitespace().next()?).next())
 }
 
@@ -88,10 +99,11 @@ impl Surveyor<'_> {
             }
         }
 
-        let mut followed = BTreeSet::new();
+        let (mut followed, mut of_daemons) = (BTreeSet::new(), BTreeSet::new());
         while let Some((source, user)) = open.pop().filter(|_| followed.len() < MAX_FILES) {
             let text = expand_paths(&self.read_with_home(&source, user));
-            let is_daemon = text.contains("[Service]") && !text.contains("Type=oneshot");
+            let is_daemon =
+                of_daemons.contains(&source) || text.contains("[Service]") && !text.contains("Type=oneshot");
             for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
                 files.written.extend(outputs_in(line).map(str::to_owned));
                 for path in paths_in(line).filter(|path| self.is_plain_file(path)) {
@@ -107,6 +119,7 @@ impl Surveyor<'_> {
                         files
                             .read
                             .extend((!self.is_application(path, is_daemon)).then(|| path.to_owned()));
+                        of_daemons.extend(is_daemon.then(|| path.to_owned()));
                         open.push((path.to_owned(), user));
                     }
                 }
@@ -212,7 +225,7 @@ mod tests {
         for script in [
             "OUT=/etc/a/list\ndate > \"$OUT\"",
             "readonly DIR='/etc/a'\nOUT=\"$DIR\"/list\ninstall -m644 $TMP ${OUT}",
-            "DIR=${1:-/etc/a}\nsed -i 1d ${DIR}/list",
+            "DIR=${1:-/etc/a}\nsed -E -i \"s|a|$IP|\" ${DIR}/list",
         ] {
             let text = super::expand_paths(script);
             assert_eq!(

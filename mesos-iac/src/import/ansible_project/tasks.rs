@@ -114,9 +114,7 @@ impl<'t> Task<'t> {
 
     /// Returns whether the option `force` may be false.
     fn keeps_existing_file(&self) -> bool {
-        self.options
-            .get("force")
-            .is_some_and(|value| !is_listed("1 on true yes", &value.to_lowercase()))
+        self.options.get("force").is_some_and(|value| !is_true(value))
     }
 
     fn has_loop(&self) -> bool {
@@ -126,6 +124,10 @@ impl<'t> Task<'t> {
 
 pub(super) fn is_loop(keyword: &str) -> bool {
     keyword == "loop" || keyword.starts_with("with_")
+}
+
+fn is_true(text: &str) -> bool {
+    is_listed("1 on true yes", &text.to_lowercase())
 }
 
 fn is_shown(keyword: &str) -> bool {
@@ -271,7 +273,12 @@ impl<'a> Lister<'a> {
         if let Some(difference) = describe_difference(module).filter(|_| task.option(&["state"]) != "absent") {
             self.add_line(nesting, &format!("  note: {difference}"));
         }
-        if task.get("become_user").is_some() || task.get("become").is_some_and(|value| value.to_json() == false) {
+        let has_other_user = task.get("become_user").is_some_and(|user| user.text() != Some("root"))
+            || task
+                .get("become")
+                .and_then(yaml::text)
+                .is_some_and(|value| !is_true(value));
+        if has_other_user && !module.contains("sql_") {
             self.add_line(
                 nesting,
                 "  note: resources run as root; add `.owner(…)` and `.group(…)`, or `.user(…)`",

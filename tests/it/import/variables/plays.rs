@@ -142,6 +142,7 @@ fn input_names_the_source_of_a_secret() {
         (secret, "env:NEW", "«env:NEW»"),
         (secret, "file:/run/new", "«file:/run/new»"),
         ("x: changeme", "age:all.age#x", "«age:all.age#x»"),
+        ("x: none", "\"env:test\"", "env:test"),
         ("x: none", "vault:8200", "vault:8200"),
     ] {
         let project = Project::new(&[("hosts", "a"), ("play.yml", variables)]);

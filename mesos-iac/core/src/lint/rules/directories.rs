@@ -289,6 +289,10 @@ pub struct PackageDirectories {
 
 inventory::collect!(PackageDirectories);
 
+inventory::submit! {
+    PackageDirectories { packages: &["apache2", "httpd"], directories: &["/var/www", "/var/www/html"] }
+}
+
 fn is_in_declared_package(host: &LintHost<'_>, directory: &AbsPath) -> bool {
     let is_declared = |name: &&str| host.get::<Package>(name).is_some_and(Package::is_present);
     let mut known = inventory::iter::<PackageDirectories>();

@@ -25,9 +25,12 @@ fn to_value(value: &RawValue, replaces_secret: impl Fn() -> bool) -> Node {
         return Node::failed("invalid character U+10FFFF in an input");
     }
 
-    match json.as_str().and_then(|text| text.parse().ok()) {
+    let is_quoted = matches!(value, RawValue::Text(text) if text.starts_with('"'));
+    match json.as_str().filter(|_| !is_quoted).and_then(|text| text.parse().ok()) {
         // `file:///srv/packages` and `vault:8200` are usual settings.
-        Some(SecretSource::File(_) | SecretSource::Vault(_)) if !replaces_secret() => to_node(&json),
+        Some(SecretSource::Command(_) | SecretSource::File(_) | SecretSource::Vault(_)) if !replaces_secret() => {
+            to_node(&json)
+        }
         Some(source) => secret_node(source),
         None => to_node(&json),
     }
