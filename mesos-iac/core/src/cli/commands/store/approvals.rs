@@ -21,7 +21,7 @@ pub(in crate::cli) struct ApprovalsArguments {
     /// Name and public key of an approver, from `approve --new-key`; list all of them
     #[arg(long, value_name = "NAME=KEY")]
     approver: Vec<String>,
-    /// Number of approvals that a release needs [default: 1]
+    /// Number of approvals that a release needs; a later command keeps it [default: 1]
     #[arg(long, value_name = "NUMBER", requires = "approver")]
     needed: Option<usize>,
     /// Hosts and pools that need approvals, as in `--limit`; later ones need them too [default: all]
@@ -37,12 +37,12 @@ pub(in crate::cli) struct ApprovalsArguments {
 }
 
 pub(super) fn approvals(site: &Site, cluster: &Cluster, arguments: &ApprovalsArguments) -> Result<Outcome, CliError> {
-    let request = (!arguments.approver.is_empty())
-        .then(|| arguments.to_request(cluster))
-        .transpose()?;
     let mut access = arguments
         .store
         .open_with(&arguments.keys, site.clone(), SHORT_PATIENCE)?;
+    let request = (!arguments.approver.is_empty())
+        .then(|| arguments.to_request(cluster, &access.reader))
+        .transpose()?;
     if request.is_none() && !arguments.off {
         return describe(&access.reader, cluster);
     }
@@ -75,7 +75,8 @@ pub(super) fn approvals(site: &Site, cluster: &Cluster, arguments: &ApprovalsArg
 }
 
 impl ApprovalsArguments {
-    fn to_request(&self, cluster: &Cluster) -> Result<ApprovalRequest, CliError> {
+    /// Returns the new rules, in which an omitted option keeps its value.
+    fn to_request(&self, cluster: &Cluster, reader: &Reader) -> Result<ApprovalRequest, CliError> {
         let mut approvers = BTreeMap::new();
         for text in &self.approver {
             // The text may be a private key, so the error does not repeat it.
@@ -89,13 +90,16 @@ impl ApprovalsArguments {
                 .with_hint("`approve --new-key` prints the public key"));
             }
         }
-        let selected = matching_hosts_and_pools(cluster, self.hosts.as_deref())?;
+        let (current, coverage) = (reader.keys().approvals.as_ref(), reader.coverage()?);
+        let hosts = self.hosts.clone().or_else(|| current?.hosts.clone());
+        let selected = matching_hosts_and_pools(cluster, hosts.as_deref())?;
         let selected: BTreeSet<&HostName> = selected.into_iter().map(Host::name).collect_tree();
         let all = cluster.hosts_and_pools().iter().map(Host::name);
+        let all = all.filter(|name| self.hosts.is_some() || coverage.rules_of(name).is_none());
         Ok(ApprovalRequest {
-            needed: self.needed.unwrap_or(1),
+            needed: self.needed.or_else(|| Some(current?.needed)).unwrap_or(1),
             approvers,
-            hosts: self.hosts.clone(),
+            hosts,
             exempt: all.filter(|name| !selected.contains(name)).cloned().collect_tree(),
         })
     }
