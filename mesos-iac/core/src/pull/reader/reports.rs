@@ -85,10 +85,12 @@ impl Reader {
     /// Reads an object of a host. A refusal concerns only that host if the login may read beside the object.
     pub(super) fn read_from_host(&self, name: &str, kind: ObjectKind) -> Result<Vec<u8>, StoreError> {
         match self.store.get(name, kind) {
-            Err(StoreError::Denied(reason)) => match self.store.get(&format!("{name}-absent"), kind) {
-                Err(StoreError::Missing(_)) => Err(kind.error(reason).into()),
-                _ => Err(StoreError::Denied(reason)),
-            },
+            Err(error @ (StoreError::Denied(_) | StoreError::Other(_))) => {
+                match self.store.get(&format!("{name}-absent"), kind) {
+                    Err(StoreError::Missing(_)) => Err(kind.error(error).into()),
+                    _ => Err(error),
+                }
+            }
             result => result,
         }
     }
