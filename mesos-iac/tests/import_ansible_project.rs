@@ -520,8 +520,8 @@ fn tasks_name_what_their_kinds_leave_behind() {
             "would run twice",
             ".create_home()",
             ".markers(",
-            ")).only_if_missing()",
             "resources run as root",
+            ")).only_if_missing()",
         ],
     );
 }

@@ -25,6 +25,11 @@ impl Declares for Simulated {
             cx.add(file("/etc/extra").content("extra\n"));
             cx.add(command(["migrate"]).name("migrate").only_if(["true"]));
         }
+        match std::env::var("LEAVER").as_deref() {
+            Ok("disabled") => _ = cx.add(user("leaver").disabled()),
+            Ok(_) => _ = cx.add(user("leaver")),
+            Err(_) => {}
+        }
         cx.add(file("/etc/large").content("large-canary\n".repeat(5000)));
         cx.add(file("/etc/token").content(Secret::from_env("TOKEN")));
         Ok(())

@@ -78,49 +78,56 @@ fn pull_guide_is_current() {
         page.run(shell, command, 0);
     }
 
-    for command in ["publish --lab --to web-1", "status"] {
-        page.run(shell, command, 0);
-    }
+    page.run(shell, "publish --lab --to web-1", 0);
     lab.assert_greetings(["Hi", "Welcome", "Welcome", "Welcome"]);
     page.run(shell, "promote", 0);
 
     page.run(shell, "shop.port=8081", 4);
     lab.assert_greetings(["-", "Hi", "Hi", "Hi"]);
-    page.run(shell, "status", 4);
-    for command in ["history", "rollback"] {
-        page.run(shell, command, 0);
-    }
+    assert!(
+        shell
+            .run("shop status --lab --from store", 4)
+            .contains("GET / on port 8080")
+    );
+    assert!(
+        shell
+            .run("shop history --lab --from store --last 1", 0)
+            .contains("  release 3")
+    );
+    assert!(shell.run("shop rollback --lab", 0).contains("applied on 1 of 1"));
     let status = shell.run("shop status --lab --from store", 0);
     for text in ["release note: back to release 2", "hosts: 4 current"] {
         assert!(status.contains(text), "{status}");
     }
     lab.assert_greetings(["Hi"; 4]);
 
-    for (command, status) in [("oops", 0), ("publish", 4), ("nginx -t", 1), ("rm", 0), ("promote", 0)] {
-        page.run(shell, command, status);
-    }
+    shell.run(
+        "shop lab exec web-2 -- sh -c 'echo oops >/etc/nginx/conf.d/test.conf'",
+        0,
+    );
+    shell.run("shop publish --lab --set shop.greeting=Hello", 4);
+    shell.run("shop lab exec web-2 -- rm /etc/nginx/conf.d/test.conf", 0);
+    assert!(shell.run("shop promote --lab --continue", 0).contains("wave 1: web-2"));
     lab.assert_greetings(["Hello"; 4]);
 
-    page.run(shell, "apply", 0);
+    shell.run("shop apply --lab --limit web-1 --set shop.greeting=Closed", 0);
     lab.await_status("1 pushed");
-    page.run(shell, "status", 0);
     lab.assert_greetings(["Closed", "Hello", "Hello", "Hello"]);
     lab.assert_publishes("release 6 is complete; applied on 4 of 4 changed hosts");
     lab.await_status("hosts: 4 current");
     lab.assert_greetings(["Closed"; 4]);
 
-    for command in ["--remove --force", "publish", "enroll"] {
-        page.run(shell, command, 0);
-    }
+    page.run(shell, "--remove --force", 0);
+    lab.assert_publishes("release 7 is current");
+    shell.run("shop enroll --lab web-4", 0);
     lab.assert_publishes("release 8 is complete; applied on 1 of 1 changed hosts");
 
     shell.run(
         &format!("rm {LABS}/cluster-shop/pull/shop.pull/private/publish-*.key"),
         0,
     );
-    for (command, status) in [("publish", 1), ("store rotate publish", 0)] {
-        page.run(shell, command, status);
-    }
+    assert!(shell.run("shop publish --lab", 1).contains("missing publish key"));
+    page.run(shell, "store rotate publish", 0);
     lab.assert_publishes("release 9 is complete; applied on 4 of 4 changed hosts");
     lab.await_status("hosts: 4 current");
     page.finish();

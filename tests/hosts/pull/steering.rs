@@ -7,6 +7,7 @@ use serde_json::Value;
 pub(super) const TESTS: &[Test] = tests![
     late_failure_stays_in_the_first_wave,
     freeze_stops_releases_repairs_and_pushes,
+    late_host_keeps_its_release_beside_a_stage,
     window_holds_its_host,
     leaver_loses_the_account_without_ssh,
     release_is_staged_approved_and_promoted,
@@ -62,6 +63,29 @@ fn freeze_stops_releases_repairs_and_pushes(site: &mut Site<'_>) {
     assert_eq!(history["runs"][0]["override"], true);
     site.run("unfreeze", 0);
     site.await_state(site.nodes, "current");
+}
+
+fn late_host_keeps_its_release_beside_a_stage(site: &mut Site<'_>) {
+    let (staging, late) = ("node-01", "node-03");
+    site.run(&format!("pause {late} --for=1h --reason=off"), 0);
+    site.await_state(&[late], "paused");
+    site.raise(&[late]);
+    let number = json_events(&site.publish("", 0), "summary")[0]["release"].clone();
+    let due = site.state.definition.clone();
+
+    site.raise(&[staging, late]);
+    site.publish(&format!("--to={staging} --allow-down=1"), 0);
+    let staged = std::mem::replace(&mut site.state.definition, due);
+    site.run(&format!("resume {late}"), 0);
+    site.await_release(late);
+    site.await_local_status(late, &format!("release of the bundle: {number}"));
+    site.await_tick(&[late]);
+    site.run(&format!("history {late} --from=store --last=1"), 0)
+        .assert_output_contains(&format!("  release {number}"));
+
+    site.state.definition = staged;
+    roll(site, "promote *", 0);
+    site.assert_released(site.nodes);
 }
 
 fn window_holds_its_host(site: &mut Site<'_>) {

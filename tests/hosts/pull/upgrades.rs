@@ -18,7 +18,8 @@ pub(super) const TESTS: &[Test] = tests![
 
 pub(super) const STAGED_TESTS: &[Test] = tests![
     commands_for_real_hosts_keep_json_fields,
-    staged_release_is_promoted_and_agents_are_upgraded
+    staged_release_is_promoted_and_agents_are_upgraded,
+    old_and_new_programs_take_turns,
 ];
 
 pub(super) fn use_old_release(definition: &mut Definition) {
@@ -204,6 +205,37 @@ fn staged_release_is_promoted_and_agents_are_upgraded(site: &mut Site<'_>) {
     promote(site, 0);
     site.assert_rolled_out(site.nodes);
     site.await_state(site.nodes, "current");
+    site.discard();
+}
+
+fn old_and_new_programs_take_turns(site: &mut Site<'_>) {
+    let (staging, production) = site.nodes.split_at(1);
+    let (stage, late) = (format!("--to={}", staging[0]), production[0]);
+    let first = site.state.definition.clone();
+    site.run(&format!("pause {late} --for=1h --reason=off"), 0);
+    site.await_state(&[late], "paused");
+    site.raise(&[late]);
+    site.publish("", 0).assert_output_contains("catches up by itself");
+
+    // The old agent keeps its place beside a stage of today's program.
+    use_todays_program(site);
+    site.publish(&format!("{stage} --allow-down=1"), 0);
+    site.run(&format!("resume {late}"), 0);
+    site.await_release(late);
+    site.await_local_status(late, "applied");
+    assert_agents_since(builds::first_release_with_stages(), site, production, staging);
+
+    // The old program drops the releases of the hosts, and today's program finds them in the log.
+    use_release_with_stages(&mut site.state.definition);
+    site.publish(&stage, 0);
+    use_todays_program(site);
+    let rollback = site
+        .start_rollout(&format!("rollback --to={late}"), "")
+        .wait()
+        .expect(0);
+    rollback.assert_output_contains("an earlier mesos-iac has written");
+    site.state.definition = first;
+    site.assert_released(site.nodes);
     site.discard();
 }
 

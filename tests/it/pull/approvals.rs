@@ -352,3 +352,47 @@ fn approved_release_does_not_pass_a_broken_stage() {
     );
     assert_eq!(site.releases()[2..], ["1"; 5]);
 }
+
+#[test]
+fn leaving_approver_keeps_the_rules_and_the_way_back() {
+    let site = Simulation::published();
+    let keys = ["ben", "cleo", "dana"].map(|name| make_key(&site, name));
+    site.run(&format!(
+        "store approvals {} --needed 2 --for 'not web-0'",
+        keys.join(" ")
+    ))
+    .expect(0);
+    let release = |names: [&str; 2]| {
+        let [plan, _] = names.map(|name| approve(&site, name));
+        site.roll_out("promote * --waves 100%").expect(0);
+        plan
+    };
+    for value in ["2", "3"] {
+        site.publish_value(value).expect(3);
+        release(["ben", "cleo"]);
+    }
+
+    let rules = site
+        .run(&format!("store approvals {}", keys[1..].join(" ")))
+        .expect(0)
+        .stdout;
+    assert_has(&rules, &["2 of cleo, dana", "not needed for: web-0"]);
+    site.roll_out("rollback").expect(3);
+    let plan = release(["cleo", "dana"]);
+    assert!(
+        plan.contains("+plain-canary 2") && !plan.contains("/etc/large"),
+        "{plan}"
+    );
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn stage_drops_no_hotfix_that_waits_for_approvals() {
+    let site = guarded();
+    site.publish_value("2 --to web-2").expect(3);
+
+    assert_has(
+        &site.publish_value("3 --to web-0").expect(1).stderr,
+        &["web-2: release 3", "waits for approvals"],
+    );
+}

@@ -52,9 +52,11 @@ fn rollouts_guide_is_current() {
     let (shell, mut page) = (shell(), Transcript::open("guide/rollouts.md", false));
     let fleet = start_pulling(&shell);
     page.run(&shell, "publish --plan", 0);
-    fleet.follow(|| page.run(&shell, "--no-wait", 3)).unwrap();
+    fleet
+        .follow(|| shell.run("shop publish --set shop.greeting=Hello --no-wait", 3))
+        .unwrap();
     fleet.tick().unwrap();
-    assert!(page.run(&shell, "status", 0).contains("1 current"));
+    assert!(shell.run("shop status --from store", 0).contains("1 current"));
     let publish = || shell.run("shop publish --set shop.greeting=Hello", 0);
     let continued = fleet.follow(publish).unwrap();
     for text in ["equals the unfinished release 2", "wave 2: web-2", "applied on 4 of 4"] {
@@ -65,9 +67,37 @@ fn rollouts_guide_is_current() {
     }
     page.run(&shell, "pause", 0);
     fleet.tick().unwrap();
-    assert!(page.run(&shell, "status", 0).contains("1 paused"));
-    page.run(&shell, "resume", 0);
+    assert!(shell.run("shop status --from store", 0).contains("1 paused"));
+    shell.run("shop resume web-3", 0);
     page.finish();
+}
+
+#[test]
+fn on_call_guide_is_current() {
+    let (mut shell, mut page) = (shell(), Transcript::open("guide/on-call.md", false));
+    let fleet = start_pulling(&shell);
+    // Fixed dates give the commits the same IDs in each run.
+    for name in ["GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"] {
+        shell.set(name, "2027-01-01T00:00:00Z");
+    }
+    let commit = "git init -q && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m";
+    let publish = |value: &str, hosts: &str| {
+        let line = format!("{commit} {value} && shop publish --set shop.greeting={value} --to '{hosts}'");
+        fleet.follow(|| shell.run(&line, 0)).unwrap();
+    };
+    publish("Bad", "*");
+    publish("Next", "web-1");
+
+    for command in ["status", "halt", "rollback"] {
+        fleet.follow(|| page.run(&shell, command, 0)).unwrap();
+    }
+    page.finish();
+
+    shell.run("git switch -qc hotfix HEAD~", 0);
+    publish("Fixed", "not web-1");
+    shell.run("git switch -q -", 0);
+    publish("Later", "web-1");
+    assert!(shell.run("shop promote '*'", 1).contains("lacks release 5"));
 }
 
 #[test]
@@ -93,9 +123,11 @@ fn approvals_guide_is_current() {
     fleet
         .follow(|| shell.run(&format!("shop approve {first} && shop promote '*'"), 0))
         .unwrap();
-    fleet.follow(|| page.run(&shell, "publish", 3)).unwrap();
+    fleet
+        .follow(|| shell.run("shop publish --set shop.greeting=Hello", 3))
+        .unwrap();
     shell.set("CODE", word_after(page.run(&shell, "approve", 3), "run `approve "));
     page.run(&shell, "approve $CODE", 0);
-    fleet.follow(|| page.run(&shell, "promote", 0)).unwrap();
+    fleet.follow(|| shell.run("shop promote '*'", 0)).unwrap();
     page.finish();
 }

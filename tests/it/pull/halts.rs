@@ -78,7 +78,7 @@ fn rollback_needs_no_old_checkout_and_repeats_safely() {
     site.fleet.failure = None;
     let output = site.roll_out("rollback --set simulated.release=invalid").expect(0);
     assert_has(&output.stdout, &["going back to release 2", "applied on 1 of 1"]);
-    assert_has(&site.roll_out("rollback").expect(0).stdout, &["is current"]);
+    assert_has(&site.roll_out("rollback").expect(1).stderr, &["is undone already"]);
     assert_eq!(site.releases(), ["2"; 7]);
     site.roll_out("rollback 1 --to web-3").expect(0);
     assert_eq!(site.releases(), ["2", "2", "2", "1", "2", "2", "2"]);
@@ -226,8 +226,7 @@ fn complete_release_stays_a_target_after_a_halted_reboot() {
     site.report(1, News::DueReboot);
     site.roll_out("promote --continue --no-wait").expect(3);
     site.run("halt").expect(0);
-    site.roll_out("publish --set simulated.release=3 --waves 100%")
-        .expect(0);
+    site.publish_value("3 --undo halt").expect(0);
     assert_has(
         &site.roll_out("rollback --plan").expect(0).stdout,
         &["going back to release 2"],
@@ -273,9 +272,9 @@ fn release_with_a_halted_promotion_is_no_target() {
     site.roll_out("publish --set simulated.release=2 --to web-0").expect(0);
     site.roll_out("promote * --no-wait").expect(3);
     site.run("halt").expect(0);
-    site.roll_out("publish --set simulated.release=3 --waves 100%")
-        .expect(0);
+    site.publish_value("3 --undo halt").expect(0);
     assert_has(&site.roll_out("rollback 2").expect(1).stderr, &["no complete release"]);
     site.roll_out("rollback --waves 100%").expect(0);
-    assert_eq!(site.releases(), ["1"; 7]);
+    // Only the stage has completed release 2.
+    assert_eq!(site.releases(), ["2", "1", "1", "1", "1", "1", "1"]);
 }

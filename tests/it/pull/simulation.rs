@@ -78,6 +78,11 @@ impl Simulation {
         self.fleet.follow(|| run(self, &line)).unwrap()
     }
 
+    /// Publishes a value of `simulated.release` in few waves. Options may follow the value.
+    pub(super) fn publish_value(&self, value: &str) -> ProgramOutput {
+        self.roll_out(&format!("publish --waves 100% --set simulated.release={value}"))
+    }
+
     /// Returns the value of `simulated.release` in the bundle that each host has applied.
     pub(super) fn releases(&self) -> Vec<String> {
         self.fleet.tick().unwrap();

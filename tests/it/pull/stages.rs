@@ -174,7 +174,7 @@ fn notify_hears_of_ends_and_halts_as_text() {
     site.roll_out("publish --set simulated.release=3 --no-wait").expect(3);
     site.run("halt --reason '$(touch injected)'").expect(0);
     site.fleet.failure = Some("no space".to_owned());
-    site.roll_out("publish --set simulated.release=4").expect(4);
+    site.roll_out("publish --set simulated.release=4 --undo halt").expect(4);
     assert_eq!(site.lab.read("results"), "complete 2\nhalted 3\nhalted 4\n");
     assert_has(
         &site.lab.read("events"),
@@ -321,16 +321,17 @@ fn scheduled_job_ends_no_halt() {
 }
 
 #[test]
-fn pruning_stays_in_its_stage_and_its_release() {
+fn pruning_waits_for_its_hosts_through_later_stages() {
     let site = Simulation::published();
     site.report(5, News::Orphan("file[/etc/extra]"));
     let has_pruning = |line: &str| site.roll_out(line).expect(0).stdout.contains("prune on");
     assert!(!has_pruning("publish --prune --to web-0"));
     assert!(has_pruning("promote * --plan"));
-    assert!(!has_pruning("publish --set simulated.release=2 --waves 100%"));
+    assert!(!has_pruning("publish --set simulated.release=2 --to web-0"));
+    assert!(has_pruning("promote * --waves 100%"));
     site.report(5, News::Orphan("file[/etc/extra]"));
     assert!(!has_pruning("publish --set simulated.release=2 --prune --to web-0"));
-    assert!(!has_pruning("rollback"));
+    assert!(!has_pruning("rollback 1"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
 const OPEN: &str = "00:00-24:00 Europe/Berlin";
 
 /// Returns a window that stays closed for more than a day.
-fn closed_window() -> String {
+pub(super) fn closed_window() -> String {
     let days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / (24 * 3600);
     let day = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"][usize::try_from(days % 7).unwrap()];
     format!("{day} 09:00-10:00 UTC")

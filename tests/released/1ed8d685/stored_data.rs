@@ -101,7 +101,9 @@ fn manifest_shows_what_a_release_changes() {
     let line = format!("{PUBLISH} --plan --set pulled.release=broken --set pulled.greeting=new --allow-down 9");
     let changes = json!(events(&shop, &[0], &line, "change")).to_string();
     assert!(changes.contains("file[/etc/greeting]"), "{changes}");
-    for unchanged in ["/etc/app.release", "/etc/password", "/etc/large", "service[app]"] {
+    // The stored rollout has halted, so the hosts still lack its change.
+    assert!(changes.contains("file[/etc/app.release]"), "{changes}");
+    for unchanged in ["/etc/password", "/etc/large", "service[app]"] {
         assert!(!changes.contains(unchanged), "{changes}");
     }
 }

@@ -51,6 +51,7 @@ const FORMATS: &[(&str, &str, &str)] = &[
     ("manifest", "publisher/manifest.rs", "Root"),
     ("manifest-tables", "publisher/manifest.rs", "Tables"),
     ("manifest-outline", "publisher/manifest.rs", "Outline"),
+    ("manifest-origin", "publisher/manifest.rs", "ReleaseOrigin"),
     ("manifest-record", "publisher/manifest.rs", "Record"),
     ("manifest-target", "publisher/manifest.rs", "Target"),
     ("envelope", "format/report.rs", "Envelope"),

@@ -83,10 +83,45 @@ fn name_from_variable(variable: &str) -> Option<String> {
     Some(non_empty_variable(variable)?.chars().take(MAX_NAME_CHARS).collect())
 }
 
-/// Returns the commit of the package that `cargo run` has started, or else of the working directory.
-fn ask_git() -> Option<Commit> {
+/// Returns the package that `cargo run` has started, or else the working directory.
+fn find_checkout() -> Option<PathBuf> {
     let package = non_empty_variable("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let directory = package.or_else(|| std::env::current_dir().ok())?;
+    package.or_else(|| std::env::current_dir().ok())
+}
+
+/// Returns whether `old` is an ancestor of `new`, or the reason why Git cannot know that.
+pub(super) fn contains_commit(new: &Commit, old: &Commit) -> Result<bool, String> {
+    let git = |words: &[&str]| {
+        let output = Command::new("git")
+            .args(words)
+            .current_dir(find_checkout()?)
+            .stdin(Stdio::null())
+            .output();
+        output
+            .ok()
+            .filter(|output| output.status.success())
+            .map(|output| output.stdout)
+    };
+    let is_ancestor = |id: &str| git(&["merge-base", "--is-ancestor", "--", id, &new.id]).is_some();
+
+    if is_ancestor(&old.id) {
+        Ok(true)
+    } else if git(&["rev-parse", "--is-shallow-repository"]).is_some_and(|answer| answer.starts_with(b"true")) {
+        Err(
+            "this clone is shallow; run `git fetch --unshallow`, or set `fetch-depth: 0` or `GIT_DEPTH: 0` in CI"
+                .to_owned(),
+        )
+    } else if is_ancestor(&new.id) {
+        Ok(false)
+    } else {
+        Err(format!(
+            "Git does not know {new} here; run the command in a current clone"
+        ))
+    }
+}
+
+fn ask_git() -> Option<Commit> {
+    let directory = find_checkout()?;
     directory.ancestors().find(|parent| parent.join(".git").exists())?;
     let mut git = Command::new("git")
         .args(["--no-optional-locks", "status", "--porcelain=v2", "--branch"])

@@ -69,11 +69,7 @@ impl Approver<'_> {
                     .into(),
             ));
         }
-        let mut base = release
-            .course
-            .approved
-            .clone()
-            .filter(|base| base.is_approved(reader.keys()));
+        let mut base = release.course.approved.clone().filter(|base| reader.was_approved(base));
         let newest = self.find_newest_approvals()?;
         if proposal.serial <= base.as_ref().map_or(newest, |base| newest.max(base.serial)) {
             return Err(refuse(
@@ -86,6 +82,9 @@ impl Approver<'_> {
             reader
                 .store
                 .warn("hosts have seen newer approvals than the release names, so all resources are shown as new");
+        }
+        if base.as_ref().is_some_and(|base| !base.is_approved(reader.keys())) {
+            reader.store.warn("the plan compares with a release that was approved under earlier rules; with the keys of those approvers, a publisher could hide changes");
         }
         let is_base_confirmed = base.as_ref().is_none_or(|base| base.serial == newest);
         let earlier = base

@@ -66,6 +66,9 @@ pub(crate) struct Settings {
     pub(crate) sources: Sources,
     pub(super) key_lists: KeyChain,
     pub(crate) pools: BTreeMap<HostName, PoolRecord>,
+    /// True if undoing any decision needs `--undo`. mesos-iac 0.1.3 refuses a site with this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) keeps_decisions: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

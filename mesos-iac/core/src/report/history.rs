@@ -204,6 +204,7 @@ impl Timeline {
                 "commit": origin.commit,
                 "note": origin.note,
                 "override": origin.overrides,
+                "release": origin.release,
                 "groups": groups.collect::<Value>(),
             })
         });
@@ -277,8 +278,12 @@ pub(crate) fn describe_origin(origin: &RunOrigin) -> String {
         .unwrap_or_default();
     let time = format_time(origin.time);
     let option = if origin.overrides { "  --override" } else { "" };
+    let release = origin
+        .release
+        .map(|number| format!("  release {number}"))
+        .unwrap_or_default();
     let title = format!(
-        "{time}  {} {:.8}  {}{commit}{option}",
+        "{time}  {} {:.8}  {}{release}{commit}{option}",
         origin.command, origin.id, origin.person
     );
     visible(&title)

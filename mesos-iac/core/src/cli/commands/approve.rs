@@ -165,6 +165,9 @@ fn describe(examination: &Examination, keys: &KeyList) -> Vec<String> {
             .map(|note| format!("release note: {}", visible(note))),
     );
     lines.push(match base {
+        Some(base) if !base.is_approved(keys) => {
+            format!("compared with release {}, approved under earlier rules", base.release)
+        }
         Some(base) => visible(&format!(
             "compared with release {}, approved by {}",
             base.release,

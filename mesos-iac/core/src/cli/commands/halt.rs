@@ -51,7 +51,7 @@ fn parse_reason(text: &str) -> Result<String, String> {
 }
 
 impl HaltArguments {
-    /// Halts a running rollout, and sets `freeze`. Returns the new head, and whether this command has halted it.
+    /// Halts a release that has yet to reach hosts, and sets `freeze`. Returns the new head, and whether this command has halted it.
     fn write(
         &self,
         terminal: OutputSettings<'_>,
@@ -66,8 +66,15 @@ impl HaltArguments {
             Cell::new(false),
         );
         let head = amend_head(&access.reader, &access.publish_key()?, |head| {
-            let running = head.release.as_mut().filter(|release| release.is_running());
-            has_halted.set(running.map(|release| release.halted = Some(reason.clone())).is_some());
+            let open = head.release.as_mut().filter(|release| match freeze {
+                Some(_) => release.is_running(),
+                None => (!release.is_complete || release.course.held > 0) && release.halt_by_person(false).is_none(),
+            });
+            has_halted.set(open.is_some());
+            if let Some(release) = open {
+                let earlier = release.halted.take().map(|earlier| format!("; before: {earlier}"));
+                release.halted = Some(reason.clone() + &earlier.unwrap_or_default());
+            }
             head.freeze = freeze.cloned().or(head.freeze.take());
         })?;
         if has_halted.get() {

@@ -58,7 +58,7 @@ impl State {
         };
         Some(Attempt {
             bundle,
-            origin: release.origin.clone(),
+            origin: release.origin_for(own, self.trust.version().release),
             confirm_within: release.confirm_within,
             replaces_push: own.and_then(|row| row.replaces_push.clone()),
             is_join: own.is_none(),
@@ -163,7 +163,8 @@ impl State {
     /// Returns the rollout that is running and has opened the place of this host.
     fn own_rollout(&self) -> Option<&Release> {
         let release = self.trust.release().filter(|release| release.is_running())?;
-        (1..=release.open).contains(&self.own_row()?.place).then_some(release)
+        let row = self.own_row()?;
+        (row.is_in_rollout() && row.place <= release.open).then_some(release)
     }
 
     pub(super) fn is_soaking(&self) -> bool {
@@ -178,7 +179,8 @@ impl State {
     }
 
     fn is_overridden(&self) -> bool {
-        self.is_in_rollout() && self.trust.release().is_some_and(|release| release.course.overrides)
+        let catches_up = self.own_row().is_some_and(|row| row.catches_up);
+        self.is_in_rollout() && !catches_up && self.trust.release().is_some_and(|release| release.course.overrides)
     }
 
     /// Returns whether the windows for changes and for reboots are open. Returns `None` while the row is unreadable.
@@ -192,7 +194,7 @@ impl State {
         };
         let (all, own) = (&release.course.windows, &row.windows);
         Some((
-            Schedule::of_changes(all, own).is_open(now),
+            Schedule::of_start(all, own, row.reboots && self.own_rollout().is_some()).is_open(now),
             Schedule::of_reboots(all, own).is_open(now),
         ))
     }

@@ -10,6 +10,7 @@ use crate::agent::Machinery;
 use crate::collect::CollectTree as _;
 use crate::model::short_role_name;
 use crate::pull::format::{ObjectKind, Pause, Progress};
+use crate::state::history::Commit;
 use crate::words::{HostName, visible};
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
@@ -266,6 +267,20 @@ fn count_differences(client: &Client<'_>) -> Option<usize> {
         .map(|plan| plan.resources.len() + plan.refreshes.len() + findings.omitted)
 }
 
+/// Returns the release of the newest bundle, and its commit if that release has changed the host.
+fn find_own_release<'c>(client: &'c Client<'_>) -> Option<(u64, Option<&'c Commit>)> {
+    let (rows, attempt) = client.state.rows.as_ref().zip(client.state.bundles.newest.as_ref())?;
+    let number = rows.own.as_ref().or(rows.pool.as_ref())?.release_of(attempt.bundle)?;
+    Some((
+        number,
+        attempt
+            .origin
+            .commit
+            .as_ref()
+            .filter(|_| attempt.origin.release == Some(number)),
+    ))
+}
+
 /// Returns the lines of the status that do not change with time.
 fn summarize(client: &Client<'_>) -> Vec<String> {
     let report = client.draft_report();
@@ -278,6 +293,10 @@ fn summarize(client: &Client<'_>) -> Vec<String> {
         format!("release in the store: {}", client.state.trust.version().release),
         format!("bundle: {bundle}, {state}"),
     ];
+    if let Some((number, commit)) = find_own_release(client) {
+        let commit = commit.map(|commit| format!(", {commit}")).unwrap_or_default();
+        lines.push(format!("release of the bundle: {number}{commit}"));
+    }
     lines.extend(reason.map(|reason| format!("reason: {reason}")));
     lines.extend(count_differences(client).map(|count| format!("differences: {count}")));
     for (role, status) in &report.roles {
@@ -346,6 +365,7 @@ fn status_as_json(client: &Client<'_>) -> Json {
         "release": client.state.trust.version().release,
         "agent": report.agent,
         "bundle": report.bundle,
+        "bundle_release": find_own_release(client).map(|(number, _)| number),
         "state": state,
         "reason": reason,
         "differences": count_differences(client),

@@ -230,15 +230,18 @@ impl<'h> Client<'h> {
         }
     }
 
-    /// Returns whether a rollback brings a login that is older than that of the host, and so may be stolen or revoked.
+    /// Returns whether an earlier release brings a login that is older than that of the host, and so may be stolen or revoked.
     fn is_outdated_login(&self, login: &Login) -> bool {
         let rollback = self.state.trust.release().filter(|it| it.course.is_rollback);
-        rollback.is_some_and(|release| {
-            let predates_enrollment = release
-                .course
-                .previous
-                .is_some_and(|it| it.number <= self.settings.floor.release);
-            predates_enrollment || self.state.former_logins.contains(&login.digest())
+        let own = self
+            .state
+            .own_row()
+            .filter(|row| row.origin.is_some() || rollback.is_some());
+        let number = own
+            .and_then(|row| row.release_of(row.bundle))
+            .or_else(|| Some(rollback?.course.previous.map_or(u64::MAX, |it| it.number)));
+        number.is_some_and(|number| {
+            number <= self.settings.floor.release || self.state.former_logins.contains(&login.digest())
         })
     }
 

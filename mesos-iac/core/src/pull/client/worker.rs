@@ -361,6 +361,7 @@ impl Worker<'_> {
             true => attempt.origin.clone(),
             false => RunOrigin {
                 commit: attempt.origin.commit.clone(),
+                release: attempt.origin.release,
                 ..self.client.own_origin(RunOrigin::REPAIR)
             },
         };

@@ -1,7 +1,9 @@
 //! The head, and the key lists that say who may sign it.
 
 use super::keys::skip_signature;
-use super::{ApprovalRules, Digest, FORMAT_WITH_APPROVALS, FormatError, Id, ObjectKind, Proposal, PublicKey, Window};
+use super::{
+    ApprovalRules, Digest, FORMAT_WITH_APPROVALS, FormatError, Id, ObjectKind, Proposal, PublicKey, Row, Window,
+};
 use crate::state::history::RunOrigin;
 use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
@@ -163,10 +165,21 @@ impl Release {
         !self.is_complete && self.halted.is_none()
     }
 
-    /// Returns whether the rollout is complete, and has done more than hold hosts.
+    /// Returns the origin that a host records for its row. `number` is that of the release.
+    pub(crate) fn origin_for(&self, row: Option<&Row>, number: u64) -> RunOrigin {
+        let own = row.and_then(|row| row.origin.as_deref()).cloned();
+        own.unwrap_or_else(|| RunOrigin {
+            release: Some(number),
+            ..self.origin.clone()
+        })
+    }
+
+    /// Returns the reason of a halt by the command `halt`, and on request that of one by `freeze`.
     #[cfg(feature = "controller")]
-    pub(crate) const fn has_rolled_out(&self) -> bool {
-        self.is_complete && (self.waves > 0 || self.course.held == 0)
+    pub(crate) fn halt_by_person(&self, includes_freeze: bool) -> Option<&str> {
+        self.halted
+            .as_deref()
+            .filter(|reason| reason.starts_with("halted by ") || includes_freeze && reason.starts_with("frozen by "))
     }
 }
 
@@ -178,11 +191,11 @@ pub(crate) struct Course {
     pub(crate) stage: Option<String>,
     /// Number of hosts and pools that have not got the release, and wait for `promote`.
     pub(crate) held: usize,
-    /// The state to which `rollback` returns.
+    /// The oldest release to which a rollback returns. Only mesos-iac 0.1.3 names its objects.
     pub(crate) previous: Option<EarlierRelease>,
-    /// A complete earlier rollout of the same bundles, which becomes `previous` if this one never is complete.
+    /// A complete earlier rollout of the same bundles. Only mesos-iac 0.1.3 writes it.
     pub(crate) equal: Option<EarlierRelease>,
-    /// True if the release has the bundles of `previous`.
+    /// True if the release has earlier bundles.
     pub(crate) is_rollback: bool,
     /// True if the rollout ignores the freeze and all windows.
     pub(crate) overrides: bool,

@@ -1,6 +1,7 @@
 //! The index, which gives each host its bundle and its place in the rollout. A host reads only its own shard.
 
 use super::{Digest, FormatError, Id, ObjectKind, Release};
+use crate::state::history::RunOrigin;
 use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
 
@@ -59,11 +60,34 @@ pub(crate) struct Row {
     /// Indices of the host's windows in the release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) windows: Vec<usize>,
+    /// True if the host repeats its bundle for a due reboot, which needs no change window.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) reboots: bool,
+    /// True if the place is still open from an earlier rollout.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) catches_up: bool,
+    /// The origin for the history, if the bundle belongs to an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<Box<RunOrigin>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) releases: Option<Box<RowReleases>>,
+}
+
+/// The numbers of the releases of a host, in which 0 is an unknown one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RowReleases {
+    /// The release of the bundle in the row.
+    pub(crate) number: u64,
+    /// False if the host gets that bundle only through another promotion.
+    pub(crate) is_due: bool,
+    /// The release to which `rollback` returns.
+    pub(crate) previous: Option<u64>,
+    /// The other bundles that the host may run, with their releases.
+    pub(crate) earlier: Box<[(Mark, u64)]>,
 }
 
 impl Row {
     /// The place of a host that lacks its bundle, and is outside the stage. No wave opens it.
-    #[cfg(feature = "controller")]
     pub(crate) const HELD: u32 = u32::MAX;
 
     #[cfg(feature = "controller")]
@@ -80,7 +104,28 @@ impl Row {
             is_staged: false,
             is_stranded: false,
             windows: Vec::new(),
+            reboots: false,
+            catches_up: false,
+            origin: None,
+            releases: None,
         }
+    }
+
+    /// Returns whether the waves of the current rollout decide when the host starts.
+    pub(crate) const fn is_in_rollout(&self) -> bool {
+        self.place > 0 && self.place < Self::HELD && !self.catches_up
+    }
+
+    pub(crate) fn release_of(&self, bundle: Digest) -> Option<u64> {
+        let (releases, wanted) = (self.releases.as_ref()?, mark(bundle));
+        let own = (bundle == self.bundle).then_some(releases.number);
+        let earlier = || {
+            releases
+                .earlier
+                .iter()
+                .find_map(|(other, number)| (*other == wanted).then_some(*number))
+        };
+        own.or_else(earlier).filter(|number| *number > 0)
     }
 
     /// Returns whether the host may switch to the bundle. Until then, it keeps the one that it has.

@@ -19,8 +19,9 @@ pub(crate) const REPORT_INTERVAL: u64 = 60 * 60;
 #[cfg(feature = "controller")]
 pub(crate) const SILENCE: u64 = 3 * REPORT_INTERVAL;
 
-/// Generation of the agents that obey approvals, freezes and windows, and take the time from the store.
-pub(crate) const GENERATION: u32 = 1;
+/// Generation of this agent. From 1, agents obey approvals, freezes and windows, and take the time from the store.
+/// From 2, they reboot outside of their change windows.
+pub(crate) const GENERATION: u32 = 2;
 
 // Starts of the problems that count as failures. Agents of all releases write the first three.
 #[cfg(feature = "controller")]

@@ -65,12 +65,18 @@ impl Window {
 pub(crate) struct Schedule<'w>(Vec<&'w Window>);
 
 impl<'w> Schedule<'w> {
+    #[cfg(feature = "controller")]
     pub(crate) fn of_changes(all: &'w [Window], own: &[usize]) -> Self {
         Self::select(all, own, false)
     }
 
     pub(crate) fn of_reboots(all: &'w [Window], own: &[usize]) -> Self {
         Self::select(all, own, true)
+    }
+
+    /// Returns the windows in which a run may start. A run for a due reboot needs only a reboot window.
+    pub(crate) fn of_start(all: &'w [Window], own: &[usize], only_reboots: bool) -> Self {
+        Self::select(all, own, only_reboots && !Self::of_reboots(all, own).is_empty())
     }
 
     fn select(all: &'w [Window], own: &[usize], is_for_reboots: bool) -> Self {

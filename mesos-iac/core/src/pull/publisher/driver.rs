@@ -8,7 +8,7 @@ use super::windows::note_pauses_and_windows;
 use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
 use crate::model::Diff;
 use crate::plan::{Plan, Planned, PlannedResource};
-use crate::pull::format::{Head, Id, Index, PrivateKey, Progress, Release, Report, Row};
+use crate::pull::format::{HEAD_LIFETIME, Head, Id, Index, PrivateKey, Progress, Release, Report, names};
 use crate::pull::reader::reports::{Received, has_left};
 use crate::pull::reader::{CurrentHead, Reader};
 use crate::pull::site::SiteError;
@@ -48,10 +48,25 @@ pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut
     for _ in 0..MAX_CONFLICTS {
         match reader.write_head(&reader.head()?, key, &change) {
             Err(SiteError::Store(StoreError::Conflict(_))) => {}
-            written => return Ok(written?.head),
+            written => {
+                let head = written?.head;
+                let stored = reader.store.stat(names::HEAD)?;
+                return refuse_late_clock(stored.map_or(0, |entry| entry.time)).map(|()| head);
+            }
         }
     }
     Err(conflict())
+}
+
+/// Fails if a head from this machine has expired at `time`, which comes from the store or from hosts.
+pub(super) fn refuse_late_clock(time: u64) -> Result<(), SiteError> {
+    match time < crate::pull::now() + HEAD_LIFETIME {
+        true => Ok(()),
+        false => Err(SiteError::failed(
+            "hosts refuse each head from this machine as expired: its clock is at least 30 days behind",
+            "set the clock, and run the command again",
+        )),
+    }
 }
 
 /// Compares two releases, except for the offsets of their windows, which each write of the head renews.
@@ -130,7 +145,7 @@ impl Manifest {
         for (target, node) in self.targets.iter().zip(&rollout.nodes) {
             if let Some(row) = self.rows.get_mut(&target.key.row_id()) {
                 let new = (
-                    if row.place == Row::HELD { Row::HELD } else { node.place },
+                    if row.is_in_rollout() { node.place } else { row.place },
                     node.is_watched(),
                 );
                 has_changed |= (row.place, row.is_watched) != new;
@@ -408,9 +423,21 @@ impl<F: Frontend> Publisher<'_, F> {
             &stored.manifest,
             &stored.release,
         );
-        let nodes = rollout.nodes.iter().filter(|node| rollout.failure(node).is_none());
+        let is_judged = |index: usize| {
+            let target = stored
+                .manifest
+                .targets
+                .get(index)
+                .filter(|_| stored.release.halted.is_none());
+            target.is_none_or(|target| self.request.judges(target.owner()))
+        };
+        let mut hosts = rollout.select(|node| rollout.failure(node).is_none());
+        hosts.retain(|host| is_judged(*host));
         self.report_unrepaired(
-            nodes.map(|node| (&node.name, node.report.as_ref())),
+            hosts
+                .iter()
+                .map(|host| &rollout.nodes[*host])
+                .map(|node| (&node.name, node.report.as_ref())),
             &rollout.checkpoint.rules,
         );
     }
@@ -448,8 +475,8 @@ impl<F: Frontend> Publisher<'_, F> {
                 Event::HostsBehind { hosts, reason }
             });
         }
-        self.report_end(stored, rollout);
         (stored.release.is_complete, stored.release.halted) = (halted.is_none(), halted);
+        self.report_end(stored, rollout);
         self.save(stored, rollout, false)?;
         (self.summary.complete, self.summary.halted) = (stored.release.is_complete, stored.release.halted.clone());
         Ok(())

@@ -7,7 +7,7 @@ use super::release::{Past, result_of};
 use super::rollout::{is_healthy, longest_tick};
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
-use crate::pull::format::Progress;
+use crate::pull::format::{Progress, Row};
 use crate::pull::now;
 use crate::pull::site::SiteError;
 use crate::words::{HostName, HumanDuration, visible};
@@ -48,7 +48,7 @@ impl<F: Frontend> Publisher<'_, F> {
             self.summary.release,
             abridge_names(&added)
         );
-        if !release.is_complete {
+        if !release.is_complete && (!outline.continues || past.placed().any(|it| outline.has_reached(it.owner()))) {
             let state = if release.halted.is_some() {
                 "halted"
             } else {
@@ -71,7 +71,6 @@ impl<F: Frontend> Publisher<'_, F> {
         if !self.request.is_plan {
             let before = past.current.head.version;
             missing = self.call_earlier_stages(past, sightings)?;
-            // `halt` finds no running rollout yet, and only renews the head.
             if past.current.head.version != before && self.reader.head()?.head.version != past.current.head.version {
                 return Err(Refusal::new(
                     format!("{start}: another command, such as `halt`, has written to the store during the roll call"),
@@ -179,7 +178,7 @@ fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<u
         .enumerate()
         .filter(|(_, (target, _))| last.outline.has_reached(target.owner()))
     {
-        let is_placed = last.rows.get(&target.key.row_id()).is_some_and(|row| row.place > 0);
+        let is_placed = last.rows.get(&target.key.row_id()).is_some_and(Row::is_in_rollout);
         let is_changed = is_placed || changed.contains(&target.key);
         let result = result_of(last, target, report.as_ref());
         let is_applied = result == Some(&Progress::Applied);

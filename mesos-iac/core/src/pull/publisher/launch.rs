@@ -1,25 +1,38 @@
-//! Turns the bundles of a release into its rows, holds the hosts outside of the stage, and starts the rollout.
+//! Gives the selected hosts the bundles of a release, holds the others, and starts the rollout.
 
 use super::bundles::Attachments;
+use super::decisions::{Decision, Undone};
 use super::drafts::Definition;
 use super::driver::Stored;
 use super::inquiries::Obstacles;
-use super::manifest::{Checkpoint, Manifest, Record, store_index};
-use super::pruning::{list_digest, must_prune};
+use super::manifest::{Checkpoint, Manifest, ReleaseOrigin, Rules, store_index};
 use super::recipients::Sighting;
-use super::records::follow;
+use super::records::describe_change;
 use super::release::{Past, push_id, result_of};
-use super::rollout::{Node, Rollout, is_healthy};
+use super::rollout::{Node, Rollout};
+use super::standing::Phase;
 use super::waves::assign_places;
 use super::{Event, Frontend, Publisher, timed};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Course, Digest, EarlierRelease, Progress, Release, Report, Row, mark};
+use crate::pull::format::{Course, Digest, Progress, Release, Report, Row};
 use crate::pull::store::StoreError;
 use crate::state::history::RunOrigin;
 use crate::words::HostName;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The effect of a launch on a host or pool.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    /// It gets the bundle of the release.
+    Takes,
+    /// It gets what was due to it before.
+    Continues,
+    /// It has no part in the rollout, and keeps what is due to it.
+    Stays,
+}
 
 /// A release before its rollout.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Launch {
     pub(super) number: u64,
     /// True if the launch continues or widens the last release.
@@ -34,6 +47,13 @@ pub(super) struct Launch {
     pub(super) obstacles: Obstacles,
     /// True if a selected host without approvals is an error. Otherwise it is held.
     pub(super) needs_approvals_first: bool,
+    /// True if the launch takes the unfinished release away from the hosts that it does not select.
+    pub(super) narrows: bool,
+    pub(super) undone: Undone,
+    /// Hosts and pools whose last bundle has no approvals any more.
+    pub(super) revoked: BTreeSet<HostName>,
+    /// Hosts and pools that go back or have gone back, in any stage.
+    pub(super) returning: BTreeSet<HostName>,
     /// The effects that stay on each host or pool if it goes back.
     pub(super) not_undone: BTreeMap<HostName, Vec<String>>,
     /// Number of bytes that the command had written before the first bundle.
@@ -41,35 +61,19 @@ pub(super) struct Launch {
 }
 
 impl Launch {
-    pub(super) fn new(past: &Past, manifest: Manifest, origin: RunOrigin, is_same_release: bool) -> Self {
+    pub(super) fn new(past: &Past, mut manifest: Manifest, origin: RunOrigin, is_same_release: bool) -> Self {
         let mut course = past.release().map(|release| release.course.clone()).unwrap_or_default();
-        // A stage whose promotion has begun is no state to go back to.
-        let complete = past
-            .as_earlier_release()
-            .filter(|_| !is_same_release || course.held == 0)
-            .or(course.equal.take());
-        if is_same_release {
-            course.equal = complete;
-        } else {
-            let has_same_bundle = |(name, record): (&HostName, &Record)| {
-                past.last
-                    .records
-                    .get(name)
-                    .is_some_and(|old| old.bundle.digest == record.bundle.digest)
-            };
-            // Going back to equal bundles would change nothing.
-            match manifest.records.iter().all(has_same_bundle) {
-                true => course.equal = complete,
-                false => course.previous = complete.or(course.previous),
-            }
-            course.is_rollback = false;
+        course.equal = None;
+        course.is_rollback &= is_same_release && origin.command != "publish";
+        course.previous.take_if(|_| !course.is_rollback);
+
+        let number = past.number().saturating_add(u64::from(!is_same_release));
+        manifest.origins.extend(past.last.origins.clone());
+        if origin.command != "promote" {
+            manifest.origins.insert(number, ReleaseOrigin::of(&origin));
         }
         Self {
-            number: if is_same_release {
-                past.current.head.version.release
-            } else {
-                past.next_number()
-            },
+            number,
             is_same_release,
             is_promotion: false,
             manifest,
@@ -78,27 +82,182 @@ impl Launch {
             attachments: None,
             obstacles: Obstacles::default(),
             needs_approvals_first: false,
+            narrows: false,
+            undone: Undone::default(),
+            revoked: BTreeSet::new(),
+            returning: BTreeSet::new(),
             not_undone: BTreeMap::new(),
             written: 0,
         }
     }
-}
 
-impl Past {
-    /// Returns the last release if it is a state to go back to: all its bundles have been through a complete rollout.
-    fn as_earlier_release(&self) -> Option<EarlierRelease> {
-        let release = self
-            .release()
-            .filter(|release| release.has_rolled_out() && self.parts.is_some())?;
-        self.last
+    pub(super) fn part_of(&self, name: &HostName, phase: Phase) -> Part {
+        let outline = &self.manifest.outline;
+        let is_due = phase != Phase::Withheld && !outline.stranded.contains_key(name) && !self.revoked.contains(name);
+        match outline.held.contains(name) {
+            false => Part::Takes,
+            true if outline.continues && is_due => Part::Continues,
+            true => Part::Stays,
+        }
+    }
+
+    /// Completes each record as if its host took the release now.
+    fn follow(&mut self, last: &Manifest, sightings: &[Sighting]) -> serde_json::Result<()> {
+        let mut reports = HashMap::<&HostName, Vec<_>>::new();
+        for (target, report) in sightings {
+            reports.entry(target.owner()).or_default().push(report.as_ref());
+        }
+
+        let Manifest {
+            records,
+            outline,
+            tables,
+            ..
+        } = &mut self.manifest;
+        for (name, record) in records {
+            let (old, reports) = (last.predecessor(name, record), reports.remove(name).unwrap_or_default());
+            record.follow(old, self.number, self.course.is_rollback, &reports);
+            // A repeated `publish` has a new number, but `rollback` must undo the whole change.
+            if let Some(same) = last
+                .wanted(name)
+                .filter(|same| self.is_promotion && !same.is_unfinished && !self.course.is_rollback)
+            {
+                record.standing.changed = same.standing.changed;
+            }
+            record.change = describe_change(record, old, &reports, tables)?;
+            record.is_unfinished = false;
+            if outline.topology.as_ref().is_some_and(|it| it.pools.contains_key(name)) {
+                record.proven = record
+                    .standing
+                    .undone()
+                    .map(|_| record.bundle)
+                    .or_else(|| old?.proven_bundle());
+            }
+        }
+        outline.held = outline
+            .outside
+            .iter()
+            .chain(outline.stranded.keys())
+            .cloned()
+            .collect_tree();
+        Ok(())
+    }
+
+    /// Returns whether the launch rolls out a bundle whose rollout another release has interrupted.
+    fn resumes_suspended(&self, last: &Manifest) -> bool {
+        let mut suspended = last
             .records
-            .values()
-            .all(|record| !record.is_unfinished)
-            .then_some(EarlierRelease {
-                number: self.current.head.version.release,
-                index: release.index,
-                manifest: release.manifest,
-            })
+            .iter()
+            .filter(|(_, old)| old.standing.phase == Phase::Suspended);
+        suspended.any(|(name, old)| match self.part_of(name, Phase::Suspended) {
+            Part::Takes => self
+                .manifest
+                .records
+                .get(name)
+                .is_some_and(|new| new.bundle.digest == old.bundle.digest),
+            part => part == Part::Continues,
+        })
+    }
+
+    /// Finds the hosts outside of the stage that lose a release which is due, or which waits only for approvals.
+    fn find_lost_promotions(&mut self, past: &Past, sightings: &[Sighting]) {
+        let is_halted = past.release().is_some_and(|release| release.halted.is_some());
+        let (last, outline) = (&past.last, &self.manifest.outline);
+        let is_older = outline.contains_commit_of.get(&past.number()) == Some(&false);
+        for (name, staged) in last
+            .staged
+            .iter()
+            .filter(|(name, _)| !last.outline.outside.contains(*name))
+        {
+            let is_replaced = self
+                .manifest
+                .records
+                .get(name)
+                .is_some_and(|new| new.bundle.digest != staged.bundle.digest);
+            if is_replaced && !self.course.is_rollback && (is_older || outline.outside.contains(name)) {
+                let text = format!(
+                    "{} waits for approvals, and would be dropped",
+                    last.describe(past.number())
+                );
+                self.undone.add(Decision::Stage, text, Some(name));
+            }
+        }
+
+        for sighting @ (target, _) in sightings.iter().filter(|_| !is_halted) {
+            let (name, outside) = (target.owner(), &self.manifest.outline.outside);
+            if let Some(old) = past
+                .last
+                .records
+                .get(name)
+                .filter(|_| self.revoked.contains(name) && outside.contains(name))
+                && (matches!(old.standing.phase, Phase::Rolling | Phase::Suspended) || past.may_catch_up(sighting))
+            {
+                let text = format!(
+                    "{} is due, and loses its approvals",
+                    past.last.describe(old.standing.release)
+                );
+                self.undone.add(Decision::Stage, text, Some(&target.name));
+            }
+        }
+    }
+
+    /// Gives each held host or pool its last record back, and stages the new one.
+    fn hold(&mut self, past: &Past, only_continues: bool) {
+        let is_halted = past.release().is_some_and(|release| release.halted.is_some());
+        let withholds_all = !only_continues && past.release().is_some_and(|it| it.halt_by_person(false).is_some());
+        let (mut interrupts, mut has_suspended) = (false, false);
+
+        for name in self.manifest.outline.held.clone() {
+            let Some(mut new) = self.manifest.records.remove(&name) else {
+                continue;
+            };
+            let Some(mut kept) = past.last.predecessor(&name, &new).cloned() else {
+                new.standing.phase = Phase::Withheld;
+                new.is_unfinished = true;
+                self.manifest.records.insert(name, new);
+                continue;
+            };
+
+            let before = kept.standing.phase;
+            let phase = match (before, self.part_of(&name, before)) {
+                (Phase::Complete | Phase::Withheld, _) => before,
+                (_, Part::Continues) => Phase::Rolling,
+                (Phase::Rolling, _) if is_halted || self.narrows => Phase::Withheld,
+                _ if withholds_all
+                    || self.revoked.contains(&name)
+                    || self.manifest.outline.stranded.contains_key(&name) =>
+                {
+                    Phase::Withheld
+                }
+                _ => Phase::Suspended,
+            };
+            interrupts |= (before, phase) == (Phase::Rolling, Phase::Suspended);
+            has_suspended |= phase == Phase::Suspended;
+
+            kept.proven = new.proven.and_then(|_| kept.proven_bundle());
+            kept.standing.phase = phase;
+            kept.standing.postponed = std::mem::take(&mut new.standing.postponed);
+            kept.is_unfinished = matches!(phase, Phase::Withheld | Phase::Suspended);
+            kept.windows.clone_from(&new.windows);
+            if kept.bundle.digest != new.bundle.digest || !new.prunes.is_subset(&kept.prunes) {
+                // A promotion computes them again.
+                new.standing.earlier = Vec::new();
+                self.manifest.staged.insert(name.clone(), new);
+            }
+            self.manifest.records.insert(name, kept);
+        }
+
+        let latest = past
+            .parts
+            .iter()
+            .filter(|_| interrupts)
+            .map(|(root, _)| &root.checkpoint.rules);
+        let rules = latest.chain(&past.last.outline.suspended_rules).cloned();
+        let rules = rules.reduce(|one, other| Rules {
+            has_gate: one.has_gate || other.has_gate,
+            ..one.or(other)
+        });
+        self.manifest.outline.suspended_rules = rules.filter(|_| has_suspended);
     }
 }
 
@@ -110,41 +269,38 @@ impl<F: Frontend> Publisher<'_, F> {
         mut launch: Launch,
         mut sightings: Vec<Sighting>,
     ) -> Result<(), F::Error> {
-        for (name, record) in &mut launch.manifest.records {
-            let is_pool = launch
-                .manifest
-                .outline
-                .topology
-                .as_ref()
-                .is_some_and(|it| it.pools.contains_key(name));
-            follow(record, past.last.records.get(name), past.was_complete(), is_pool);
-            if is_pool && launch.course.is_rollback && !launch.manifest.outline.stranded.contains_key(name) {
-                record.proven = Some(record.bundle);
-            }
-        }
-        let outline = &mut launch.manifest.outline;
-        outline.held = outline
-            .outside
-            .iter()
-            .chain(outline.stranded.keys())
-            .cloned()
-            .collect_tree();
-        self.list_orphans(&mut launch, &past.last, &sightings);
+        launch.follow(&past.last, &sightings)?;
+        let unknown_commits = self.compare_commits(&past, &mut launch);
+        self.list_orphans(&mut launch, &past, &sightings, &unknown_commits);
         let pushes = self.find_replaced_pushes(&past.last, &sightings);
-        let unapproved =
-            self.find_unapproved(&mut launch, past.current.head.version.step.saturating_add(1), &pushes)?;
+        let step = past.current.head.version.step.saturating_add(1);
+        let unapproved = self.find_unapproved(&mut launch, &past.last, step, &pushes)?;
+        launch.find_lost_promotions(&past, &sightings);
+
+        if let Some(rules) = past
+            .last
+            .outline
+            .suspended_rules
+            .clone()
+            .filter(|_| launch.resumes_suspended(&past.last))
+        {
+            self.request.rules = self.continue_rules(rules)?;
+        }
+        self.check_decisions(&past, &mut launch, &unknown_commits)?;
         if launch.is_promotion {
             self.check_promotion(&mut past, &mut sightings, &unapproved)?;
         }
+
+        launch.manifest.outline.held.extend(unapproved.iter().cloned());
+        launch.hold(&past, self.request.only_continues());
+        let reports = self.make_rows(&mut launch, &past, sightings, pushes)?;
+        self.show_interrupted(&past.last, &launch.manifest);
         let Launch {
             number,
             mut manifest,
             mut course,
             ..
         } = launch;
-        manifest.outline.held.extend(unapproved.iter().cloned());
-        hold(&mut manifest, &past);
-        let reports = self.make_rows(&mut manifest, &past, &course, sightings, pushes, launch.is_promotion)?;
         let moved_pauses = past.moved_pauses(&manifest);
         self.show_new_windows(&past, &manifest, &course);
         let Past {
@@ -172,8 +328,12 @@ impl<F: Frontend> Publisher<'_, F> {
             self.request.overrides,
             self.request.rules.soak.is_some(),
         );
+        // The hosts that catch up share the first place, which is open from the start.
+        let open = u32::from(manifest.rows.values().any(|row| row.catches_up));
         let checkpoint = Checkpoint {
             rules: self.request.rules.clone(),
+            closed: open,
+            soaked: open,
             ..Checkpoint::default()
         };
         // The objects follow once the plan has passed.
@@ -181,7 +341,7 @@ impl<F: Frontend> Publisher<'_, F> {
             origin: launch.origin,
             index: Digest::of(b""),
             manifest: Digest::of(b""),
-            open: 0,
+            open,
             waves: 0,
             roll_call: 0,
             halted: None,
@@ -244,149 +404,14 @@ impl<F: Frontend> Publisher<'_, F> {
                 .get(&target.key.row_id())
                 .and_then(|row| row.replaces_push.as_ref());
             let is_applied = result_of(last, target, report.as_ref()) == Some(&Progress::Applied);
-            let reported = push_id(report.as_ref()).filter(|_| self.request.replaces_pushes);
+            let reported = push_id(report.as_ref())
+                .filter(|_| self.request.replaces_pushes && self.request.selects(target.owner()));
             Some((
                 target.name.clone(),
                 reported.or(permitted.filter(|_| !is_applied))?.clone(),
             ))
         });
         pushes.collect_tree()
-    }
-
-    /// Adds the targets and their rows, in which an open place is 1 for now. Returns their reports.
-    fn make_rows(
-        &self,
-        manifest: &mut Manifest,
-        past: &Past,
-        course: &Course,
-        sightings: Vec<Sighting>,
-        mut pushes: BTreeMap<HostName, String>,
-        is_promotion: bool,
-    ) -> Result<Vec<Option<Report>>, F::Error> {
-        let (last, unfinished) = (&past.last, past.release().filter(|release| !release.is_complete));
-        let checkpoint = unfinished.and(past.parts.as_ref()).map(|(root, _)| &root.checkpoint);
-        let soaked = checkpoint.filter(|it| it.rules.watches_waves()).map(|it| it.soaked);
-        let known: BTreeMap<_, _> = last.targets.iter().map(|target| (target.key, target)).collect_tree();
-        let (mut reports, mut lacking) = (Vec::with_capacity(sightings.len()), BTreeSet::new());
-        for (mut target, latest) in sightings {
-            let Some(record) = manifest.records.get(target.owner()) else {
-                continue;
-            };
-            let (id, bundle, report) = (target.key.row_id(), record.bundle.digest, latest.as_ref());
-            let (old, old_row) = (known.get(&target.key), last.rows.get(&id));
-            let result = result_of(last, &target, report);
-            let is_settled = match result {
-                Some(Progress::Applied) => report.is_some_and(is_healthy),
-                Some(progress) => matches!(progress, Progress::Pushed(_)),
-                None => report.is_some_and(|report| report.pause.is_some()) && old.is_none_or(|old| !old.is_suspect),
-            };
-            let was_open = past
-                .release()
-                .zip(old_row)
-                .is_some_and(|(release, row)| (1..=release.open).contains(&row.place));
-            let was_started =
-                unfinished.is_some() && old_row.is_some() && (was_open || old.is_some_and(|old| old.is_suspect));
-            target.is_suspect = was_started && !is_settled || last.failed.contains(&id);
-            let has_bundle = result_of(manifest, &target, report) == Some(&Progress::Applied);
-            let has_same_row = old_row.is_some_and(|row| row.bundle == bundle);
-            target.reboots = has_bundle && self.may_reboot(&course.windows, &record.windows, report);
-            let repeats = target.reboots || has_bundle && must_prune(record, &target, report);
-            target.class = match old {
-                Some(old) if has_same_row && !repeats => old.class,
-                _ => {
-                    // A host that lacks an unfinished release gets both changes.
-                    let missed = old
-                        .filter(|_| unfinished.is_some() && result != Some(&Progress::Applied))
-                        .map(|old| old.class);
-                    let system = report.map(|report| (&report.system, &report.arch));
-                    mark(Digest::of(&serde_json::to_vec(&(
-                        past.current.head.version,
-                        (record.change, &record.prunes, repeats),
-                        system,
-                        missed,
-                        // A host that keeps its former bundle has tried nothing, so it stands for no other.
-                        has_bundle,
-                    ))?))
-                }
-            };
-            // A host with an open place may leave this bundle at any moment.
-            let may_leave = was_open && !has_same_row;
-            let is_unproven = was_open && old_row.is_some_and(|row| soaked.is_some_and(|soaked| row.place > soaked));
-            let needs_place = !has_bundle || target.is_suspect || repeats || may_leave || is_unproven;
-            let is_held = manifest.outline.held.contains(target.owner());
-            target.is_changed = needs_place || is_promotion && old.is_some_and(|old| old.is_changed);
-            lacking.extend((is_held && needs_place).then(|| target.owner().clone()));
-            let row = Row {
-                place: if is_held && needs_place {
-                    Row::HELD
-                } else {
-                    u32::from(needs_place)
-                },
-                replaces_push: pushes.remove(&target.name),
-                prunes: list_digest(&record.prunes)?,
-                repeats,
-                is_staged: manifest.staged.contains_key(target.owner()),
-                is_stranded: manifest.outline.stranded.contains_key(target.owner()),
-                windows: record.windows.clone(),
-                ..Row::new(id, bundle)
-            };
-            manifest.rows.insert(id, row);
-            manifest.targets.push(target);
-            reports.push(latest);
-        }
-        let pools = manifest
-            .outline
-            .topology
-            .iter()
-            .flat_map(|topology| topology.pools.keys());
-        for (name, record) in pools.filter_map(|name| manifest.records.get_key_value(name)) {
-            let proven = record.proven.map(|proven| proven.digest);
-            // New members take the bundle of the row as soon as the stage is complete.
-            let bundle = if record.is_unfinished {
-                proven
-            } else {
-                Some(record.bundle.digest)
-            };
-            let row = bundle.map(|bundle| Row {
-                proven,
-                is_staged: manifest.staged.contains_key(name),
-                windows: record.windows.clone(),
-                ..Row::new(record.id, bundle)
-            });
-            manifest.rows.extend(row.map(|row| (row.id, row)));
-            lacking.extend(record.is_unfinished.then(|| name.clone()));
-        }
-        lacking.extend(manifest.staged.keys().chain(manifest.outline.stranded.keys()).cloned());
-        manifest.outline.held.retain(|name| lacking.contains(name));
-        Ok(reports)
-    }
-}
-
-/// Gives each held host or pool its last record back, and stages the new one.
-fn hold(manifest: &mut Manifest, past: &Past) {
-    for name in &manifest.outline.held {
-        let Some(record) = manifest.records.get_mut(name) else {
-            continue;
-        };
-        let Some(old) = past.last.records.get(name).filter(|old| old.id == record.id) else {
-            record.is_unfinished = true;
-            continue;
-        };
-        let is_unfinished = old.is_unfinished || !past.was_complete() && !past.last.outline.held.contains(name);
-        if manifest.outline.stranded.contains_key(name) {
-            record.prunes.clear();
-        } else if old.bundle.digest != record.bundle.digest || !record.prunes.is_subset(&old.prunes) {
-            let mut kept = old.clone();
-            kept.windows.clone_from(&record.windows);
-            // A rollback has declared its own bundle proven, which must not reach a held pool.
-            kept.proven = if is_unfinished {
-                old.proven
-            } else {
-                record.proven.map(|_| old.bundle)
-            };
-            manifest.staged.insert(name.clone(), std::mem::replace(record, kept));
-        }
-        record.is_unfinished = is_unfinished;
     }
 }
 
@@ -399,7 +424,7 @@ pub(super) fn build_rollout(
     reports: impl Iterator<Item = Option<Report>>,
     assigns_places: bool,
 ) -> Rollout {
-    let topology = manifest.outline.topology.clone().unwrap_or_default();
+    let topology = manifest.outline.topology_in_force().cloned().unwrap_or_default();
     let mut nodes = Vec::with_capacity(manifest.targets.len());
     for (target, report) in manifest.targets.iter().zip(reports) {
         let membership = topology.memberships.get(target.owner()).cloned();
@@ -409,13 +434,15 @@ pub(super) fn build_rollout(
             membership.unwrap_or_default(),
             row.map(|row| row.bundle),
         );
-        node.place = row
-            .map(|row| row.place)
-            .filter(|place| *place != Row::HELD)
-            .unwrap_or(0);
-        node.is_held = manifest.outline.held.contains(target.owner());
+        node.place = row.filter(|row| row.is_in_rollout()).map_or(0, |row| row.place);
+        node.catches_up = row.is_some_and(|row| row.catches_up);
+        node.is_held = node.catches_up
+            || match manifest.outline.continues {
+                true => row.is_some_and(|row| row.place == Row::HELD),
+                false => manifest.outline.held.contains(target.owner()),
+            };
         node.call = row.filter(|row| row.repeats).map(|_| release.origin.id.clone());
-        node.may_lack_roles = release.course.is_rollback;
+        node.may_lack_roles = release.course.is_rollback || manifest.outline.continues;
         (node.class, node.is_suspect, node.report) = (target.class, target.is_suspect, report);
         nodes.push(node);
     }
@@ -424,6 +451,9 @@ pub(super) fn build_rollout(
     nodes.extend(peers.map(|name| Node::new(name.clone(), topology.memberships[name].clone(), None)));
     if assigns_places {
         assign_places(&mut nodes, &topology.groups);
+        for node in nodes.iter_mut().filter(|node| node.place > 0) {
+            node.place += release.open;
+        }
     }
     Rollout::new(nodes, topology.groups, checkpoint, release.open)
 }

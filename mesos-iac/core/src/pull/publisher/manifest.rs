@@ -3,14 +3,16 @@
 //! It is sealed to the read key. Its digests are keyed by the publish key, so that a reader cannot guess a secret.
 
 use super::groups::Topology;
+use super::standing::Standing;
 use crate::collect::CollectTree as _;
 use crate::pull::format::{
-    ApproverCopy, Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Row, Shard, mark, shard_number,
+    ApproverCopy, Digest, Id, Index, Mark, ObjectKind, PublicKey, Release, Row, Shard, shard_number,
 };
 use crate::pull::reader::reports::{ReadKeys, Reporter};
 use crate::pull::reader::{CONTENTS, Reader};
 use crate::pull::site::Removal;
-use crate::pull::store::{Store as _, StoreError, in_parallel};
+use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
+use crate::state::history::{Commit, RunOrigin};
 use crate::words::{HostName, HumanDuration};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -106,7 +108,31 @@ pub(super) struct Root {
     #[serde(default)]
     staged: Vec<Digest>,
     #[serde(default)]
-    outline: Option<Digest>,
+    pub(super) outline: Option<Digest>,
+    /// `None` up to mesos-iac 0.1.3, whose records have no [`Standing`].
+    #[serde(default)]
+    origins: Option<Digest>,
+}
+
+/// The releases that records name, by their numbers.
+pub(crate) type Origins = BTreeMap<u64, ReleaseOrigin>;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ReleaseOrigin {
+    person: String,
+    pub(crate) commit: Option<Commit>,
+    /// Going back takes the limits of rolling updates from this object.
+    pub(super) outline: Option<Digest>,
+}
+
+impl ReleaseOrigin {
+    pub(super) fn of(origin: &RunOrigin) -> Self {
+        Self {
+            person: origin.person.clone(),
+            commit: origin.commit.clone(),
+            outline: None,
+        }
+    }
 }
 
 impl Root {
@@ -129,9 +155,28 @@ pub(super) struct Outline {
     pub(super) removed: BTreeSet<Removal>,
     /// Digests of the definition, and of its secrets and agents.
     pub(super) survey: Option<(Mark, Mark)>,
+    /// True if the rollout gives the hosts outside of the stage what was due to them before the release.
+    #[serde(default)]
+    pub(super) continues: bool,
+    /// The limits of rolling updates for such a rollout, because those of the release are not promoted yet.
+    #[serde(default)]
+    pub(super) continued_topology: Option<Topology>,
+    /// The options of the rollouts that a release for other hosts has interrupted.
+    #[serde(default)]
+    pub(super) suspended_rules: Option<Rules>,
+    /// The answers of Git for earlier releases, so that `promote` needs no history.
+    #[serde(default)]
+    pub(super) contains_commit_of: BTreeMap<u64, bool>,
+    /// The setting of the site, for checkouts that are older than it.
+    #[serde(default)]
+    pub(super) keeps_decisions: bool,
 }
 
 impl Outline {
+    pub(super) fn topology_in_force(&self) -> Option<&Topology> {
+        self.continued_topology.as_ref().or(self.topology.as_ref())
+    }
+
     /// Returns the held hosts and pools that a promotion can reach.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &HostName> {
         self.held.iter().filter(|name| !self.stranded.contains_key(*name))
@@ -158,6 +203,19 @@ pub(super) struct Tables {
 }
 
 impl Tables {
+    pub(super) fn is_resource(&self, id: Mark) -> bool {
+        self.names.get(&id).is_some_and(|name| name.ends_with(']'))
+    }
+
+    /// Returns sorted names, with commas between them.
+    pub(super) fn list(&self, ids: impl IntoIterator<Item = Mark>) -> String {
+        let names: BTreeSet<&str> = ids
+            .into_iter()
+            .filter_map(|id| Some(self.names.get(&id)?.as_str()))
+            .collect_tree();
+        Vec::from_iter(names).join(", ")
+    }
+
     pub(super) fn extend(&mut self, other: Self) {
         self.names.extend(other.names);
         self.changes.extend(other.changes);
@@ -184,20 +242,12 @@ pub(super) struct Fingerprint {
     pub(super) controlled: BTreeMap<String, Mark>,
 }
 
-impl Fingerprint {
-    pub(super) fn mark(&self) -> Mark {
-        let marks = self.parts.iter().flat_map(|part| <[Mark; 2]>::from(*part));
-        mark(Digest::of(&marks.flat_map(Mark::to_be_bytes).collect::<Vec<u8>>()))
-    }
-}
-
-/// The bundle that a host or pool had before the current rollout, and before the unfinished ones that led to it.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+/// The bundle before an unfinished rollout, as mesos-iac 0.1.3 stores it. [`Standing`] replaces it.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct FormerBundle {
-    pub(super) bundle: StoredBundle,
-    pub(super) fingerprint: Mark,
-    /// Time from which no head names the bundle.
-    pub(super) replaced: u64,
+    bundle: StoredBundle,
+    fingerprint: Mark,
+    replaced: u64,
 }
 
 /// The bundle of a host or pool.
@@ -206,7 +256,9 @@ pub(super) struct Record {
     pub(super) id: Id,
     pub(super) bundle: StoredBundle,
     pub(super) proven: Option<StoredBundle>,
-    pub(super) former: Option<FormerBundle>,
+    pub(super) former: Option<Box<FormerBundle>>,
+    #[serde(default)]
+    pub(super) standing: Standing,
     pub(super) fingerprint: Fingerprint,
     pub(super) change: Mark,
     /// Digests of the source and of the value of each secret.
@@ -230,6 +282,27 @@ pub(super) struct Record {
     /// True if the bundle changes a role that needs a controller, and no plan has shown that `apply` has done so.
     #[serde(default)]
     pub(super) needs_apply: bool,
+}
+
+impl Record {
+    pub(super) fn new(id: Id, bundle: StoredBundle, fingerprint: Fingerprint) -> Self {
+        Self {
+            id,
+            bundle,
+            proven: None,
+            former: None,
+            standing: Standing::default(),
+            fingerprint,
+            change: 0,
+            secrets: Vec::new(),
+            prunes: BTreeSet::new(),
+            dropped: BTreeSet::new(),
+            windows: Vec::new(),
+            can_return: true,
+            is_unfinished: false,
+            needs_apply: false,
+        }
+    }
 }
 
 /// A named host or a member.
@@ -273,6 +346,7 @@ pub(super) struct Manifest {
     /// The bundles that held hosts get when they are promoted.
     pub(super) staged: BTreeMap<HostName, Record>,
     pub(super) outline: Outline,
+    pub(super) origins: Origins,
     pub(super) targets: Vec<Target>,
     pub(super) rows: BTreeMap<Id, Row>,
     /// Rows that have halted the rollout. Their last reports may still look healthy.
@@ -292,6 +366,13 @@ pub(crate) fn read_resource_names(
     Ok(open::<Tables>(reader, keys, root.tables)?.names)
 }
 
+/// Returns the releases that the hosts have. A damaged manifest, and one of mesos-iac 0.1.3, has none.
+pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) -> Result<Origins, StoreError> {
+    let origins =
+        open::<Root>(reader, keys, release.manifest).and_then(|root| open_or_default(reader, keys, root.origins));
+    Ok(if_intact(origins)?.unwrap_or_default())
+}
+
 impl Manifest {
     pub(super) fn load(
         reader: &Reader,
@@ -306,17 +387,23 @@ impl Manifest {
             Ok(parts.into_iter().flatten().collect_tree())
         };
         let targets = in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part))?;
-        let outline: Option<Outline> = root.outline.map(|part| open(reader, keys, part)).transpose()?;
         let manifest = Self {
             tables: open(reader, keys, root.tables)?,
             records: records(&root.records)?,
             staged: records(&root.staged)?,
-            outline: outline.unwrap_or_default(),
+            outline: open_or_default(reader, keys, root.outline)?,
+            origins: open_or_default(reader, keys, root.origins)?,
             targets: targets.into_iter().flatten().collect(),
             rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect_tree(),
             failed: BTreeSet::new(),
         };
-        match manifest.outline.topology.as_ref().is_none_or(Topology::is_valid) {
+        match manifest
+            .outline
+            .topology
+            .iter()
+            .chain(&manifest.outline.continued_topology)
+            .all(Topology::is_valid)
+        {
             true => Ok((manifest, (root, index))),
             false => Err(MANIFEST.error("it names an unknown group").into()),
         }
@@ -327,9 +414,27 @@ impl Manifest {
         self.staged.get(name).or_else(|| self.records.get(name))
     }
 
+    /// Returns the record of a host or pool, unless `next` has another key.
+    pub(super) fn predecessor(&self, name: &HostName, next: &Record) -> Option<&Record> {
+        self.records.get(name).filter(|old| old.id == next.id)
+    }
+
+    /// Returns a text such as `release 4 (commit 3f2a…, by anna)`.
+    pub(super) fn describe(&self, number: u64) -> String {
+        match self.origins.get(&number) {
+            Some(ReleaseOrigin {
+                person,
+                commit: Some(commit),
+                ..
+            }) => format!("release {number} ({commit}, by {person})"),
+            Some(origin) => format!("release {number} (by {})", origin.person),
+            None => "an earlier release".to_owned(),
+        }
+    }
+
     /// Returns the hosts that share a group with others, and do not pull.
     pub(super) fn peers(&self) -> impl Iterator<Item = &HostName> {
-        self.outline.topology.iter().flat_map(|topology| {
+        self.outline.topology_in_force().into_iter().flat_map(|topology| {
             let members = topology.memberships.iter().filter(|(_, own)| !own.groups.is_empty());
             members
                 .map(|(name, _)| name)
@@ -341,18 +446,22 @@ impl Manifest {
     pub(super) fn store_parts(&mut self, reader: &Reader) -> Result<(Root, Index), StoreError> {
         let records = || self.records.values().chain(self.staged.values());
         let bundles: Vec<_> = records()
-            .flat_map(|record| record.proven.into_iter().chain([record.bundle]))
+            .flat_map(|record| {
+                record
+                    .proven
+                    .iter()
+                    .chain([&record.bundle])
+                    .chain(record.standing.previous().map(|it| &it.bundle))
+            })
             .collect();
         let listed: BTreeSet<Mark> = bundles.iter().map(|bundle| bundle.objects).collect_tree();
         let mut used: HashSet<Mark> = listed.iter().copied().collect();
         for record in records() {
-            used.extend(
-                record
-                    .former
-                    .map(|former| former.bundle.objects)
-                    .into_iter()
-                    .chain([record.change]),
-            );
+            used.extend(record.standing.postponed.keys().chain([&record.change]));
+            for earlier in &record.standing.earlier {
+                let parts = earlier.inserted.iter().map(|(_, part)| part).chain(&earlier.secrets);
+                used.extend(parts.map(|(name, _)| name));
+            }
             used.extend(
                 record
                     .fingerprint
@@ -364,6 +473,12 @@ impl Manifest {
                     .chain(&record.dropped),
             );
         }
+        let newest = self.origins.keys().next_back().copied();
+        let releases: HashSet<u64> = records()
+            .flat_map(|record| record.standing.releases())
+            .chain(newest)
+            .collect();
+        self.origins.retain(|number, _| releases.contains(number));
         self.tables.objects.retain(|key, _| used.contains(key));
         self.tables.changes.retain(|key, _| used.contains(key));
         self.tables.names.retain(|key, _| used.contains(key));
@@ -378,12 +493,15 @@ impl Manifest {
             behind: BTreeSet::new(),
             staged: seal_in_parts(reader, &self.staged.iter().collect::<Vec<_>>())?,
             outline: Some(seal(reader, &self.outline)?),
+            origins: Some(seal(reader, &self.origins)?),
         };
         let parts = [&root.records, &root.targets, &root.staged]
             .into_iter()
             .flatten()
             .chain([&root.tables])
-            .chain(&root.outline);
+            .chain(&root.outline)
+            .chain(&root.origins)
+            .chain(self.origins.values().flat_map(|origin| &origin.outline));
         let sets = listed.iter().filter_map(|set| self.tables.objects.get(set));
         let mut objects: Vec<Digest> = sets.flatten().chain(parts).copied().collect();
         let offered: HashSet<Digest> = self.rows.values().map(|row| row.bundle).collect();
@@ -455,4 +573,12 @@ fn seal_in_parts<T: Serialize + Sync>(reader: &Reader, items: &[T]) -> Result<Ve
 
 fn open<T: DeserializeOwned>(reader: &Reader, keys: &ReadKeys, digest: Digest) -> Result<T, StoreError> {
     Ok(MANIFEST.decode(&keys.open(MANIFEST, &reader.store.get_object(digest, MANIFEST)?)?)?)
+}
+
+pub(super) fn open_or_default<T: DeserializeOwned + Default>(
+    reader: &Reader,
+    keys: &ReadKeys,
+    digest: Option<Digest>,
+) -> Result<T, StoreError> {
+    digest.map_or_else(|| Ok(T::default()), |digest| open(reader, keys, digest))
 }

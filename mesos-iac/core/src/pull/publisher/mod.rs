@@ -2,16 +2,19 @@
 //!
 //! `drafts` digests the definition, `release` and `records` compare it with the `manifest` of the last release, and
 //! `bundles` seals what has changed. `stages` and `rollback` take stored bundles instead. `launch` turns the bundles of
-//! either into a rollout. `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
+//! either into a rollout: it updates the `standing` of each host, checks `decisions`, and makes the `rows`.
+//! `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
 
 mod bundles;
 mod damage;
+mod decisions;
 mod drafts;
 mod driver;
 mod earlier_stages;
 mod groups;
 mod inquiries;
 mod launch;
+mod log;
 mod manifest;
 mod proposals;
 mod pruning;
@@ -21,7 +24,9 @@ mod release;
 mod review;
 mod rollback;
 mod rollout;
+mod rows;
 mod stages;
+mod standing;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -30,9 +35,10 @@ mod windows;
 
 pub(crate) use {
     bundles::store_agent,
+    decisions::Decision,
     driver::amend_head,
     inquiries::PlannedHost,
-    manifest::{Rules, read_resource_names},
+    manifest::{Origins, Rules, read_origins, read_resource_names},
 };
 
 use super::format::{FormatError, PrivateKey};
@@ -45,7 +51,7 @@ use crate::lint::Findings;
 use crate::mirror::directory::DirectoryError;
 use crate::model::run::exchange::ValueId;
 use crate::model::{Catalog, Problems};
-use crate::state::history::RunOrigin;
+use crate::state::history::{Commit, RunOrigin};
 use crate::words::{HostName, HumanDuration, SecretSource, SecretText, fold_names};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +84,9 @@ pub(crate) trait Frontend {
     ) -> Result<BTreeMap<HostName, PlannedHost>, Self::Error>;
 
     fn origin(&self) -> RunOrigin;
+
+    /// Returns whether `old` is an ancestor of `new`, or the reason why that is unknown.
+    fn contains_commit(&self, new: &Commit, old: &Commit) -> Result<bool, String>;
 
     fn notify(&mut self, event: Event);
 
@@ -128,9 +137,22 @@ pub(crate) struct Request {
     pub(crate) keeps_halt: bool,
     /// True if the publisher ends once it has opened a wave.
     pub(crate) opens_one_wave: bool,
+    pub(crate) undoes: Vec<Decision>,
+    /// The only release that `promote` may roll out.
+    pub(crate) expected_release: Option<u64>,
 }
 
 impl Request {
+    /// Returns whether the command is `promote --continue`.
+    fn only_continues(&self) -> bool {
+        self.stage.as_ref().is_some_and(|stage| stage.text.is_empty())
+    }
+
+    /// Returns whether the health of a host or pool counts for the exit code.
+    fn judges(&self, name: &HostName) -> bool {
+        self.selects(name) || self.only_continues()
+    }
+
     fn selects(&self, name: &HostName) -> bool {
         self.stage.as_ref().is_none_or(|stage| stage.names.contains(name))
     }
@@ -164,8 +186,16 @@ pub(crate) enum Event {
         hosts: Vec<HostName>,
         reason: String,
     },
+    /// The release that these hosts have before the command, and the one that they get.
+    Replacing {
+        hosts: Vec<HostName>,
+        old: String,
+        new: String,
+    },
     GoingBack {
         release: u64,
+        commit: Option<Commit>,
+        hosts: Vec<HostName>,
     },
     WavePlanned {
         wave: usize,

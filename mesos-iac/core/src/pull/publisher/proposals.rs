@@ -1,11 +1,13 @@
 //! Makes the copies and grants that approvers read, and holds the hosts whose grants lack approvals.
 
 use super::launch::Launch;
-use super::manifest::store_index;
+use super::manifest::{Manifest, Record, store_index};
 use super::pruning::list_digest;
 use super::{Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{ApprovalRules, ApproverCopy, Bytes, Digest, Grant, Index, ObjectKind, Proposal, StoredText};
+use crate::pull::format::{
+    ApprovalRules, ApproverCopy, Bytes, Digest, Grant, Id, Index, ObjectKind, Proposal, StoredText,
+};
 use crate::pull::store::{StoreError, if_intact};
 use crate::words::HostName;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
@@ -43,12 +45,19 @@ impl Envelope {
     }
 }
 
+fn allows(grants: &BTreeMap<Id, Grant>, record: &Record, push: Option<&String>) -> bool {
+    let grant = grants.get(&record.id);
+    grant
+        .is_some_and(|it| list_digest(&record.prunes).is_ok_and(|prunes| it.allows(record.bundle.digest, prunes, push)))
+}
+
 impl<F: Frontend> Publisher<'_, F> {
     /// Takes over the approvals in the store, and proposes the release if they do not cover it. Returns the hosts and
     /// pools that must wait. `step` is that of the next head, and `pushes` has the pushes that the release may undo.
     pub(super) fn find_unapproved(
         &mut self,
         launch: &mut Launch,
+        last: &Manifest,
         step: u64,
         pushes: &BTreeMap<HostName, String>,
     ) -> Result<BTreeSet<HostName>, F::Error> {
@@ -59,21 +68,41 @@ impl<F: Frontend> Publisher<'_, F> {
             .take()
             .map(|proposal| reader.with_approvals(&proposal))
             .transpose()?;
-        course.approved = pending
+        let read = |proposal: &Option<Proposal>| -> Result<_, StoreError> {
+            let valid = proposal.as_ref().filter(|it| it.is_approved(keys));
+            Ok(valid
+                .map(|it| if_intact(reader.grants(it)))
+                .transpose()?
+                .flatten()
+                .unwrap_or_default())
+        };
+        let (mut approved, offered) = (read(&course.approved)?, read(&pending)?);
+        // New approvals end the earlier ones, which the hosts outside of the stage may still need.
+        let Manifest { records, outline, .. } = &launch.manifest;
+        let mut selected = records.iter().filter(|(name, _)| !outline.held.contains(*name));
+        if selected.any(|(name, it)| allows(&offered, it, pushes.get(name)) && !allows(&approved, it, pushes.get(name)))
+        {
+            course.approved.clone_from(&pending);
+            approved = offered;
+        }
+        course.approved.take_if(|_| keys.approvals.is_none());
+        let revoked = last
+            .records
             .iter()
-            .chain(&course.approved)
-            .find(|it| it.is_approved(keys))
-            .cloned();
-        let approved = course
-            .approved
-            .as_ref()
-            .map(|approved| if_intact(reader.grants(approved)));
-        let approved = approved.transpose()?.flatten().unwrap_or_default();
+            .filter(|(name, old)| coverage.rules_of(name).is_some() && !allows(&approved, old, None));
+        launch.revoked = revoked.map(|(name, _)| name.clone()).collect_tree();
+
         let (mut grants, mut unapproved, mut unreadable) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
         for (name, record) in &launch.manifest.records {
-            let Some(rules) = coverage.rules_of(name) else { continue };
-            let Some((review, _)) = record.bundle.review.filter(|(_, sealed_for)| *sealed_for == rules) else {
-                unreadable.push(name.clone());
+            if coverage.rules_of(name).is_none() {
+                continue;
+            }
+            let Some((review, _)) = record
+                .bundle
+                .review
+                .filter(|(_, sealed_for)| coverage.can_read(*sealed_for))
+            else {
+                unreadable.extend((!outline.held.contains(name)).then(|| name.clone()));
                 continue;
             };
             let earlier = approved.get(&record.id);
@@ -86,7 +115,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 prunes: list_digest(&record.prunes)?,
                 replaces_push: pushes.get(name).cloned(),
             };
-            if !earlier.is_some_and(|it| it.allows(grant.bundle, grant.prunes, grant.replaces_push.as_ref())) {
+            if !allows(&approved, record, pushes.get(name)) {
                 unapproved.insert(name.clone());
             }
             grants.insert(grant.id, grant);

@@ -1,9 +1,10 @@
 //! Lists the orphans that a release removes. A host prunes only if it has no others.
 
+use super::decisions::Decision;
 use super::launch::Launch;
 use super::manifest::{Manifest, Record, Target};
 use super::recipients::Sighting;
-use super::release::result_of;
+use super::release::{Past, result_of};
 use super::{Frontend, Publisher};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, FormatError, Mark, ObjectKind, Progress, Report, mark, mask_name};
@@ -47,54 +48,120 @@ struct Leftovers {
     is_behind: bool,
     /// True if a host has yet to remove the orphans of the last release.
     has_unpruned: bool,
+    /// True if a host lacks the new bundle.
+    is_changed: bool,
 }
 
 impl<F: Frontend> Publisher<'_, F> {
-    /// Adds the orphans that `--prune` asks for, and those that the last release has not removed everywhere.
-    pub(super) fn list_orphans(&self, launch: &mut Launch, last: &Manifest, sightings: &[Sighting]) {
-        let Manifest { records, tables, .. } = &mut launch.manifest;
+    /// Adds the orphans that `--prune` asks for, and those that earlier releases have yet to remove.
+    pub(super) fn list_orphans(
+        &self,
+        launch: &mut Launch,
+        past: &Past,
+        sightings: &[Sighting],
+        unknown_commits: &BTreeMap<u64, String>,
+    ) {
+        let (
+            Manifest {
+                records,
+                tables,
+                outline,
+                ..
+            },
+            last,
+        ) = (&mut launch.manifest, &past.last);
         let mut leftovers = BTreeMap::<&HostName, Leftovers>::new();
         for (target, report) in sightings {
             let (found, report) = (leftovers.entry(target.owner()).or_default(), report.as_ref());
             let is_behind = result_of(last, target, report) != Some(&Progress::Applied);
             let old = last.records.get(target.owner());
             found.is_behind |= is_behind;
+            found.is_changed |= report
+                .filter(|it| it.progress == Progress::Applied)
+                .and_then(|it| it.bundle)
+                != records.get(target.owner()).map(|it| it.bundle.digest);
             found.has_unpruned |= is_behind || old.is_some_and(|old| must_prune(old, target, report));
             for (orphan, name) in reported_orphans(target, report) {
                 found.reported.insert(orphan);
                 tables.names.insert(orphan, name);
             }
         }
-        let is_resource = |id: &Mark| tables.names.get(id).is_some_and(|name| name.ends_with(']'));
+
         for (name, record) in records {
-            let found = leftovers.remove(name).unwrap_or_default();
-            let old = last.records.get(name).filter(|old| old.id == record.id);
+            let (found, old) = (
+                leftovers.remove(name).unwrap_or_default(),
+                last.predecessor(name, record),
+            );
             let declared: HashSet<Mark> = record.fingerprint.parts.iter().map(|(id, _)| *id).collect();
             let undeclared = |marks: &mut dyn Iterator<Item = Mark>| -> BTreeSet<Mark> {
                 marks
-                    .filter(|id| !declared.contains(id) && is_resource(id))
+                    .filter(|id| !declared.contains(id) && tables.is_resource(*id))
                     .collect_tree()
             };
+            let earlier = record.standing.earlier.iter().flat_map(|earlier| &earlier.inserted);
+            let of_earlier_bundles = undeclared(&mut earlier.map(|(_, (id, _))| *id));
             record.dropped = undeclared(&mut old.into_iter().flat_map(|old| {
                 let earlier = old.dropped.iter().filter(|_| found.is_behind);
                 old.fingerprint.parts.iter().map(|(id, _)| id).chain(earlier).copied()
             }));
             let orphans = undeclared(&mut found.reported.iter().chain(&record.dropped).copied());
-            let unpruned = old
-                .filter(|_| found.has_unpruned)
+
+            let (unpruned, staged) = (old.filter(|_| found.has_unpruned), last.staged.get(name));
+            let mut requested = std::mem::take(&mut record.standing.postponed);
+            for (source, number) in old
+                .map(|old| (old, old.standing.release))
                 .into_iter()
-                .flat_map(|old| &old.prunes);
-            record.prunes = undeclared(&mut unpruned.copied());
-            if launch.is_same_release {
-                // The record that a held host has kept may have the list of an earlier release.
-                if let Some(staged) = last.staged.get(name) {
-                    record.prunes.clone_from(&staged.prunes);
-                }
-            } else if launch.course.is_rollback || !self.request.prunes && !orphans.is_subset(&record.prunes) {
-                // A host removes either all its orphans or none.
-                record.prunes.clear();
+                .chain(staged.zip(Some(past.number())))
+            {
+                requested.extend(source.prunes.iter().map(|id| (*id, number)));
             }
-            if self.request.prunes {
+
+            if launch.is_same_release || launch.course.is_rollback {
+                let same = unpruned.filter(|old| old.bundle.digest == record.bundle.digest);
+                let source = staged.filter(|_| launch.is_same_release).or(same);
+                record.prunes = source.map(|source| source.prunes.clone()).unwrap_or_default();
+            } else {
+                let is_open =
+                    |id: &Mark| orphans.contains(id) || unpruned.iter().chain(&staged).any(|it| it.prunes.contains(id));
+                record.prunes = undeclared(&mut requested.keys().copied().filter(is_open));
+                if !self.request.prunes && !orphans.is_subset(&record.prunes) {
+                    let lost = &std::mem::take(&mut record.prunes) & &orphans;
+                    if let Some(first) = lost.first() {
+                        let (source, others) = (last.describe(requested[first]), tables.list(&orphans - &lost));
+                        let text = format!(
+                            "{source} prunes {}; the further orphans {others} cancel that",
+                            tables.list(lost.iter().copied())
+                        );
+                        launch.undone.add(Decision::Prune, text, Some(name));
+                        requested.retain(|id, _| !lost.contains(id));
+                    }
+                }
+                // A later commit that declares a resource again has withdrawn the request.
+                let may_lack = |number: &u64| {
+                    outline.contains_commit_of.get(number) == Some(&false)
+                        || staged.is_some() && *number == past.number() && unknown_commits.contains_key(number)
+                };
+                requested.retain(|id, number| !declared.contains(id) || may_lack(number));
+            }
+            // A fulfilled request stays as long as `rollback` can bring its resource back.
+            let before = || {
+                old.iter()
+                    .flat_map(|old| &old.standing.earlier)
+                    .flat_map(|earlier| &earlier.inserted)
+            };
+            requested.retain(|id, _| {
+                declared.contains(id) || orphans.contains(id) || before().any(|(_, (other, _))| other == id)
+            });
+            record.standing.postponed = requested;
+
+            let present = if found.is_changed { &orphans } else { &found.reported };
+            let has_undone_resource = launch.returning.contains(name) && !of_earlier_bundles.is_disjoint(present);
+            if self.request.prunes && (!launch.course.is_rollback || has_undone_resource) {
+                let older = &(&orphans - &of_earlier_bundles) - &record.prunes;
+                if launch.course.is_rollback && !older.is_empty() {
+                    let text = format!("orphans go that earlier releases have kept: {}", tables.list(older));
+                    launch.undone.add(Decision::Orphans, text, Some(name));
+                }
                 record.prunes.extend(orphans);
             }
         }

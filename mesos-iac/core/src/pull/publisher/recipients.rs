@@ -1,6 +1,6 @@
 //! Finds the hosts and members that a release concerns, and compares them with what the store remembers.
 
-use super::driver::{condense, valid_report};
+use super::driver::{condense, refuse_late_clock, valid_report};
 use super::manifest::{Manifest, Target};
 use super::release::Past;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
@@ -204,6 +204,14 @@ impl<F: Frontend> Publisher<'_, F> {
         let reports = timed(seconds, || reader.reports(keys, &reporters, valid_report))?;
         let sightings: Vec<_> = named.into_iter().zip(reports).chain(members).collect();
         self.refuse_restored_head(&sightings, past.current.head.version)?;
+
+        // The median ignores a few hosts with wrong clocks.
+        let mut times: Vec<u64> = sightings
+            .iter()
+            .filter_map(|(_, report)| Some(report.as_ref()?.time))
+            .collect();
+        times.sort_unstable();
+        refuse_late_clock(times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or(0))?;
         Ok(sightings)
     }
 

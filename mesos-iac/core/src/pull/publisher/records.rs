@@ -2,14 +2,13 @@
 
 use super::bundles::Attachments;
 use super::drafts::Definition;
-use super::manifest::{Fingerprint, FormerBundle, Manifest, Record, StoredBundle, Tables};
+use super::manifest::{Fingerprint, Manifest, Record, StoredBundle, Tables};
 use super::recipients::Sighting;
 use super::release::{Past, result_of};
+use super::standing::{Phase, Reports, may_run};
 use super::{Event, Frontend, Publisher, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Mark, Progress, mark};
-use crate::pull::now;
-use crate::pull::store::RETENTION;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +24,7 @@ impl<F: Frontend> Publisher<'_, F> {
         held: &BTreeSet<HostName>,
     ) -> Result<(Manifest, Attachments), F::Error> {
         let last = &past.last;
-        let mut bundles = self.keep_bundles(definition, last, sightings, past.was_complete())?;
+        let mut bundles = self.keep_bundles(definition, last, sightings)?;
         let is_stale = |index: &usize| definition.drafts[*index].key.is_some() && !bundles.contains_key(index);
         let stale: Vec<usize> = (0..definition.drafts.len()).filter(is_stale).collect();
         let mut manifest = Manifest {
@@ -42,24 +41,11 @@ impl<F: Frontend> Publisher<'_, F> {
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
             let fingerprint = std::mem::take(&mut draft.fingerprint);
-            let change = match old {
-                Some(old) if old.fingerprint == fingerprint => old.change,
-                _ => describe_change(old.map(|old| &old.fingerprint), &fingerprint, &mut manifest.tables)?,
-            };
             let record = Record {
-                id,
-                bundle,
-                proven: None,
-                former: None,
                 needs_apply: held.contains(&draft.name) && !unpushed_roles(&fingerprint, old).is_empty(),
-                fingerprint,
-                change,
                 secrets: std::mem::take(&mut draft.secret_marks),
-                prunes: BTreeSet::new(),
-                dropped: BTreeSet::new(),
                 windows: draft.windows.clone(),
-                is_unfinished: false,
-                can_return: true,
+                ..Record::new(id, bundle, fingerprint)
             };
             manifest.records.insert(draft.name.clone(), record);
         }
@@ -72,7 +58,6 @@ impl<F: Frontend> Publisher<'_, F> {
         definition: &Definition<'_>,
         last: &Manifest,
         sightings: &[Sighting],
-        was_complete: bool,
     ) -> Result<BTreeMap<usize, StoredBundle>, F::Error> {
         // A host never runs a reverted bundle again, so another try needs another seal.
         let reverted = sightings
@@ -89,11 +74,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .map(|(target, _)| target.owner())
             .chain(&damaged)
             .collect_tree();
-        // After a complete release, a late host may leave its former bundle at any moment.
-        let reusable = match was_complete || !damaged.is_empty() {
-            true => BTreeMap::new(),
-            false => find_reusable_bundles(last, sightings),
-        };
+        let reusable = find_reusable_bundles(last, sightings);
         let kept = definition.drafts.iter().enumerate().filter_map(|(index, draft)| {
             let old = last.records.get(&draft.name)?;
             if old.fingerprint == draft.fingerprint {
@@ -106,32 +87,38 @@ impl<F: Frontend> Publisher<'_, F> {
             {
                 return damaged.is_empty().then_some((index, staged.bundle));
             }
-            let former = reusable.get(&draft.name)?;
-            (former.fingerprint == draft.fingerprint.mark()).then_some((index, former.bundle))
+            let previous = old
+                .standing
+                .previous()
+                .filter(|_| damaged.is_empty() && reusable.contains(&draft.name))?;
+            (previous.fingerprint(old) == draft.fingerprint).then_some((index, previous.bundle))
         });
         Ok(kept.collect_tree())
     }
 }
 
-/// Returns the former bundles that a host still runs. Going back to one of them leaves that host out of the rollout.
-fn find_reusable_bundles<'s>(last: &Manifest, sightings: &'s [Sighting]) -> BTreeMap<&'s HostName, FormerBundle> {
-    let (mut found, mut reverted) = (BTreeMap::new(), BTreeSet::new());
-    // `store clean` keeps the objects of a replaced head only for some days.
-    let oldest = now().saturating_sub(RETENTION / 2);
+/// Returns the hosts and pools that still run their previous bundle. Taking it again leaves them out of the rollout.
+fn find_reusable_bundles<'s>(last: &Manifest, sightings: &'s [Sighting]) -> BTreeSet<&'s HostName> {
+    let (mut found, mut reverted) = (BTreeSet::new(), BTreeSet::new());
     for (target, report) in sightings {
-        let former = last.records.get(target.owner()).and_then(|record| record.former);
-        if let Some((former, report)) = former.zip(report.as_ref())
-            && report.bundle == Some(former.bundle.digest)
+        // After a complete release, a late host may leave its previous bundle at any moment.
+        let record = last
+            .records
+            .get(target.owner())
+            .filter(|record| record.standing.phase != Phase::Complete);
+        if let Some((previous, report)) = record
+            .and_then(|record| record.standing.previous())
+            .zip(report.as_ref())
+            && report.bundle == Some(previous.bundle.digest)
         {
             match report.progress {
-                Progress::Applied if former.replaced > oldest => found.extend([(target.owner(), former)]),
+                Progress::Applied => found.extend([target.owner()]),
                 Progress::Reverted(_) => reverted.extend([target.owner()]),
                 _ => {}
             }
         }
     }
-    found.retain(|owner, _| !reverted.contains(owner));
-    found
+    &found - &reverted
 }
 
 /// Returns the roles that need a controller, and that no plan has compared with the host in this form.
@@ -146,24 +133,31 @@ pub(super) fn unpushed_roles<'f>(new: &'f Fingerprint, old: Option<&Record>) -> 
     roles.map(|(role, _)| role).collect()
 }
 
-/// Sets the parts of a record that depend on its predecessor.
-pub(super) fn follow(record: &mut Record, old: Option<&Record>, was_complete: bool, is_pool: bool) {
-    let old = old.filter(|old| old.id == record.id);
-    let was_complete = was_complete && old.is_some_and(|old| !old.is_unfinished);
-    record.proven = old
-        .filter(|_| is_pool)
-        .and_then(|old| if was_complete { Some(old.bundle) } else { old.proven });
-    record.former = old.and_then(|old| former_bundle(old, record.bundle, was_complete));
-    record.is_unfinished = false;
-}
-
-/// Adds the lines of a change to `tables`, and returns their key.
+/// Adds the differences between a record and all that its hosts may run to `tables`, and returns their key.
 pub(super) fn describe_change(
-    old: Option<&Fingerprint>,
-    new: &Fingerprint,
+    record: &Record,
+    last: Option<&Record>,
+    reports: &Reports<'_>,
     tables: &mut Tables,
 ) -> serde_json::Result<Mark> {
-    let parts = compare(old, new);
+    let (new, earlier) = (&record.fingerprint, &record.standing.earlier);
+    let mut bases: Vec<_> = earlier.iter().filter(|it| may_run(reports, it.bundle.digest)).collect();
+    let is_first = matches!(reports, [Some(report)] if report.bundle.is_none());
+    if bases.is_empty() && !is_first {
+        match last.filter(|last| last.fingerprint == *new) {
+            Some(last) => return Ok(last.change),
+            None => bases.extend(earlier),
+        }
+    }
+
+    let old = bases.first();
+    let parts = match old {
+        Some(_) => bases
+            .iter()
+            .flat_map(|base| compare(Some(&base.fingerprint(record)), new))
+            .collect_tree(),
+        None => compare(None, new),
+    };
     let change = mark(Digest::of(&serde_json::to_vec(&parts)?));
     let describe = |(id, sign): (&Mark, &char)| {
         let name = tables.names.get(id)?;
@@ -180,16 +174,6 @@ pub(super) fn describe_change(
         lines.chain(is_hidden.then(|| HIDDEN_DIFFERENCES.to_owned())).collect()
     });
     Ok(change)
-}
-
-/// Returns the former bundle of the record that follows `old` with the bundle `new`.
-fn former_bundle(old: &Record, new: StoredBundle, was_complete: bool) -> Option<FormerBundle> {
-    let former = old.former.filter(|_| !was_complete).unwrap_or_else(|| FormerBundle {
-        bundle: old.bundle,
-        fingerprint: old.fingerprint.mark(),
-        replaced: now(),
-    });
-    (former.bundle.digest != new.digest).then_some(former)
 }
 
 /// Returns the added, changed and removed parts.

@@ -7,11 +7,12 @@ use super::launch::{Launch, build_rollout};
 use super::manifest::{Manifest, Root, Rules, Target};
 use super::pruning::{must_prune, reported_orphans};
 use super::recipients::{Recipient, Sighting};
+use super::standing::Phase;
 use super::survey::Survey;
 use super::{Event, Frontend, Publisher, Refusal, timed};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
-use crate::pull::format::{HEAD_LIFETIME, Index, Progress, Release, Report, Schedule, Window};
+use crate::pull::format::{HEAD_LIFETIME, Index, Progress, Release, Report, Row, Schedule, Window};
 use crate::pull::now;
 use crate::pull::reader::CurrentHead;
 use crate::pull::site::Removal;
@@ -37,14 +38,26 @@ impl Past {
         self.release().is_some_and(|release| release.is_complete)
     }
 
+    /// Returns the hosts and members that the latest rollout changes.
+    pub(super) fn placed(&self) -> impl Iterator<Item = &Target> {
+        self.last
+            .targets
+            .iter()
+            .filter(|target| self.last.rows.get(&target.key.row_id()).is_some_and(Row::is_in_rollout))
+    }
+
+    pub(super) fn has_waiting_release(&self) -> bool {
+        !self.last.staged.is_empty() && self.release().is_some_and(|release| !release.course.is_rollback)
+    }
+
     fn has_windows(&self, windows: &[Window]) -> bool {
         let published = self.release().into_iter().flat_map(|release| &release.course.windows);
         let identity = |window: &Window| (window.text.clone(), window.is_for_reboots);
         published.map(identity).eq(windows.iter().map(identity))
     }
 
-    pub(super) const fn next_number(&self) -> u64 {
-        self.current.head.version.release.saturating_add(1)
+    pub(super) const fn number(&self) -> u64 {
+        self.current.head.version.release
     }
 }
 
@@ -85,7 +98,8 @@ impl<F: Frontend> Publisher<'_, F> {
             return self.resume(Some(&definition), past, sightings);
         }
         self.refuse_freeze(&past)?;
-        if is_same {
+        let takes_over = is_same && past.placed().any(|target| self.request.selects(target.owner()));
+        if takes_over {
             self.keep_rules(&past)?;
         }
         // A staged release keeps its number when it goes on to further hosts.
@@ -109,6 +123,10 @@ impl<F: Frontend> Publisher<'_, F> {
         );
         (launch.course.windows, launch.obstacles, launch.written) = (windows, obstacles, written);
         (launch.attachments, launch.is_promotion) = (Some(attachments), is_same);
+        launch.narrows = takes_over
+            && past
+                .release()
+                .is_some_and(|release| release.origin.command != "promote");
         self.launch(Some(&definition), past, launch, sightings)
     }
 
@@ -129,11 +147,17 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let (last, parts) = loaded.flatten().unzip();
         let mut last = last.unwrap_or_default();
-        if let Some((root, _)) = parts
-            .as_ref()
-            .filter(|_| current.head.release.as_ref().is_some_and(|it| it.halted.is_some()))
-        {
-            last.failed.clone_from(&root.behind);
+        if let Some(((root, _), release)) = parts.as_ref().zip(current.head.release.as_ref()) {
+            let number = current.head.version.release;
+            let before = if last.origins.is_empty() {
+                self.replay_log(number)?
+            } else {
+                None
+            };
+            last.settle(number, release, root, before.as_ref());
+            if release.halted.is_some() && !release.is_complete {
+                last.failed.clone_from(&root.behind);
+            }
         }
         let removed = reader.merge_removals(last.outline.removed.clone(), !self.request.is_plan)?;
         Ok(Past {
@@ -182,11 +206,16 @@ impl<F: Frontend> Publisher<'_, F> {
             release.is_complete
                 && !self.request.replaces_pushes
                 && target.pool.is_none()
+                && last.outline.has_reached(target.owner())
                 && !root.behind.contains(&target.key.row_id())
         };
-        let mut selected = sightings
-            .iter()
-            .filter(|(target, _)| self.request.selects(target.owner()) && !last.outline.held.contains(target.owner()));
+        let continues = self.request.only_continues() && release.is_complete;
+        let is_selected = |name: &HostName| match last.records.get(name).map(|record| record.standing.phase) {
+            Some(phase) if continues => phase != Phase::Withheld && !last.outline.stranded.contains_key(name),
+            _ => self.request.selects(name) && !last.outline.held.contains(name),
+        };
+        let mut selected = sightings.iter().filter(|(target, _)| is_selected(target.owner()));
+        let resumes_others = continues && last.outline.suspended_rules.is_some();
         // The history must have the person who overrides.
         let adds_override = self.request.overrides && !release.course.overrides && !release.is_complete;
         let adds_orphan = |(target, report): &Sighting| {
@@ -204,6 +233,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let adds_orphans = self.request.prunes && sightings.iter().any(adds_orphan);
         !adds_override
             && !adds_orphans
+            && !resumes_others
             && !last.outline.waiting().any(|name| self.request.selects(name))
             && self.find_unselected(past).is_empty()
             && !selected.any(|sighting| {
@@ -226,7 +256,8 @@ impl<F: Frontend> Publisher<'_, F> {
 
     /// Returns whether a host has left a reboot for a window that is open now.
     pub(super) fn may_reboot(&self, all: &[Window], own: &[usize], report: Option<&Report>) -> bool {
-        let (changes, reboots) = (Schedule::of_changes(all, own), Schedule::of_reboots(all, own));
+        let reboots = Schedule::of_reboots(all, own);
+        let changes = Schedule::of_start(all, own, report.is_some_and(Report::knows_own_release));
         let is_due = |report: &Report| report.has_deferred_reboot || report.awaits_reboot && !reboots.is_empty();
         report.is_some_and(|report| is_due(report) && !report.is_silent(now()))
             && (self.request.overrides || reboots.is_open(now()) && changes.is_open(now()))
@@ -240,10 +271,13 @@ impl<F: Frontend> Publisher<'_, F> {
         {
             return release.is_complete || row.is_none_or(|row| row.replaces_push.as_ref() != Some(push));
         }
+        let needs_override = |row: &Row| {
+            self.request.overrides && !Schedule::of_changes(&release.course.windows, &row.windows).is_open(now())
+        };
         release.is_complete
             && match result_of(last, target, report.as_ref()) {
                 Some(progress) => matches!(progress, Progress::Failed(_) | Progress::Reverted(_)),
-                None => row.is_none_or(|row| !(1..=release.open).contains(&row.place)),
+                None => row.is_none_or(|row| !(1..=release.open).contains(&row.place) || needs_override(row)),
             }
     }
 
@@ -347,7 +381,11 @@ impl<F: Frontend> Publisher<'_, F> {
                 && result_of(last, target, report.as_ref()) != Some(&Progress::Applied)
         });
         let hosts: Vec<HostName> = behind.map(|(target, _)| target.name.clone()).collect();
-        let reports = || sightings.iter().map(|(target, report)| (target, report.as_ref()));
+        let judged: Vec<_> = sightings
+            .iter()
+            .filter(|(target, _)| self.request.judges(target.owner()))
+            .collect();
+        let reports = || judged.iter().map(|(target, report)| (target, report.as_ref()));
         self.report_unrepaired(
             reports().map(|(target, report)| (&target.name, report)),
             &self.request.rules.clone(),

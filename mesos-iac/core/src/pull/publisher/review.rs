@@ -6,6 +6,7 @@ use super::manifest::{Manifest, Outline, Target};
 use super::pruning::must_prune;
 use super::release::Past;
 use super::rollout::{Opening, Rollout};
+use super::standing::Phase;
 use super::waves::forecast;
 use super::windows::note_pauses_and_windows;
 use super::{Event, Frontend, Publisher};
@@ -34,7 +35,7 @@ fn changed_owners<'m>(
         let record = manifest
             .records
             .get(*name)
-            .filter(|_| !manifest.outline.held.contains(*name));
+            .filter(|record| record.standing.phase == Phase::Rolling);
         record.is_some_and(|record| record.proven.is_none_or(|proven| proven.digest != record.bundle.digest))
     }));
     owners.extend(unapproved.intersection(&manifest.outline.held));
@@ -52,6 +53,9 @@ impl<F: Frontend> Publisher<'_, F> {
         course: &Course,
     ) {
         self.summary.changed = rollout.select(|node| node.place > 0).len();
+        if !course.is_rollback {
+            self.show_releases(manifest, rollout);
+        }
         let repeating = manifest
             .targets
             .iter()
@@ -59,7 +63,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let repeating: BTreeSet<_> = repeating
             .map(Target::owner)
             .filter(|name| {
-                let staged = manifest.staged.get(*name);
+                let staged = manifest.staged.get(*name).filter(|_| unapproved.contains(*name));
                 staged.is_none_or(|it| it.bundle.digest == manifest.records[*name].bundle.digest)
             })
             .collect_tree();
@@ -69,14 +73,14 @@ impl<F: Frontend> Publisher<'_, F> {
         );
         let mut keepers = Vec::new();
         for name in changed_owners(manifest, rollout, unapproved) {
-            let Some(record) = manifest.wanted(name) else { continue };
+            let staged = manifest.staged.get(name).filter(|_| unapproved.contains(name));
+            let Some(record) = staged.or_else(|| manifest.records.get(name)) else {
+                continue;
+            };
             if !record.prunes.is_empty() {
                 prunes.entry(&record.prunes).or_default().push(name.clone());
             }
-            let only_prunes = manifest
-                .staged
-                .get(name)
-                .is_some_and(|it| it.bundle.digest == manifest.records[name].bundle.digest);
+            let only_prunes = staged.is_some_and(|it| it.bundle.digest == manifest.records[name].bundle.digest);
             if !repeating.contains(name) && !only_prunes {
                 changes.entry(record.change).or_default().push(name.clone());
                 keepers.extend((!record.dropped.is_subset(&record.prunes)).then(|| name.clone()));
@@ -105,6 +109,57 @@ impl<F: Frontend> Publisher<'_, F> {
         );
         if !course.is_rollback {
             self.note(keepers, "removed resources stay on the hosts until `publish --prune`");
+        }
+    }
+
+    /// Names the old and the new release of the changed hosts. A plain step to the next release needs that only in a plan.
+    fn show_releases(&mut self, manifest: &Manifest, rollout: &Rollout) {
+        let mut steps = BTreeMap::<(u64, u64), Vec<HostName>>::new();
+        for (target, node) in manifest
+            .targets
+            .iter()
+            .zip(&rollout.nodes)
+            .filter(|(_, node)| node.place > 0)
+        {
+            let row = manifest.rows.get(&target.key.row_id());
+            let step = row.and_then(|row| {
+                row.release_of(node.report.as_ref()?.bundle?)
+                    .zip(row.release_of(row.bundle))
+            });
+            if let Some(step) = step.filter(|(old, new)| old != new) {
+                steps.entry(step).or_default().push(target.name.clone());
+            }
+        }
+        if !self.request.is_plan && !manifest.outline.continues && steps.keys().all(|(old, new)| old + 1 == *new) {
+            return;
+        }
+
+        for ((old, new), hosts) in steps {
+            let (old, new) = (manifest.describe(old), manifest.describe(new));
+            self.frontend.notify(Event::Replacing { hosts, old, new });
+        }
+    }
+
+    /// Names the hosts and pools outside of the stage that have an unfinished release.
+    pub(super) fn show_interrupted(&mut self, last: &Manifest, manifest: &Manifest) {
+        let mut lists = BTreeMap::<(u64, &str), Vec<HostName>>::new();
+        for (name, record) in &manifest.records {
+            let was_due = || {
+                last.predecessor(name, record)
+                    .is_some_and(|old| old.standing.phase != Phase::Withheld)
+            };
+            let text = match record.standing.phase {
+                Phase::Suspended => "stays due; `promote --continue` continues it after this stage",
+                Phase::Withheld if was_due() => "is unfinished, and goes no further",
+                _ => continue,
+            };
+            lists
+                .entry((record.standing.release, text))
+                .or_default()
+                .push(name.clone());
+        }
+        for ((number, text), hosts) in lists {
+            self.note(hosts, &format!("release {number} {text}"));
         }
     }
 
@@ -174,7 +229,7 @@ impl<F: Frontend> Publisher<'_, F> {
         }
     }
 
-    fn note(&mut self, hosts: Vec<HostName>, message: &str) {
+    pub(super) fn note(&mut self, hosts: Vec<HostName>, message: &str) {
         if !hosts.is_empty() {
             self.frontend.notify(Event::Note {
                 hosts,
@@ -195,7 +250,10 @@ impl<F: Frontend> Publisher<'_, F> {
         for (target, report) in hosts.filter(|(_, report)| report.is_some_and(|report| report.awaits_reboot)) {
             if let Some(record) = manifest.records.get(target.owner()) {
                 lists.entry(&record.windows).or_default().push(target.name.clone());
-                unpruned.extend(must_prune(record, target, report).then(|| target.name.clone()));
+                unpruned.extend(
+                    (self.request.judges(target.owner()) && must_prune(record, target, report))
+                        .then(|| target.name.clone()),
+                );
             }
         }
         self.summary.unpruned = unpruned.len();

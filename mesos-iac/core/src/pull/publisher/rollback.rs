@@ -1,119 +1,97 @@
-//! Makes a new release from the bundles of an earlier one, and lists the effects that stay.
+//! Makes a new release from earlier bundles, and lists the effects that stay.
 
+use super::decisions::changed_secrets;
 use super::launch::Launch;
-use super::manifest::{Manifest, Record, Tables};
-use super::records::{compare, describe_change};
+use super::manifest::{Manifest, Outline, Record, Tables, open_or_default};
+use super::recipients::Recipient;
+use super::records::compare;
 use super::release::Past;
+use super::standing::Phase;
 use super::{Event, Frontend, Publisher, Refusal};
 use crate::collect::CollectTree as _;
 use crate::model::{Cluster, short_role_name};
-use crate::pull::format::{Digest, EarlierRelease, Mark, ObjectKind, names};
-use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
-use crate::words::HostName;
+use crate::pull::format::{Digest, EarlierRelease, Mark, names};
+use crate::pull::reader::approvals::Coverage;
+use crate::pull::store::{if_intact, in_parallel};
+use crate::words::{HostName, visible};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 const NEW_KEY: &str = "the earlier release has no bundle for this key, so the bundle stays until `publish`";
 const CHECKOUT_HINT: &str = "check out the commit of that release, and run `publish`";
 
+/// The earlier record of each host or pool that a rollback concerns, if it has one.
+type Goals<'p> = BTreeMap<&'p HostName, Option<Record>>;
+
+fn lost(number: u64) -> Refusal {
+    Refusal::new(
+        format!("cannot go back to release {number}: the store has lost a part of it"),
+        CHECKOUT_HINT,
+    )
+}
+
 impl<F: Frontend> Publisher<'_, F> {
-    /// Goes back to the release with this number, or else to the last complete one before the current one.
+    /// Gives the hosts what they had after the release with this number, or else undoes their latest release.
     pub(crate) fn roll_back(&mut self, cluster: &Cluster, number: Option<u64>) -> Result<(), F::Error> {
         let past = self.read_past()?;
-        let target = self.find_earlier_release(&past, number)?;
-        let gone = || {
-            Refusal::new(
-                format!(
-                    "cannot go back to release {}: the store has lost a part of it",
-                    target.number
-                ),
-                CHECKOUT_HINT,
-            )
-        };
-        let loaded = if_intact(Manifest::load(
-            self.reader,
-            &self.read_keys,
-            target.manifest,
-            target.index,
-        ))?;
-        let (earlier, _) = loaded.filter(|_| past.parts.is_some()).ok_or_else(gone)?;
-        if earlier.outline.topology.is_none() || past.last.outline.topology.is_none() {
-            let message = format!(
-                "cannot go back to release {}: an earlier mesos-iac has written it",
-                target.number
-            );
-            return Err(Refusal::new(message, CHECKOUT_HINT).into());
-        }
-        self.frontend.notify(Event::GoingBack { release: target.number });
         let recipients = self.stored_recipients(&past)?;
         let mut manifest = Manifest {
-            tables: earlier.tables,
+            tables: past.last.tables.clone(),
+            origins: past.last.origins.clone(),
             ..Manifest::default()
         };
-        manifest.tables.extend(past.last.tables.clone());
-        manifest.outline.topology = earlier.outline.topology;
-        if let Some((topology, current)) = manifest
-            .outline
-            .topology
-            .as_mut()
-            .zip(past.last.outline.topology.as_ref())
-        {
-            topology.pools.clone_from(&current.pools);
+        let mut goals = match number {
+            Some(number) => self.find_state_after(&past, number, &mut manifest)?,
+            None => self.find_previous_records(&past),
+        };
+        // The next `promote` is meant for the release that waits, so it must take no further host back.
+        if past.has_waiting_release() {
+            goals.retain(|name, _| {
+                self.request.selects(name) || past.last.records[*name].standing.phase == Phase::Withheld
+            });
         }
-        let coverage = self.reader.coverage()?;
-        let (mut not_undone, mut objects) = (BTreeMap::new(), BTreeSet::<Digest>::new());
-        for name in recipients.iter().map(|recipient| &recipient.name) {
-            let Some(current) = past.last.records.get(name) else {
-                continue;
-            };
-            let record = match check_return(current, earlier.records.get(name), coverage.rules_of(name)) {
-                Ok(old) if old.bundle.digest != current.bundle.digest => {
-                    not_undone.insert(name.clone(), self.list_lasting_effects(current, old, &manifest.tables));
-                    objects.extend(
-                        manifest
-                            .tables
-                            .objects
-                            .get(&old.bundle.objects)
-                            .into_iter()
-                            .flatten()
-                            .chain([&old.bundle.digest]),
-                    );
-                    Record {
-                        change: describe_change(Some(&current.fingerprint), &old.fingerprint, &mut manifest.tables)?,
-                        windows: current.windows.clone(),
-                        ..old.clone()
-                    }
-                }
-                Ok(_) => current.clone(),
-                Err(reason) => {
-                    manifest.outline.stranded.insert(name.clone(), reason);
-                    current.clone()
-                }
-            };
-            manifest.records.insert(name.clone(), record);
-        }
-        let objects: Vec<Digest> = objects.into_iter().collect();
-        if in_parallel(&objects, |digest| self.reader.store.stat(&names::object(*digest)))?.contains(&None) {
-            return Err(gone().into());
-        }
-        let reenrolled = self.find_reenrolled(&past, &recipients)?.into_iter();
-        manifest
-            .outline
-            .stranded
-            .extend(reenrolled.map(|name| (name, NEW_KEY.to_owned())));
+        let returning = self.add_records(&past, &recipients, goals, &mut manifest)?;
         self.show_stranded(&manifest.outline);
-        let sightings = self.find_targets(&recipients, &past)?;
-        let definition = self.read_definition_for_peers(cluster, &manifest)?;
-        let is_published = |(name, record): (&HostName, &Record)| {
+
+        let has_other_bundle =
+            |name: &&HostName| manifest.records[*name].bundle.digest != past.last.records[*name].bundle.digest;
+        let is_published = |name: &HostName| {
             past.last
                 .wanted(name)
-                .is_some_and(|it| it.bundle.digest == record.bundle.digest)
+                .is_some_and(|it| it.bundle.digest == manifest.records[name].bundle.digest)
         };
-        let is_same = past
-            .release()
-            .is_some_and(|it| it.course.is_rollback && it.course.previous == Some(target))
+        let changed: Vec<&HostName> = returning.iter().filter(has_other_bundle).collect();
+        let withdrawn: Vec<HostName> = manifest
+            .records
+            .keys()
+            .filter(|name| past.last.staged.contains_key(*name) && !is_published(name))
+            .cloned()
+            .collect();
+        let is_same = past.release().is_some_and(|it| it.course.is_rollback)
             && manifest.records.len() == past.last.records.len()
-            && manifest.records.iter().all(is_published);
+            && manifest.records.keys().all(is_published);
+
+        let is_unfinished = |name| {
+            past.last.records[name].standing.phase != Phase::Complete
+                || is_same && (!past.was_complete() || past.last.outline.held.contains(name))
+        };
+        let has_work = |name: &&HostName| has_other_bundle(name) || self.request.prunes || self.request.replaces_pushes;
+        let selected: Vec<&HostName> = returning
+            .iter()
+            .filter(|name| self.request.selects(name) && (has_work(name) || is_unfinished(*name)))
+            .collect();
+        if selected.is_empty() && (number.is_none() || withdrawn.is_empty() || self.request.stage.is_some()) {
+            return Err(self.refuse_without_change(&past, number).into());
+        }
+        self.require_objects(&manifest, &changed)?;
+        let numbers = self.show_goals(&manifest, &selected, number);
+        self.note(
+            withdrawn,
+            &format!("release {} no longer waits for `promote`", past.number()),
+        );
+
+        manifest.outline.topology = self.read_outline(&past, &manifest, numbers.last())?.topology;
+        let sightings = self.find_targets(&recipients, &past)?;
+        let definition = self.read_definition_for_peers(cluster, &manifest)?;
         if is_same && self.can_resume(&past, &sightings) {
             return self.resume(definition.as_ref(), past, sightings);
         }
@@ -121,64 +99,281 @@ impl<F: Frontend> Publisher<'_, F> {
         if is_same {
             self.keep_rules(&past)?;
         }
+
         let keeps_stages = is_same && self.find_unselected(&past).is_empty();
         manifest.outline.outside = self.select_outside(&recipients, keeps_stages.then_some(&past.last));
-        let mut origin = self.frontend.origin();
-        origin.commit = None;
-        origin.note = Some(origin.note.map_or_else(
-            || format!("back to release {}", target.number),
-            |note| format!("back to release {}: {note}", target.number),
-        ));
-        let mut launch = Launch::new(&past, manifest, origin, is_same);
-        (launch.course.previous, launch.course.is_rollback, launch.not_undone) = (Some(target), true, not_undone);
+        manifest.outline.outside.extend(
+            manifest
+                .records
+                .keys()
+                .filter(|name| !returning.contains(*name))
+                .cloned(),
+        );
+        let effects = |name: &HostName| {
+            self.list_lasting_effects(&past.last.records[name], &manifest.records[name], &manifest.tables)
+        };
+        let not_undone = changed
+            .into_iter()
+            .map(|name| (name.clone(), effects(name)))
+            .collect_tree();
+
+        let mut launch = self.prepare_launch(&past, manifest, &numbers, is_same);
+        launch.not_undone = not_undone;
+        launch.returning = returning;
         self.launch(definition.as_ref(), past, launch, sightings)
     }
 
-    fn find_earlier_release(&self, past: &Past, number: Option<u64>) -> Result<EarlierRelease, F::Error> {
-        let previous = past.release().and_then(|release| release.course.previous);
-        let Some(number) = number.filter(|number| previous.is_none_or(|previous| previous.number != *number)) else {
-            return Ok(previous.ok_or_else(|| {
-                Refusal::new(
-                    "cannot go back: the store knows no earlier complete release",
-                    "check out an earlier commit, and run `publish`",
-                )
-            })?);
-        };
-        self.read_from_log(number)?.ok_or_else(|| {
-            Refusal::new(
-                format!("cannot go back to release {number}: the store has no complete release with this number and the current publish key"),
-                "`rollback --plan` names the last complete release",
-            )
-            .into()
-        })
+    /// Returns the release that `rollback` without a number undoes.
+    fn find_latest_change(&self, past: &Past) -> u64 {
+        if past.has_waiting_release() && self.request.stage.is_none() {
+            let changes = |(name, new): &(&HostName, &Record)| {
+                past.last
+                    .predecessor(name, new)
+                    .is_some_and(|old| old.fingerprint != new.fingerprint)
+            };
+            let numbers = past
+                .last
+                .staged
+                .iter()
+                .filter(changes)
+                .map(|(_, staged)| staged.standing.changed);
+            return numbers.max().unwrap_or_else(|| past.number());
+        }
+
+        let selected = past
+            .last
+            .records
+            .iter()
+            .filter(|(name, _)| self.request.selects(name))
+            .map(|(_, record)| &record.standing);
+        let reached = selected.filter(|it| it.phase != Phase::Withheld || it.previous().is_some());
+        reached.map(|it| it.changed).max().unwrap_or(0)
     }
 
-    /// Reads the last complete state of a release. A replaced publish key may have been stolen, so its heads do not count.
-    fn read_from_log(&self, number: u64) -> Result<Option<EarlierRelease>, StoreError> {
-        let (reader, mut copies) = (self.reader, BTreeSet::new());
-        reader.store.list(names::LOG, |entry| {
-            if entry.name.split('-').nth(1).and_then(|digits| digits.parse().ok()) == Some(number) {
-                copies.insert(entry.name);
-            }
-            ControlFlow::Continue(())
-        })?;
-        for name in copies.iter().rev() {
-            let signed = if_intact(reader.store.get(name, ObjectKind::HEAD))?;
-            let head = signed.and_then(|signed| reader.verify_with_any_list(&signed));
-            let head =
-                head.filter(|(keys, head)| keys.publish == reader.keys().publish && head.version.release == number);
-            let Some(release) = head.and_then(|(_, head)| head.release) else {
-                break;
+    fn find_previous_records<'p>(&self, past: &'p Past) -> Goals<'p> {
+        let latest = self.find_latest_change(past);
+        let is_open = |(name, record): (&HostName, &Record)| {
+            let is_rolling = record.standing.phase == Phase::Rolling && record.standing.undone().is_some();
+            self.request.selects(name) && (is_rolling || past.last.staged.contains_key(name))
+        };
+        let continues = past.release().is_some_and(|it| it.course.is_rollback) && past.last.records.iter().any(is_open);
+
+        let goals = past.last.records.iter().filter_map(|(name, record)| {
+            let standing = &record.standing;
+            let is_concerned = standing.changed == latest || standing.phase == Phase::Withheld;
+            let goal = match past.last.staged.get(name) {
+                Some(staged) if continues => Some(staged.clone()),
+                _ if standing.undone().is_some() && (is_concerned || continues) => Some(record.clone()),
+                _ if continues && !past.last.outline.stranded.contains_key(name) || !is_concerned => return None,
+                _ => standing.previous().map(|previous| previous.restore(record)),
             };
-            if release.has_rolled_out() && (release.course.held == 0 || copies.last() == Some(name)) {
-                return Ok(Some(EarlierRelease {
-                    number,
-                    index: release.index,
-                    manifest: release.manifest,
-                }));
-            }
+            Some((name, goal))
+        });
+        goals.collect_tree()
+    }
+
+    fn find_state_after<'p>(
+        &self,
+        past: &'p Past,
+        number: u64,
+        manifest: &mut Manifest,
+    ) -> Result<Goals<'p>, F::Error> {
+        let release = self.find_in_log(number)?.filter(|_| number < past.number());
+        let loaded = release.as_ref().map(|release| self.load_earlier(number, release, None));
+        let mut earlier = loaded.transpose()?.flatten();
+
+        let mut goals = Goals::new();
+        for (name, record) in &past.last.records {
+            let standing = &record.standing;
+            let is_unchanged = standing
+                .undone()
+                .and_then(|it| it.undone_by)
+                .unwrap_or(standing.changed)
+                <= number;
+            let previous = standing.previous().filter(|it| {
+                it.release == number
+                    || earlier.is_none() && release.is_some() && (it.release..standing.changed).contains(&number)
+            });
+            let goal = match (previous, &mut earlier) {
+                _ if is_unchanged && standing.changed > 0 && standing.phase != Phase::Withheld => continue,
+                (Some(previous), _) => Some(previous.restore(record)),
+                (_, Some(earlier)) => earlier.records.remove(name).and_then(|old| match old.standing.phase {
+                    Phase::Withheld => Some(old.standing.previous()?.restore(&old)),
+                    _ => Some(old),
+                }),
+                _ if standing.release == number && standing.undone().is_some() => Some(record.clone()),
+                _ if !self.request.selects(name) => continue,
+                _ if release.is_some() => return Err(lost(number).into()),
+                _ => {
+                    let message = format!(
+                        "cannot go back to release {number}: the store has no complete release with this number and the current publish key"
+                    );
+                    return Err(Refusal::new(message, "`history --from store` shows the numbers").into());
+                }
+            };
+            goals.insert(name, goal);
         }
-        Ok(None)
+
+        if let Some(earlier) = earlier {
+            manifest.tables.extend(earlier.tables);
+            manifest.origins.extend(earlier.origins);
+        }
+        Ok(goals)
+    }
+
+    /// Gives each recipient its goal, or else its current record. Returns those that have their goal.
+    fn add_records(
+        &self,
+        past: &Past,
+        recipients: &[Recipient],
+        mut goals: Goals<'_>,
+        manifest: &mut Manifest,
+    ) -> Result<BTreeSet<HostName>, F::Error> {
+        let (coverage, mut returning) = (self.reader.coverage()?, BTreeSet::new());
+        for (name, current) in recipients
+            .iter()
+            .filter_map(|it| past.last.records.get_key_value(&it.name))
+        {
+            let record = match goals
+                .remove(name)
+                .map(|goal| check_return(name, current, goal, &coverage))
+            {
+                Some(Ok(goal)) => {
+                    returning.insert(name.clone());
+                    Record {
+                        windows: current.windows.clone(),
+                        ..goal
+                    }
+                }
+                result => {
+                    manifest
+                        .outline
+                        .stranded
+                        .extend(result.and_then(Result::err).map(|reason| (name.clone(), reason)));
+                    current.clone()
+                }
+            };
+            manifest.records.insert(name.clone(), record);
+        }
+
+        let reenrolled = self.find_reenrolled(past, recipients)?.into_iter();
+        manifest
+            .outline
+            .stranded
+            .extend(reenrolled.map(|name| (name, NEW_KEY.to_owned())));
+        Ok(returning)
+    }
+
+    fn refuse_without_change(&self, past: &Past, number: Option<u64>) -> Refusal {
+        let latest = self.find_latest_change(past);
+        let changed = || {
+            past.last
+                .records
+                .values()
+                .map(|record| &record.standing)
+                .filter(|it| it.changed == latest)
+        };
+        let message = match number {
+            Some(number) => format!("cannot go back to release {number}: that changes none of the selected hosts"),
+            None if changed().any(|it| it.undone().is_some()) => format!(
+                "cannot go further back: {} is undone already",
+                past.last.describe(latest)
+            ),
+            None if latest > 0 && changed().next().is_none() => {
+                format!("cannot go back: {} has changed no host yet", past.last.describe(latest))
+            }
+            None => "cannot go back: the store knows no earlier complete release for the selected hosts".to_owned(),
+        };
+        Refusal::new(
+            visible(&message),
+            "select hosts with `--to`, or name a release from `history --from store`",
+        )
+    }
+
+    fn require_objects(&self, manifest: &Manifest, changed: &[&HostName]) -> Result<(), F::Error> {
+        let mut objects = BTreeMap::<Digest, u64>::new();
+        for Record { bundle, standing, .. } in changed.iter().map(|name| &manifest.records[*name]) {
+            let shared = manifest.tables.objects.get(&bundle.objects).into_iter().flatten();
+            objects.extend(shared.chain([&bundle.digest]).map(|digest| (*digest, standing.release)));
+        }
+
+        let missing = in_parallel(&Vec::from_iter(objects), |(digest, number)| {
+            self.reader
+                .store
+                .stat(&names::object(*digest))
+                .map(|entry| entry.is_none().then_some(*number))
+        })?;
+        missing
+            .into_iter()
+            .flatten()
+            .next()
+            .map_or(Ok(()), |number| Err(lost(number).into()))
+    }
+
+    /// Names the release to which each host goes back, and returns these numbers in their order.
+    fn show_goals(&mut self, manifest: &Manifest, selected: &[&HostName], number: Option<u64>) -> Vec<u64> {
+        let mut lists = BTreeMap::<u64, Vec<HostName>>::new();
+        for &name in selected {
+            let own = Some(manifest.records[name].standing.release).filter(|own| *own > 0);
+            lists.entry(own.or(number).unwrap_or(0)).or_default().push(name.clone());
+        }
+
+        let numbers = lists
+            .keys()
+            .copied()
+            .chain(number.filter(|_| lists.is_empty()))
+            .collect();
+        for (release, hosts) in lists {
+            let commit = manifest.origins.get(&release).and_then(|origin| origin.commit.clone());
+            self.frontend.notify(Event::GoingBack { release, commit, hosts });
+        }
+        numbers
+    }
+
+    /// Returns the rules of rolling updates of an earlier release, because the undone one may have loosened them.
+    pub(super) fn read_outline(
+        &self,
+        past: &Past,
+        manifest: &Manifest,
+        number: Option<&u64>,
+    ) -> Result<Outline, F::Error> {
+        let digest = number.and_then(|number| manifest.origins.get(number)?.outline);
+        let mut outline: Outline =
+            if_intact(open_or_default(self.reader, &self.read_keys, digest))?.unwrap_or_default();
+        let Some(current) = &past.last.outline.topology else {
+            return Err(Refusal::new(
+                "cannot go back: an earlier mesos-iac has written the release",
+                CHECKOUT_HINT,
+            )
+            .into());
+        };
+
+        outline.topology.take_if(|topology| !topology.is_valid());
+        outline
+            .topology
+            .get_or_insert_with(|| current.clone())
+            .pools
+            .clone_from(&current.pools);
+        Ok(outline)
+    }
+
+    fn prepare_launch(&self, past: &Past, manifest: Manifest, numbers: &[u64], is_same: bool) -> Launch {
+        let mut origin = self.frontend.origin();
+        let list: Vec<_> = numbers.iter().map(u64::to_string).collect();
+        let reason = origin.note.map(|note| format!(": {note}")).unwrap_or_default();
+        origin.note = Some(format!("back to release {:.200}{reason}", list.join(" or ")));
+        origin.commit = None;
+
+        let mut launch = Launch::new(past, manifest, origin, is_same);
+        launch.course.is_rollback = true;
+        // Agents read only the number, which dates the logins in the bundles.
+        let (index, manifest) = (Digest::of(b""), Digest::of(b""));
+        launch.course.previous = numbers.first().map(|&number| EarlierRelease {
+            number,
+            index,
+            manifest,
+        });
+        launch
     }
 
     /// Describes the effects of `current` that stay after a return to `earlier`.
@@ -190,58 +385,45 @@ impl<F: Frontend> Publisher<'_, F> {
                 .filter(move |(_, sign)| **sign == wanted)
                 .map(|(id, _)| *id)
         };
-        let resource = |id: &Mark| tables.names.get(id).is_some_and(|name| name.ends_with(']'));
         let declared: BTreeSet<Mark> = current.fingerprint.parts.iter().map(|(id, _)| *id).collect_tree();
         let lasting = parts
             .keys()
             .flat_map(|id| tables.lasting.range((*id, 0)..=(*id, Mark::MAX)));
-        let is_replaced = |(source, value): &&(Mark, Mark)| !current.secrets.contains(&(*source, *value));
         let lists: [(&str, BTreeSet<Mark>); 4] = [
             (
                 "added resources stay until `rollback --prune`",
                 with_sign('-')
-                    .filter(|id| resource(id) && !self.request.prunes)
+                    .filter(|id| tables.is_resource(*id) && !self.request.prunes)
                     .collect_tree(),
             ),
             (
                 "the effects of these commands, packages, accounts and data stay",
                 lasting
                     .map(|(_, id)| *id)
-                    .filter(|id| declared.contains(id))
+                    .filter(|id| declared.contains(id) && !(tables.is_access(*id) && parts.get(id) == Some(&'~')))
                     .collect_tree(),
             ),
             (
                 "pruned resources return without their data",
                 with_sign('+').filter(|id| current.prunes.contains(id)).collect_tree(),
             ),
-            (
-                "secrets get their earlier values",
-                earlier
-                    .secrets
-                    .iter()
-                    .filter(is_replaced)
-                    .map(|(source, _)| *source)
-                    .collect_tree(),
-            ),
+            ("secrets get their earlier values", changed_secrets(current, earlier)),
         ];
-        let lines = lists.into_iter().filter(|(_, ids)| !ids.is_empty()).map(|(text, ids)| {
-            let names: BTreeSet<&str> = ids
-                .iter()
-                .filter_map(|id| Some(tables.names.get(id)?.as_str()))
-                .collect_tree();
-            format!("{text}: {}", Vec::from_iter(names).join(", "))
-        });
-        lines.collect()
+        let filled = lists.into_iter().filter(|(_, ids)| !ids.is_empty());
+        filled
+            .map(|(text, ids)| format!("{text}: {}", tables.list(ids)))
+            .collect()
     }
 }
 
 /// Returns the earlier record of a host, or the reason why the host keeps its bundle.
-fn check_return<'r>(
+fn check_return(
+    name: &HostName,
     current: &Record,
-    earlier: Option<&'r Record>,
-    approvers: Option<Mark>,
-) -> Result<&'r Record, String> {
-    let Some(earlier) = earlier.filter(|earlier| earlier.id == current.id && !earlier.is_unfinished) else {
+    earlier: Option<Record>,
+    coverage: &Coverage,
+) -> Result<Record, String> {
+    let Some(earlier) = earlier.filter(|earlier| earlier.id == current.id) else {
         return Err(NEW_KEY.to_owned());
     };
     if !earlier.can_return && earlier.bundle.digest != current.bundle.digest {
@@ -256,7 +438,12 @@ fn check_return<'r>(
             short_role_name(role)
         ));
     }
-    match approvers.is_none_or(|rules| earlier.bundle.review.is_some_and(|(_, sealed_for)| sealed_for == rules)) {
+    match coverage.rules_of(name).is_none()
+        || earlier
+            .bundle
+            .review
+            .is_some_and(|(_, sealed_for)| coverage.can_read(sealed_for))
+    {
         true => Ok(earlier),
         false => Err(format!(
             "the bundle stays, because the approvers cannot read the earlier one; {CHECKOUT_HINT}"

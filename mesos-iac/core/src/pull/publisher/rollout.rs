@@ -49,6 +49,8 @@ pub(super) struct Node {
     pub(super) opening: Opening,
     /// True if the host lacks the release, and is outside of the stage.
     pub(super) is_held: bool,
+    /// True if the host may start the bundle of an earlier rollout at any moment.
+    pub(super) catches_up: bool,
     /// ID of the origin for which the host must run its bundle again.
     pub(super) call: Option<String>,
     /// True if the bundle may be older than the groups of the rollout.
@@ -82,6 +84,7 @@ impl Node {
             has_left: false,
             opening: Opening::Open,
             is_held: false,
+            catches_up: false,
             call: None,
             may_lack_roles: false,
             was_done: false,

@@ -1,14 +1,16 @@
 //! Promotes the stored release to further hosts. This needs neither its definition nor its secrets.
 
 use super::drafts::Definition;
+use super::groups::Topology;
 use super::launch::Launch;
-use super::manifest::{Manifest, Target};
+use super::manifest::Manifest;
 use super::recipients::Recipient;
 use super::release::Past;
+use super::standing::Phase;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
-use crate::pull::format::{Release, Row};
+use crate::pull::format::Release;
 use crate::words::{HostName, visible};
 use std::collections::BTreeSet;
 
@@ -24,6 +26,14 @@ impl<F: Frontend> Publisher<'_, F> {
             )
             .into());
         };
+        if let Some(expected) = self.request.expected_release.filter(|expected| *expected != number) {
+            let message = format!(
+                "cannot promote release {expected}: the store has {}",
+                past.last.describe(number)
+            );
+            let hint = "try that release, or publish the commit of the expected one with `--to`";
+            return Err(Refusal::new(visible(&message), hint).into());
+        }
         if let Some(reason) = release.halted.as_ref().filter(|_| self.request.keeps_halt) {
             let message = visible(&format!(
                 "cannot continue release {number}: its rollout is halted: {reason}"
@@ -83,6 +93,7 @@ impl<F: Frontend> Publisher<'_, F> {
         if let Some((root, _)) = past.parts.as_ref().filter(|_| !release.is_complete) {
             self.request.rules = self.continue_rules(root.checkpoint.rules.clone())?;
         }
+        let continues = self.request.only_continues() && (release.is_complete || outline.continues);
         let records = recipients
             .iter()
             .filter_map(|it| Some((it.name.clone(), past.last.wanted(&it.name)?.clone())));
@@ -93,6 +104,12 @@ impl<F: Frontend> Publisher<'_, F> {
             ..Manifest::default()
         };
         manifest.outline.outside = self.select_outside(&recipients, Some(&past.last));
+        manifest.outline.continues = continues;
+        manifest.outline.continued_topology = if continues {
+            self.read_due_topology(&past)?
+        } else {
+            None
+        };
         // The digest of the definition includes its keys.
         manifest
             .outline
@@ -104,6 +121,20 @@ impl<F: Frontend> Publisher<'_, F> {
         let mut launch = Launch::new(&past, manifest, origin, true);
         (launch.is_promotion, launch.needs_approvals_first) = (true, true);
         self.launch(definition.as_ref(), past, launch, sightings)
+    }
+
+    /// Returns the limits of the newest interrupted release, or else of the newest one that a held host has.
+    fn read_due_topology(&self, past: &Past) -> Result<Option<Topology>, F::Error> {
+        let held = past
+            .last
+            .outline
+            .held
+            .iter()
+            .filter_map(|name| Some(&past.last.records.get(name)?.standing));
+        let due = held
+            .filter(|it| it.phase != Phase::Withheld)
+            .max_by_key(|it| (it.phase != Phase::Complete, it.release));
+        Ok(self.read_outline(past, &past.last, due.map(|it| &it.release))?.topology)
     }
 
     /// Returns the hosts and pools outside of the selection. Within the release `staged`, earlier stages stay inside.
@@ -118,14 +149,14 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn find_unselected(&self, past: &Past) -> Vec<HostName> {
         let is_new = |release: &Release| {
             let text = self.request.stage.as_ref().map(|stage| &stage.text);
-            !release.is_complete && text.is_some_and(|text| !text.is_empty()) && text != release.course.stage.as_ref()
+            let is_other = text != release.course.stage.as_ref() || past.last.outline.continues;
+            !release.is_complete && text.is_some_and(|text| !text.is_empty()) && is_other
         };
-        let is_placed = |target: &&Target| {
-            let row = past.last.rows.get(&target.key.row_id());
-            row.is_some_and(|row| (1..Row::HELD).contains(&row.place)) && !self.request.selects(target.owner())
-        };
-        let targets = past.last.targets.iter().filter(|_| past.release().is_some_and(is_new));
-        targets.filter(is_placed).map(|target| target.name.clone()).collect()
+        if !past.release().is_some_and(is_new) {
+            return Vec::new();
+        }
+        let unselected = past.placed().filter(|target| !self.request.selects(target.owner()));
+        unselected.map(|target| target.name.clone()).collect()
     }
 
     /// Reads the definition if a rollout must check hosts over SSH, because they share a limit and do not pull.

@@ -119,6 +119,7 @@ impl<'r> Census<'r> {
         // A host that cannot read its row yet still shows the result of an earlier try.
         let has_problem = node.problem().is_some();
         let may_start = status == Status::Working
+            || node.catches_up && node.report.as_ref().is_none_or(|report| report.bundle != node.bundle)
             || status == Status::Deferred && !node.is_paused()
             || has_problem && matches!(status, Status::Failed | Status::Pushed);
         match self.role(node, group) {
@@ -209,7 +210,9 @@ impl<'r> Census<'r> {
     fn wave_size(&self) -> usize {
         let (total, open) = (
             self.rollout.select(|node| node.place > 0).len(),
-            self.rollout.open as usize,
+            self.rollout
+                .select(|node| (1..=self.rollout.open).contains(&node.place))
+                .len(),
         );
         let shares = self.rollout.checkpoint.rules.waves.as_deref().unwrap_or(DEFAULT_WAVES);
         let end = shares

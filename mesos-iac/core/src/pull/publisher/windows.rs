@@ -30,10 +30,14 @@ impl Manifest {
     fn closed_schedule<'r>(&self, target: &Target, release: &'r Release, time: u64) -> Option<Schedule<'r>> {
         let (all, own) = (&release.course.windows, &self.records.get(target.owner())?.windows);
         let reboots = target.reboots.then(|| Schedule::of_reboots(all, own));
-        [Schedule::of_changes(all, own)]
-            .into_iter()
-            .chain(reboots)
-            .find(|schedule| !schedule.is_open(time))
+        [Schedule::of_start(
+            all,
+            own,
+            self.rows.get(&target.key.row_id())?.reboots,
+        )]
+        .into_iter()
+        .chain(reboots)
+        .find(|schedule| !schedule.is_open(time))
     }
 
     pub(super) fn describe_window(&self, target: &Target, release: &Release) -> String {

@@ -2,7 +2,9 @@
 
 use super::Reader;
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Approval, Digest, Grant, Id, Mark, ObjectKind, Proposal, mark, name_id, names};
+use crate::pull::format::{
+    Approval, ApprovalRules, Digest, Grant, Id, Mark, ObjectKind, Proposal, mark, name_id, names,
+};
 use crate::pull::site::SiteError;
 use crate::pull::store::{Store as _, StoreError, if_intact};
 use crate::words::HostName;
@@ -12,10 +14,17 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Coverage {
     cluster: String,
     rules: Option<Mark>,
+    /// Digests of the rules, current or earlier, that share enough approvers with the current ones.
+    readable: BTreeSet<Mark>,
     exempt: BTreeSet<Id>,
 }
 
 impl Coverage {
+    /// Returns whether enough approvers can read a copy that was sealed under these rules.
+    pub(crate) fn can_read(&self, rules: Mark) -> bool {
+        self.readable.contains(&rules)
+    }
+
     /// Returns a digest of the approvers and their number, if the host needs approvals.
     pub(crate) fn rules_of(&self, host: &HostName) -> Option<Mark> {
         self.rules
@@ -35,12 +44,38 @@ impl Reader {
                 "all hosts need approvals, because the list of exceptions is damaged; run `store approvals` again",
             );
         }
-        let json = rules.map(|rules| ObjectKind::KEY_LIST.encode(&(rules.needed, &rules.approvers)));
+        let digest = |rules: &ApprovalRules| {
+            ObjectKind::KEY_LIST
+                .encode(&(rules.needed, &rules.approvers))
+                .map(|json| mark(Digest::of(&json)))
+        };
+        let mut readable = BTreeSet::new();
+        for (earlier, current) in self
+            .chain
+            .newest_first()
+            .filter_map(|list| list.keys.approvals.as_ref().zip(rules))
+        {
+            let shared = current
+                .approvers
+                .values()
+                .filter(|key| earlier.approvers.values().any(|old| old == *key));
+            readable.extend((shared.count() >= current.needed).then_some(digest(earlier)?));
+        }
+
         Ok(Coverage {
             cluster: self.site.cluster.clone(),
-            rules: json.transpose()?.map(|json| mark(Digest::of(&json))),
+            rules: rules.map(digest).transpose()?,
+            readable,
             exempt: exempt.unwrap_or_default(),
         })
+    }
+
+    /// Returns whether a proposal has had enough approvals, also if some of its approvers have left since.
+    pub(crate) fn was_approved(&self, proposal: &Proposal) -> bool {
+        let since = self.keys().approvals.as_ref().map_or(u32::MAX, |rules| rules.since);
+        self.chain
+            .newest_first()
+            .any(|list| list.keys.number >= since.max(proposal.serial.0) && proposal.is_approved(&list.keys))
     }
 
     pub(crate) fn grants(&self, proposal: &Proposal) -> Result<BTreeMap<Id, Grant>, StoreError> {

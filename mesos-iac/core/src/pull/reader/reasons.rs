@@ -74,6 +74,11 @@ impl Report {
         resources.find(|it| it.id.kind.as_str() == "core.service" && matches!(it.planned, Planned::WouldChange(_)))
     }
 
+    /// Returns whether the agent reads the fields `reboots` and `catches_up` of its row.
+    pub(crate) const fn knows_own_release(&self) -> bool {
+        self.generation >= 2
+    }
+
     /// Returns whether the report no longer tells the state of its host.
     pub(crate) const fn is_silent(&self, now: u64) -> bool {
         self.is_farewell || now.abs_diff(self.time) >= SILENCE

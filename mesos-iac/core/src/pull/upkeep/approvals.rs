@@ -1,7 +1,7 @@
 //! Checks new rules of approvals, and that all hosts would obey them.
 
 use crate::collect::CollectTree as _;
-use crate::pull::format::{ApprovalRules, GENERATION, ObjectKind, PublicKey, Release, name_id};
+use crate::pull::format::{ApprovalRules, ObjectKind, PublicKey, Release, name_id};
 use crate::pull::publisher::abridge_names;
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::ReadKeys;
@@ -96,6 +96,6 @@ pub(crate) fn prepare_approval_rules(
 /// Returns the hosts and members whose agent is too old or unknown. Such an agent refuses the key list, and with it all releases.
 fn find_outdated_agents(reader: &Reader, keys: &ReadKeys) -> Result<Vec<HostName>, SiteError> {
     let reports = reader.all_reports(keys, |report| report.generation)?.into_iter();
-    let outdated = reports.filter(|(_, generation)| *generation < Some(GENERATION));
+    let outdated = reports.filter(|(_, generation)| matches!(generation, None | Some(0)));
     Ok(outdated.map(|(name, _)| name).collect())
 }

@@ -6,7 +6,7 @@ use crate::model::run::turns::Health;
 use crate::model::{Diff, short_role_name};
 use crate::plan::{Because, Certainty, Plan, Planned};
 use crate::pull::format::{
-    GENERATION, Head, Id, NO_DRIFT_CHECK, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, Schedule,
+    Head, Id, NO_DRIFT_CHECK, Pause, Progress, PublicKey, Push, REPORT_INTERVAL, Report, Row, Schedule,
 };
 use crate::pull::reader::reports::{CLOCK_TOLERANCE, Received};
 use crate::report::detail::cut_text;
@@ -106,6 +106,11 @@ pub(super) struct PulledHost {
     pub(super) age: Option<u64>,
     pub(super) reported: Option<u64>,
     seen_release: Option<u64>,
+    /// The release of the bundle in the latest report, whatever its result.
+    pub(super) release: Option<u64>,
+    pub(super) is_applied: bool,
+    pub(super) due_release: Option<u64>,
+    previous_release: Option<u64>,
     pause: Option<Pause>,
     push: Option<Push>,
     pub(super) problem: Option<String>,
@@ -253,6 +258,9 @@ impl<'h> Assessor<'h> {
         pool: Option<(&HostName, PublicKey)>,
         received: Received<Report>,
     ) -> Assessment {
+        let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
+        let row = keys.into_iter().find_map(|key| self.row(key));
+        let releases = row.and_then(|row| row.releases.as_deref());
         let host = PulledHost {
             host: name,
             pool: pool.map(|(name, _)| name.clone()),
@@ -261,6 +269,10 @@ impl<'h> Assessor<'h> {
             age: None,
             reported: None,
             seen_release: None,
+            release: None,
+            is_applied: false,
+            due_release: releases.filter(|it| it.is_due && it.number > 0).map(|it| it.number),
+            previous_release: releases.and_then(|it| it.previous).filter(|number| *number > 0),
             pause: None,
             push: None,
             problem: None,
@@ -275,7 +287,6 @@ impl<'h> Assessor<'h> {
             drained_hosts: BTreeSet::new(),
             messages: Vec::new(),
         };
-        let (now, keys) = (crate::pull::now(), [key, pool.map_or(key, |(_, key)| key)]);
         match received {
             Received::Missing => result.enter(PullState::Silent, "the store has no report".to_owned(), Some(ASK_HOST)),
             Received::Invalid(error) => result.enter(
@@ -284,7 +295,7 @@ impl<'h> Assessor<'h> {
                 Some(ASK_HOST),
             ),
             Received::Valid(_, report) => {
-                self.add_report(&mut result, report, keys.into_iter().find_map(|key| self.row(key)), now);
+                self.add_report(&mut result, report, row, now);
             }
         }
         // The store can withhold a pause, so only the report proves it.
@@ -307,6 +318,8 @@ impl<'h> Assessor<'h> {
         let (age, lead) = (now.saturating_sub(report.time), report.time.saturating_sub(now));
         (result.host.age, result.host.reported, result.host.seen_release) =
             (Some(age), Some(report.time), Some(report.seen.release));
+        result.host.release = row.and_then(|row| row.release_of(report.bundle?));
+        result.host.is_applied = report.progress == Progress::Applied;
         let age_text = match lead {
             0 => format!("the latest report is {} old", format_age(age)),
             _ => format!(
@@ -348,7 +361,7 @@ impl<'h> Assessor<'h> {
         }
         result.add_findings(&report);
         let has_windows = row.is_some_and(|row| !row.windows.is_empty());
-        if report.generation < GENERATION && (has_windows || self.head.freeze_at(now).is_some()) {
+        if report.generation == 0 && (has_windows || self.head.freeze_at(now).is_some()) {
             let text = "the agent ignores a freeze and windows".to_owned();
             result.remark(
                 "old agent",
@@ -396,7 +409,8 @@ impl<'h> Assessor<'h> {
         if row.is_stranded {
             return Some("the host cannot go back; `rollback --plan` shows why".to_owned());
         }
-        let must_repeat = row.repeats && report.origin.as_ref() != Some(&release.origin.id);
+        let origin = row.origin.as_deref().unwrap_or(&release.origin);
+        let must_repeat = row.repeats && report.origin.as_ref() != Some(&origin.id);
         if report.bundle == Some(row.bundle) && report.progress != Progress::Waiting && !must_repeat {
             let must_prune = row.prunes.is_some()
                 && report.pruned != row.prunes
@@ -412,13 +426,15 @@ impl<'h> Assessor<'h> {
             };
             return Some(reason.to_owned());
         }
-        let changes = Schedule::of_changes(&release.course.windows, &row.windows);
-        let reason = if row.place == Row::HELD {
+        let changes = Schedule::of_start(&release.course.windows, &row.windows, row.reboots);
+        let reason = if row.place == Row::HELD && row.releases.as_ref().is_none_or(|it| !it.is_due) {
             "the host waits for `promote`"
         } else if release.halted.is_some() {
             "the rollout is halted"
         } else if !changes.is_open(now) && !release.course.overrides {
             return Some(changes.describe_closed(now));
+        } else if row.place == Row::HELD {
+            "the host waits for `promote --continue`"
         } else if !row.is_due(release) {
             "the host waits for its wave"
         } else if row.place == 0 {

@@ -8,7 +8,8 @@ mod text;
 use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
-use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey, Row};
+use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey};
+use crate::pull::publisher::{Origins, read_origins};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -21,6 +22,7 @@ use std::collections::HashMap;
 
 pub(crate) struct PullStatus {
     head: Head,
+    origins: Origins,
     /// Numbers of the hosts that have a place in the rollout, and of those whose wave has opened.
     places: usize,
     opened: usize,
@@ -65,8 +67,17 @@ impl PullStatus {
         let assessor = Assessor::new(&head, &rows);
         let mut status = Self {
             head: head.clone(),
-            places: rows.iter().filter(|row| (1..Row::HELD).contains(&row.place)).count(),
-            opened: rows.iter().filter(|row| (1..=open).contains(&row.place)).count(),
+            origins: head
+                .release
+                .as_ref()
+                .map(|release| read_origins(reader, keys, release))
+                .transpose()?
+                .unwrap_or_default(),
+            places: rows.iter().filter(|row| row.is_in_rollout()).count(),
+            opened: rows
+                .iter()
+                .filter(|row| row.is_in_rollout() && row.place <= open)
+                .count(),
             approvals,
             hosts: Vec::new(),
             pools: Vec::new(),

@@ -11,9 +11,10 @@ use crate::report::page::Tone;
 use crate::report::results::host_states;
 use crate::report::run::format_summary;
 use crate::report::{Detail, JsonReporter, Language, Paint, Reporter as _, Review, Tally};
+use crate::state::history::Commit;
 use crate::words::visible;
 use serde_json::{Value, json};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -115,6 +116,7 @@ impl PullStatus {
             line["sent"] = json!({ "agent_bytes": 0, "message_bytes": 0 });
             reporter.write_line(&line)?;
             let mut line = named("pull_status", json!(host));
+            line["commit"] = json!(self.commit_of(host.release));
             line["messages"] = own
                 .iter()
                 .map(|message| json!({ "subject": message.subject, "text": message.text }))
@@ -165,9 +167,41 @@ impl PullStatus {
         counts.collect::<Vec<_>>().join(", ")
     }
 
+    fn commit_of(&self, release: Option<u64>) -> Option<&Commit> {
+        self.origins.get(&release?)?.commit.as_ref()
+    }
+
+    /// Returns a line for each release that hosts have, unless that is only the newest one.
+    fn list_releases(&self, detail: Detail) -> Vec<String> {
+        let mut lists = BTreeMap::<_, Vec<_>>::new();
+        for host in &self.hosts {
+            if let Some(number) = host.release {
+                let due = host.due_release.filter(|due| *due != number);
+                lists
+                    .entry((number, !host.is_applied, due))
+                    .or_default()
+                    .push(&host.host);
+            }
+        }
+        if lists.keys().all(|(number, ..)| *number == self.head.version.release) {
+            return Vec::new();
+        }
+
+        let lines = lists.into_iter().map(|((number, is_unfinished, due), hosts)| {
+            let commit = self
+                .commit_of(Some(number))
+                .map(|commit| format!(" ({commit})"))
+                .unwrap_or_default();
+            let verb = if is_unfinished { "is not fully applied" } else { "runs" };
+            let due = due.map(|due| format!("; release {due} is due")).unwrap_or_default();
+            format!("release {number}{commit} {verb} on {}{due}", detail.format_names(hosts))
+        });
+        lines.collect()
+    }
+
     /// Returns the lines about the release, the pools and the reports as a whole.
     fn notes(&self, detail: Detail) -> Vec<String> {
-        let (head, mut notes) = (&self.head, Vec::new());
+        let (head, mut notes) = (&self.head, self.list_releases(detail));
         if let Some(release) = &head.release {
             notes.push(format!(
                 "release {}: {}",
@@ -181,6 +215,7 @@ impl PullStatus {
                 wave => format!("in wave {wave}, open to {} of {} hosts", self.opened, self.places),
             };
             notes.push(match &release.halted {
+                Some(reason) if release.is_complete => format!("rollout: halted before its promotion: {reason}"),
                 Some(reason) => format!("rollout: halted {progress}: {reason}"),
                 None if release.is_complete && course.held > 0 => {
                     let stage = course

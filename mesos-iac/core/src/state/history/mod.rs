@@ -13,7 +13,6 @@ mod system_journal;
 pub(crate) use directory::HistoryDirectory;
 pub(crate) use entries::LogEntry;
 pub(crate) use query::{HistoryItem, HistoryQuery, RunFilter};
-#[cfg(feature = "controller")]
 pub(crate) use record::Commit;
 pub(crate) use record::{Action, PropertyChange, RecordedChange, RunOrigin, RunRecord, RunResult, now};
 pub(crate) use run_log::RunLog;

@@ -31,6 +31,9 @@ pub(crate) struct RunOrigin {
     /// True if the run was allowed to pass pauses, a freeze and closed windows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) overrides: bool,
+    /// The release that a host has pulled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) release: Option<u64>,
 }
 
 impl RunOrigin {
@@ -48,6 +51,7 @@ impl RunOrigin {
             commit: None,
             note: None,
             overrides: false,
+            release: None,
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::cli::args::{CONNECTION, ConnectionArguments, parse_count};
 use crate::cli::hooks::NotifyArgument;
 use crate::cli::run_origin;
 use crate::cli::store_access::StoreArguments;
-use crate::pull::publisher::{Request, Rules};
+use crate::pull::publisher::{Decision, Request, Rules};
 use crate::words::HumanDuration;
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ const HEADING: &str = "Rollout";
 pub(in crate::cli) struct PublishArguments {
     /// Only extend the current release by 30 days; needs no secrets of the definition
     #[arg(long, conflicts_with_all = ["plan", "note", "replace_pushed", "waves", "max_failures", "allow_down"])]
-    #[arg(conflicts_with_all = ["confirm", "roll_call", "wave_timeout", "no_wait", "to", "prune", "soak", "gate", "overrides"])]
+    #[arg(conflicts_with_all = ["confirm", "roll_call", "wave_timeout", "no_wait", "to", "prune", "soak", "gate", "overrides", "undo"])]
     pub(super) renew: bool,
     #[command(flatten)]
     pub(super) release: ReleaseArguments,
@@ -32,6 +32,9 @@ pub(in crate::cli) struct PromoteArguments {
     /// Add no hosts, but continue or repeat the rollout, and make due reboots
     #[arg(long = "continue", conflicts_with = "hosts")]
     continues: bool,
+    /// Refuse any other release than the one with this number
+    #[arg(long, value_name = "NUMBER")]
+    pub(super) release: Option<u64>,
     /// Refuse a halted rollout; for scheduled jobs
     #[arg(long)]
     pub(super) unless_halted: bool,
@@ -76,6 +79,9 @@ pub(in crate::cli) struct RolloutArguments {
     /// Ignore closed windows and a freeze; the history records that
     #[arg(long = "override")]
     pub(super) overrides: bool,
+    /// Decisions of people that the command may undo
+    #[arg(long, value_name = "DECISION,…", value_delimiter = ',')]
+    undo: Vec<Decision>,
     /// Shares of the changed hosts after which to wait for reports [default: 1%,10%,50%]
     #[arg(long, value_name = "PERCENT,…", value_parser = parse_waves, help_heading = HEADING)]
     waves: Option<Waves>,
@@ -135,7 +141,19 @@ impl RolloutArguments {
             replaces_pushes: release.replace_pushed,
             keeps_halt: false,
             opens_one_wave: self.no_wait,
+            undoes: self.undo.clone(),
+            expected_release: None,
         }
+    }
+}
+
+impl clap::ValueEnum for Decision {
+    fn value_variants<'a>() -> &'a [Self] {
+        &Self::ALL
+    }
+
+    fn to_possible_value(&self) -> Option<clap::builder::PossibleValue> {
+        Some(self.describe().0.into())
     }
 }
 

@@ -8,7 +8,7 @@ use crate::cli::error::CliError;
 use crate::cli::hooks::run_hook;
 use crate::cli::host_run::{HostRun, RunRequest, Secrets, load_additional_secrets};
 use crate::cli::plan_file::PlanFileUsage;
-use crate::cli::run_origin::describe_command;
+use crate::cli::run_origin::{contains_commit, describe_command};
 use crate::cli::session::Session;
 use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
@@ -21,7 +21,7 @@ use crate::model::run::turns::{RoleProgress, RoleStatus};
 use crate::plan::{Certainty, Plan, Planned};
 use crate::pull::publisher::{Event, Frontend, PlannedHost, Refusal};
 use crate::report::View;
-use crate::state::history::RunOrigin;
+use crate::state::history::{Commit, RunOrigin};
 use crate::words::{HostName, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -179,6 +179,10 @@ impl Frontend for CommandFrontend<'_> {
                 &self.secrets,
             )
         }
+    }
+
+    fn contains_commit(&self, new: &Commit, old: &Commit) -> Result<bool, String> {
+        contains_commit(new, old)
     }
 
     fn check_gate(&mut self, release: u64, wave: u32, hosts: &[HostName]) -> Result<(), String> {

@@ -2,6 +2,8 @@
 
 mod arguments;
 mod frontend;
+#[cfg(test)]
+mod histories;
 mod outcome;
 mod output;
 
@@ -68,14 +70,14 @@ pub(in crate::cli) fn promote(
     cluster: &Cluster,
     arguments: PromoteArguments,
 ) -> Result<ExitCode, CliError> {
+    let select = |text: String| match text.parse::<u64>() {
+        Ok(number) => select(cluster, text)
+            .map_err(|error| error.with_hint(format!("for a release, run `promote HOSTS --release {number}`"))),
+        Err(_) => select(cluster, text),
+    };
     let request = Request {
-        stage: Some(
-            arguments
-                .hosts
-                .map(|text| select(cluster, text))
-                .transpose()?
-                .unwrap_or_default(),
-        ),
+        expected_release: arguments.release,
+        stage: Some(arguments.hosts.map(select).transpose()?.unwrap_or_default()),
         keeps_halt: arguments.unless_halted,
         ..arguments.rollout.to_request(&ReleaseArguments::default())
     };

@@ -63,7 +63,14 @@ impl<'e> Output<'e> {
                 abridge_names(hosts),
                 visible(reason)
             ),
-            Event::GoingBack { release } => format!("going back to release {release}"),
+            Event::Replacing { hosts, old, new } => visible(&format!("{}: from {old} to {new}", abridge_names(hosts))),
+            Event::GoingBack { release, commit, hosts } => {
+                let commit = commit.as_ref().map(|commit| format!(" ({commit})")).unwrap_or_default();
+                visible(&format!(
+                    "going back to release {release}{commit} on {}",
+                    abridge_names(hosts)
+                ))
+            }
             Event::Soaking { wave, time } => format!("  wave {wave} must stay healthy for {time}"),
             Event::Planning { hosts } => format!("planning over SSH: {}", abridge_names(hosts)),
             Event::WavePlanned { wave, hosts } => format!("wave {wave} would change {}", abridge_names(hosts)),

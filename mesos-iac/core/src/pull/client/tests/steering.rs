@@ -114,6 +114,26 @@ fn reboot_waits_for_its_window_and_a_new_turn() {
 }
 
 #[test]
+fn due_reboot_needs_no_change_window() {
+    let (mut host, _) = FakeHost::current();
+    add_window(&mut host, true);
+    let cluster = crate::prelude::Cluster::new("shop").hosts(crate::prelude::host("web"));
+    let cluster = cluster.change_window("web", "09:00-10:00 UTC").build().unwrap();
+    host.course
+        .windows
+        .push(crate::pull::format::Window::new(&cluster.windows[0], host.time));
+    host.row.windows.push(1);
+    host.time += 2 * 3600;
+    host.row.repeats = true;
+
+    for (reboots, task) in [(false, "plan"), (true, "release")] {
+        host.row.reboots = reboots;
+        host.publish_row();
+        assert_eq!(tasks(&host.tick()), [task]);
+    }
+}
+
+#[test]
 fn soaking_host_repairs_nothing() {
     let (mut host, _) = FakeHost::current();
     host.course.soaks = true;

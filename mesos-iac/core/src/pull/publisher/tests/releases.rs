@@ -21,7 +21,7 @@ use crate::pull::reader::{
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};
 use crate::pull::store::{Address, Store as _, StoreError, StoreOptions};
 use crate::pull::upkeep::{InitRequest, init};
-use crate::state::history::RunOrigin;
+use crate::state::history::{Commit, RunOrigin};
 use crate::words::{HostName, Secret, SecretSource, SecretText};
 use mesos_iac_macros::Role;
 use std::collections::{BTreeMap, BTreeSet};
@@ -245,6 +245,10 @@ impl Frontend for FakeFleet {
         RunOrigin::new("publish", "test".into())
     }
 
+    fn contains_commit(&self, new: &Commit, old: &Commit) -> Result<bool, String> {
+        Ok(new == old)
+    }
+
     fn notify(&mut self, event: Event) {
         (self.rival)(self, &event);
         self.events.push(event);
@@ -310,7 +314,7 @@ fn only_a_changed_definition_or_secret_writes() {
     assert_eq!(fleet.publish("1").unwrap().changed, 0);
     (fleet.secrets, fleet.request.is_plan) = (token("two"), true);
     assert_eq!(fleet.publish("1").unwrap().changed, 3);
-    assert!(matches!(&fleet.events[0], Event::Change { resources, .. } if *resources == ["~ file[/etc/token]"]));
+    assert!(matches!(&fleet.events[1], Event::Change { resources, .. } if *resources == ["~ file[/etc/token]"]));
     assert_eq!(fleet.reader.store.traffic().puts, before);
 }
 

@@ -1,0 +1,209 @@
+//! The releases of one host or pool: the one that is due, the one before, and those that it may still run.
+
+use super::manifest::{Fingerprint, Record, StoredBundle};
+use crate::pull::format::{Digest, Mark, Progress, Report, RowReleases, mark};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, HashMap};
+
+/// Limit on the earlier bundles of a host whose report does not name the one that it runs.
+const MAX_EARLIER: usize = 8;
+
+/// The progress of the bundle of a record.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Phase {
+    /// The bundle was never promoted, or its rollout was halted and replaced. It is not due.
+    #[default]
+    Withheld,
+    /// A release for other hosts has interrupted its rollout, which `promote --continue` resumes.
+    Suspended,
+    Rolling,
+    Complete,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Standing {
+    /// The latest release that has given the host this bundle, or 0 if that is unknown.
+    pub(super) release: u64,
+    /// The latest release that has changed the bundle, other than by going back.
+    pub(super) changed: u64,
+    pub(super) phase: Phase,
+    /// The newest comes first.
+    pub(super) earlier: Vec<EarlierBundle>,
+    /// The release that has asked to prune each resource which the bundle of an older commit declares.
+    pub(super) postponed: BTreeMap<Mark, u64>,
+}
+
+/// An earlier record, as its difference from the current one.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct EarlierBundle {
+    pub(super) release: u64,
+    pub(super) bundle: StoredBundle,
+    /// True for the bundle to which `rollback` returns.
+    pub(super) is_previous: bool,
+    /// The release that has gone back from this bundle.
+    pub(super) undone_by: Option<u64>,
+    /// Positions of the current parts that it lacks.
+    omitted: Box<[usize]>,
+    /// Its other parts, with their positions.
+    pub(super) inserted: Box<[(usize, (Mark, Mark))]>,
+    pub(super) secrets: Box<[(Mark, Mark)]>,
+    controlled: BTreeMap<String, Mark>,
+    can_return: bool,
+}
+
+impl EarlierBundle {
+    fn new(old: &Record, current: &Fingerprint) -> Self {
+        let positions: HashMap<_, usize> = current.parts.iter().zip(0..).collect();
+        let (mut omitted, mut inserted, mut next) = (Vec::new(), Vec::new(), 0);
+        for (own, part) in old.fingerprint.parts.iter().enumerate() {
+            match positions.get(part).filter(|position| **position >= next) {
+                Some(&position) => {
+                    omitted.extend(next..position);
+                    next = position + 1;
+                }
+                None => inserted.push((own, *part)),
+            }
+        }
+        omitted.extend(next..current.parts.len());
+
+        Self {
+            release: old.standing.release,
+            bundle: old.bundle,
+            is_previous: false,
+            undone_by: None,
+            omitted: omitted.into(),
+            inserted: inserted.into(),
+            secrets: old.secrets.as_slice().into(),
+            controlled: old.fingerprint.controlled.clone(),
+            can_return: old.can_return,
+        }
+    }
+
+    pub(super) fn fingerprint(&self, current: &Record) -> Fingerprint {
+        let shared = current.fingerprint.parts.iter().zip(0..);
+        let shared = shared.filter(|(_, position)| self.omitted.binary_search(position).is_err());
+        let mut parts: Vec<_> = shared.map(|(part, _)| *part).collect();
+        for (position, part) in &self.inserted {
+            parts.insert(parts.len().min(*position), *part);
+        }
+
+        let controlled = self.controlled.clone();
+        Fingerprint { parts, controlled }
+    }
+
+    pub(super) fn restore(&self, current: &Record) -> Record {
+        let mut record = Record::new(current.id, self.bundle, self.fingerprint(current));
+        record.secrets = self.secrets.to_vec();
+        record.can_return = self.can_return;
+        record.standing.release = self.release;
+        record
+    }
+}
+
+/// The reports of a host, or of the members of a pool.
+pub(super) type Reports<'r> = [Option<&'r Report>];
+
+/// Returns whether a host may have parts of a bundle. After a failure, the report names only the latest one.
+pub(super) fn may_run(reports: &Reports<'_>, bundle: Digest) -> bool {
+    let is_certain = |report: &Report| matches!(report.progress, Progress::Applied | Progress::Waiting);
+    reports
+        .iter()
+        .any(|report| report.is_none_or(|report| report.bundle == Some(bundle) || !is_certain(report)))
+}
+
+impl Standing {
+    pub(super) fn previous(&self) -> Option<&EarlierBundle> {
+        self.earlier.iter().find(|earlier| earlier.is_previous)
+    }
+
+    /// Returns the bundle from which the host has gone back to the current one.
+    pub(super) fn undone(&self) -> Option<&EarlierBundle> {
+        self.earlier.first().filter(|earlier| earlier.undone_by.is_some())
+    }
+
+    pub(super) fn to_row(&self) -> RowReleases {
+        RowReleases {
+            number: self.release,
+            is_due: self.phase != Phase::Withheld,
+            previous: self.previous().map(|previous| previous.release),
+            earlier: self
+                .earlier
+                .iter()
+                .map(|earlier| (mark(earlier.bundle.digest), earlier.release))
+                .collect(),
+        }
+    }
+
+    /// Returns the releases whose authors and commits the manifest must keep.
+    pub(super) fn releases(&self) -> impl Iterator<Item = u64> {
+        let earlier = self
+            .earlier
+            .iter()
+            .flat_map(|earlier| earlier.undone_by.into_iter().chain([earlier.release]));
+        earlier
+            .chain([self.release, self.changed])
+            .chain(self.postponed.values().copied())
+    }
+}
+
+impl Record {
+    /// Makes this record the successor of `old` in the release `number`. Going back keeps the number of the record.
+    pub(super) fn follow(&mut self, old: Option<&Self>, number: u64, is_rollback: bool, reports: &Reports<'_>) {
+        let mut standing = Standing {
+            release: if is_rollback { self.standing.release } else { number },
+            changed: number,
+            phase: Phase::Rolling,
+            ..Standing::default()
+        };
+        if let Some(old) = old {
+            let is_complete = old.standing.phase == Phase::Complete;
+            let is_proven = is_complete || old.standing.undone().is_some();
+            let has_same_content = old.fingerprint == self.fingerprint;
+            if is_rollback || is_proven && has_same_content {
+                standing.changed = old.standing.changed;
+            }
+            standing.postponed.clone_from(&old.standing.postponed);
+
+            if old.bundle.digest == self.bundle.digest {
+                standing.earlier.clone_from(&old.standing.earlier);
+                standing.phase = if is_complete { Phase::Complete } else { Phase::Rolling };
+            } else {
+                let replaced = EarlierBundle {
+                    is_previous: is_proven && !has_same_content && !is_rollback,
+                    undone_by: is_rollback.then_some(number),
+                    ..EarlierBundle::new(old, &self.fingerprint)
+                };
+                standing.earlier = self.list_earlier(replaced, old, reports);
+            }
+        }
+        self.standing = standing;
+    }
+
+    fn list_earlier(&self, replaced: EarlierBundle, old: &Self, reports: &Reports<'_>) -> Vec<EarlierBundle> {
+        let keeps_previous = !replaced.is_previous && replaced.undone_by.is_none();
+        let mut list = vec![replaced];
+        for (index, earlier) in old.standing.earlier.iter().enumerate() {
+            let (digest, is_previous) = (earlier.bundle.digest, earlier.is_previous && keeps_previous);
+            let is_reported = reports.iter().flatten().any(|report| report.bundle == Some(digest));
+            // The oldest one is the last that the host has applied completely.
+            let has_room = list.len() < MAX_EARLIER || index + 1 == old.standing.earlier.len();
+
+            if is_previous || digest != self.bundle.digest && (is_reported || has_room && may_run(reports, digest)) {
+                list.push(EarlierBundle {
+                    is_previous,
+                    ..EarlierBundle::new(&earlier.restore(old), &self.fingerprint)
+                });
+            }
+        }
+        list
+    }
+
+    /// Returns the bundle with which new members of a pool start during the next rollout.
+    pub(super) fn proven_bundle(&self) -> Option<StoredBundle> {
+        if self.standing.phase == Phase::Complete {
+            Some(self.bundle)
+        } else {
+            self.proven
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Decisions of people that a later command would undo, with real Git. `web-0` is staging.
+
+use super::simulation::{Simulation, assert_has};
+use std::process::Command;
+
+const COMMIT: &str = "git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m";
+
+fn sh(site: &Simulation, script: &str) {
+    assert!(
+        Command::new("sh")
+            .args(["-ec", script])
+            .current_dir(site.lab.path(""))
+            .status()
+            .unwrap()
+            .success()
+    );
+}
+
+/// Returns a site whose second commit has disabled a leaver.
+fn with_leaver() -> Simulation {
+    let mut site = Simulation::enrolled();
+    site.variables
+        .insert("CARGO_MANIFEST_DIR", site.lab.path("").display().to_string());
+    site.variables.insert("MESOS_IAC_PERSON", "anna".to_owned());
+    for (value, state) in [("1", "active"), ("2", "disabled")] {
+        sh(&site, &format!("git init -q; {COMMIT} {value}"));
+        site.variables.insert("LEAVER", state.to_owned());
+        site.publish_value(value).expect(0);
+    }
+    site
+}
+
+#[test]
+fn halt_stays_until_a_person_ends_it() {
+    for (options, status) in [("--no-wait", 3), ("--to web-0", 0), ("--gate false", 4)] {
+        let site = Simulation::published();
+        site.publish_value(&format!("2 {options}")).expect(status);
+        assert_has(
+            &site.run("halt --reason errors").expect(0).stdout,
+            &["halted release 2"],
+        );
+
+        for command in [
+            "publish --set simulated.release=2",
+            "publish --to web-0",
+            "promote *",
+            "promote * --unless-halted",
+        ] {
+            assert_has(
+                &site.roll_out(&format!("{command} --gate true")).expect(1).stderr,
+                &["halted by ", ": errors"],
+            );
+        }
+        site.publish_value("3 --to web-0 --undo halt").expect(0);
+        site.roll_out("promote --continue").expect(0);
+        assert_eq!(site.releases(), ["3", "1", "1", "1", "1", "1", "1"]);
+    }
+}
+
+#[test]
+fn older_commit_brings_no_leaver_back() {
+    let mut site = with_leaver();
+    sh(&site, "git checkout -q HEAD~");
+    site.variables.insert("LEAVER", "active".to_owned());
+
+    let refusal = site.publish_value("1").expect(1).stderr;
+    assert_has(
+        &refusal,
+        &[
+            "lacks release 2 (commit ",
+            "by anna",
+            "user[leaver]",
+            "--undo commit,access",
+        ],
+    );
+    site.publish_value("1 --to web-0 --undo commit,access").expect(0);
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["web-[1-6]", "user[leaver]"],
+    );
+    assert_eq!(site.releases()[1..], ["2"; 6]);
+}
+
+#[test]
+fn shallow_clone_can_promote_but_not_publish() {
+    let mut site = with_leaver();
+    sh(
+        &site,
+        &format!("{COMMIT} 3; git clone -q --depth 1 \"file://$PWD\" shallow"),
+    );
+    site.publish_value("3 --to web-0").expect(0);
+    site.variables
+        .insert("CARGO_MANIFEST_DIR", site.lab.path("shallow").display().to_string());
+
+    assert_has(
+        &site.publish_value("4 --to web-1").expect(1).stderr,
+        &["this clone is shallow", "fetch-depth: 0"],
+    );
+    site.roll_out("promote * --waves 100%").expect(0);
+}
+
+#[test]
+fn rollback_stops_before_access_or_a_secret_returns() {
+    let mut site = with_leaver();
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.publish_value("3").expect(0);
+
+    let refused = site.roll_out("rollback 1").expect(1);
+    assert_has(&refused.stderr, &["user[leaver]", "env:TOKEN", "--undo access,secret"]);
+    assert_eq!(site.releases(), ["3"; 7]);
+    let output = site.roll_out("rollback 1 --undo access,secret --waves 100%").expect(0);
+    assert!(!output.stdout.contains("data stay"), "{output}");
+    assert_has(&site.publish_value("3").expect(1).stderr, &["--undo rollback"]);
+}
+
+#[test]
+fn further_orphan_cancels_no_pruning() {
+    let mut site = with_leaver();
+    site.publish_value("extra").expect(0);
+    site.variables.remove("LEAVER");
+    site.publish_value("extra --to web-0 --prune").expect(0);
+
+    assert_has(
+        &site.publish_value("5 --to web-0").expect(1).stderr,
+        &["prunes user[leaver]", "add `--prune`"],
+    );
+}
+
+#[test]
+fn earlier_site_warns_until_it_keeps_decisions() {
+    let site = Simulation::enrolled();
+    let path = ".machines/simulated.pull/site.json";
+    let old_settings = site.lab.read(path).replace(",\n  \"keeps_decisions\": true", "");
+    std::fs::write(site.lab.path(path), &old_settings).unwrap();
+    site.publish_value("1").expect(0);
+    site.publish_value("2 --to web-0").expect(0);
+    assert_has(
+        &site.publish_value("3").expect(0).stderr,
+        &["still waits for `promote`", "--keep-decisions"],
+    );
+
+    site.run("store init --keep-decisions").expect(0);
+    site.publish_value("4 --to web-0").expect(0);
+    std::fs::write(site.lab.path(path), &old_settings).unwrap();
+    assert_has(&site.publish_value("5").expect(1).stderr, &["--to", "--undo stage"]);
+}

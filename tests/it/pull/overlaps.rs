@@ -1,0 +1,155 @@
+//! Commands for some hosts while others have another release. `web-0` is staging.
+
+use super::simulation::{DAY, Simulation, assert_has};
+use super::windows::closed_window;
+use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+
+const PRODUCTION: &str = "--to 'not web-0' --waves 100%";
+
+#[test]
+fn production_goes_back_while_a_stage_is_open() {
+    let site = Simulation::published();
+    for value in ["2", "3 --to web-0", "4 --to web-0"] {
+        site.publish_value(value).expect(0);
+    }
+    assert_has(
+        &site.status("").stdout,
+        &["release 2 runs on web-[1-6]", "release 4 runs on web-0"],
+    );
+    assert_eq!(site.column("web-[0-1]", "previous_release"), [3, 1]);
+    site.clean_after_a_month();
+
+    let rollback = format!("rollback {PRODUCTION}");
+    assert_has(
+        &site.roll_out(&rollback).expect(0).stdout,
+        &["going back to release 1 on", "release 4 no longer waits"],
+    );
+    assert_has(&site.roll_out(&rollback).expect(1).stderr, &["is undone already"]);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["4", "1", "1", "1", "1", "1", "1"]);
+}
+
+#[test]
+fn plan_lists_the_change_of_a_halted_release() {
+    let mut site = Simulation::published();
+    site.publish_value("2 --gate false").expect(4);
+    site.variables.insert("TOKEN", "new-token".to_owned());
+
+    let plan = site.publish_value("2 --plan").expect(0).stdout;
+    assert_has(
+        &plan,
+        &[
+            "change on web-0:\n  ~ file[/etc/token]\n",
+            ":\n  ~ file[/etc/release]\n  ~ file[/etc/token]\n",
+            "web-[1-6]: from release 1 ",
+        ],
+    );
+}
+
+#[test]
+fn late_host_gets_its_release_beside_a_stage() {
+    let site = Simulation::published();
+    site.run("pause web-3 --for 1h --reason off").expect(0);
+    assert_has(&site.publish_value("2").expect(0).stdout, &["catches up by itself"]);
+    site.report(4, News::UnhealthyRole("web"));
+    site.publish_value("3 --to web-0").expect(0);
+    site.publish_value("4 --to web-0").expect(0);
+    assert_has(&site.status("").stdout, &["release 1 runs on web-3; release 2 is due"]);
+
+    site.run("resume web-3").expect(0);
+    assert_eq!(site.releases(), ["4", "2", "2", "2", "2", "2", "2"]);
+}
+
+#[test]
+fn promotion_keeps_its_gate_through_later_stages() {
+    let mut site = Simulation::published();
+    site.variables.insert("CHANGE_WINDOW", closed_window());
+    site.publish_value("2 --to web-0").expect(0);
+    site.roll_out("promote * --gate true --waves 100%").expect(3);
+    for value in ["2 --to web-0", "3 --to web-0"] {
+        assert_has(&site.publish_value(value).expect(0).stdout, &["release 2 stays due"]);
+    }
+
+    assert_has(
+        &site.roll_out("promote --continue").expect(1).stderr,
+        &["missing `--gate`"],
+    );
+    site.roll_out("promote --continue --gate true").expect(3);
+    site.roll_out("promote --continue --gate true --override").expect(0);
+    assert_eq!(site.releases(), ["3", "2", "2", "2", "2", "2", "2"]);
+}
+
+#[test]
+fn reboot_needs_neither_promotion_nor_change_window() {
+    let mut site = Simulation::published();
+    site.variables.extend([
+        ("CHANGE_WINDOW", closed_window()),
+        ("REBOOT_WINDOW", "00:00-24:00 UTC".to_owned()),
+    ]);
+    site.publish_value("2 --to web-0").expect(0);
+    site.report(5, News::DueReboot);
+
+    let output = site.roll_out("promote --continue").expect(0).stdout;
+    assert_has(&output, &["web-5: a due reboot takes place", "applied on 1 of 1"]);
+    assert_eq!(site.releases()[5], "1");
+}
+
+#[test]
+fn promote_refuses_another_release_than_expected() {
+    let site = Simulation::published();
+    site.publish_value("2 --to web-0").expect(0);
+    site.publish_value("3 --to web-0").expect(0);
+
+    assert_has(&site.roll_out("promote 2").expect(1).stderr, &["--release 2"]);
+    assert_has(
+        &site.roll_out("promote * --release 2").expect(1).stderr,
+        &["the store has release 3"],
+    );
+    site.roll_out("promote * --release 3 --waves 100%").expect(0);
+}
+
+#[test]
+fn rollback_prunes_only_what_it_undoes() {
+    let site = Simulation::published();
+    site.publish_value("extra --to web-0").expect(0);
+    site.report(3, News::Orphan("file[/etc/old]"));
+    let plan = site.roll_out("rollback --prune --plan").expect(0).stdout;
+    assert!(plan.contains("prune on web-0,") && !plan.contains("/etc/old"), "{plan}");
+
+    site.report(0, News::Orphan("file[/etc/old]"));
+    assert_has(
+        &site.roll_out("rollback --prune").expect(1).stderr,
+        &["file[/etc/old]", "--undo orphans"],
+    );
+}
+
+#[test]
+fn publisher_with_a_late_clock_fails() {
+    let site = Simulation::published();
+    (0..7).for_each(|host| site.report(host, News::Age(-31 * DAY.cast_signed())));
+
+    assert_has(&site.publish_value("2").expect(4).stderr, &["30 days behind"]);
+}
+
+#[test]
+fn rollback_undoes_a_release_that_was_published_twice() {
+    let site = Simulation::published();
+    site.publish_value("2 --to web-0").expect(0);
+    site.roll_out("promote * --gate false").expect(4);
+    site.publish_value("2 --gate true").expect(0);
+
+    site.roll_out("rollback --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["1"; 7]);
+}
+
+#[test]
+fn promoted_rollback_continues_no_halted_release() {
+    let site = Simulation::published();
+    site.publish_value("2 --gate false").expect(4);
+    site.publish_value("3 --to web-0").expect(0);
+    site.publish_value("4 --to web-0").expect(0);
+
+    site.roll_out("rollback 3").expect(0);
+    site.roll_out("promote *").expect(0);
+    assert_eq!(site.releases(), ["3", "1", "1", "1", "1", "1", "1"]);
+}
