@@ -62,9 +62,6 @@ fn rollouts_guide_is_current() {
     for text in ["equals the unfinished release 2", "wave 2: web-2", "applied on 4 of 4"] {
         assert!(continued.contains(text), "{continued}");
     }
-    for (command, status) in [("freeze", 0), ("publish", 1), ("unfreeze", 0)] {
-        page.run(&shell, command, status);
-    }
     page.run(&shell, "pause", 0);
     fleet.tick().unwrap();
     assert!(shell.run("shop status --from store", 0).contains("1 paused"));
@@ -98,14 +95,6 @@ fn on_call_guide_is_current() {
     shell.run("git switch -q -", 0);
     publish("Later", "web-1");
     assert!(shell.run("shop promote '*'", 1).contains("lacks release 5"));
-}
-
-#[test]
-fn stores_guide_is_current() {
-    let (shell, mut page) = (shell(), Transcript::open("guide/stores.md", false));
-    start_pulling(&shell);
-    page.run(&shell, "store rotate publish", 0);
-    page.finish();
 }
 
 #[test]

@@ -2,6 +2,10 @@
 //!
 //! The store is not trusted. One small signed object, the head, names all other objects by their digests, and holds
 //! the state of the rollout. `docs/internals/pull.md` has the reasons.
+//!
+//! `format` has the objects, and `store` their transport. `site` has the files in `.machines`, and `reader` verifies
+//! what operators read. `publisher`, `approver` and `upkeep` serve the commands of operators, and `client` those of the
+//! agent.
 
 #[cfg(feature = "controller")]
 pub(crate) mod approver;
