@@ -82,6 +82,78 @@ fn older_commit_brings_no_leaver_back() {
 }
 
 #[test]
+fn hotfix_says_what_becomes_of_the_stage() {
+    let site = with_leaver();
+    sh(&site, &format!("{COMMIT} 3"));
+    site.publish_value("3 --to web-0").expect(0);
+    sh(&site, &format!("git switch -qc hotfix HEAD~; {COMMIT} fix"));
+
+    assert_has(
+        &site.publish_value("fix --to 'not web-0'").expect(0).stdout,
+        &[
+            "release 3 no longer waits",
+            "note: web-0: release 3 (commit ",
+            "merge it before `promote`",
+        ],
+    );
+    assert_has(&site.status("web-0").stdout, &["lacks the commit of the host"]);
+}
+
+#[test]
+fn older_checkout_keeps_a_host_that_it_lacks() {
+    let mut site = with_leaver();
+    site.variables.insert("CHANGE_WINDOW", "00:00-24:00 UTC".to_owned());
+    site.run("pause web-5 --for 1h --reason off").expect(0);
+    sh(&site, &format!("{COMMIT} 3"));
+    site.publish_value("3 --to web-[4-5]").expect(0);
+
+    let hosts = ".machines/simulated.pull/hosts";
+    sh(
+        &site,
+        &format!("git switch -qc old HEAD~; cp {hosts} all; sed -i '/^web-5 /d' {hosts}"),
+    );
+    site.variables.remove("CHANGE_WINDOW");
+    assert_has(
+        &site.publish_value("4 --to web-0,web-5").expect(1).stderr,
+        &["web-5: the definition lacks release 3", "without a release"],
+    );
+    site.publish_value("4 --to web-0").expect(0);
+    assert_has(
+        &site.publish_value("4 --to web-0").expect(0).stdout,
+        &["release 4 is current"],
+    );
+
+    sh(&site, &format!("cp all {hosts}"));
+    site.run("resume web-5").expect(0);
+    assert_eq!(site.releases(), ["4", "2", "2", "2", "3", "3", "2"]);
+    site.roll_out("promote 'not web-4' --waves 100%").expect(0);
+    assert_eq!(site.column("web-[3-5]", "release"), [4, 3, 3]);
+}
+
+#[test]
+fn later_commit_keeps_an_uncommitted_end_of_access() {
+    let mut site = with_leaver();
+    sh(&site, &format!("touch users; git add users; {COMMIT} 3"));
+    site.variables.insert("LEAVER", "active".to_owned());
+    site.publish_value("3").expect(0);
+    sh(&site, "echo disabled >users");
+    site.variables.insert("LEAVER", "disabled".to_owned());
+    site.publish_value("3").expect(0);
+
+    sh(&site, &format!("git checkout -q users; {COMMIT} 4"));
+    site.publish_value("4 --to web-0").expect(0);
+    site.variables.insert("LEAVER", "active".to_owned());
+    assert_has(
+        &site.publish_value("4 --to web-1").expect(1).stderr,
+        &[
+            "uncommitted changes of release 4",
+            "user[leaver]",
+            "--undo commit,access",
+        ],
+    );
+}
+
+#[test]
 fn shallow_clone_can_promote_but_not_publish() {
     let mut site = with_leaver();
     sh(

@@ -80,6 +80,9 @@ pub(crate) struct RowReleases {
     pub(crate) number: u64,
     /// False if the host gets that bundle only through another promotion.
     pub(crate) is_due: bool,
+    /// True if the newest release lacks the commit of that bundle.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_ahead: bool,
     /// The release to which `rollback` returns.
     pub(crate) previous: Option<u64>,
     /// The other bundles that the host may run, with their releases.

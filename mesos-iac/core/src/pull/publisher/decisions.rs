@@ -1,9 +1,10 @@
 //! The one check for decisions of people that a command would undo.
 
 use super::launch::Launch;
-use super::manifest::{Record, Tables};
+use super::manifest::{Manifest, Record, Tables};
 use super::records::compare;
 use super::release::Past;
+use super::standing::Phase;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::Mark;
@@ -105,6 +106,29 @@ fn find_rollback(old: &Record, new: &Record) -> Option<(u64, bool)> {
     ))
 }
 
+/// Returns the parts that the release of `old` has changed, and that `new` has as they were before.
+fn find_returning_parts(old: &Record, new: &Record) -> BTreeMap<Mark, char> {
+    let Some(previous) = old
+        .standing
+        .previous()
+        .filter(|_| old.standing.phase == Phase::Complete)
+    else {
+        return BTreeMap::new();
+    };
+
+    let others = compare(Some(&previous.fingerprint(old)), &new.fingerprint);
+    let mut parts = compare(Some(&old.fingerprint), &new.fingerprint);
+    parts.retain(|id, _| !others.contains_key(id));
+    parts
+}
+
+impl Manifest {
+    fn is_uncommitted(&self, number: u64) -> bool {
+        let commit = self.origins.get(&number).and_then(|origin| origin.commit.as_ref());
+        commit.is_some_and(|commit| commit.is_dirty)
+    }
+}
+
 impl<F: Frontend> Publisher<'_, F> {
     /// Asks Git which commits of earlier releases the launch contains. Returns the reason for each missing answer.
     pub(super) fn compare_commits(&self, past: &Past, launch: &mut Launch) -> BTreeMap<u64, String> {
@@ -142,6 +166,7 @@ impl<F: Frontend> Publisher<'_, F> {
         unknown: &BTreeMap<u64, String>,
     ) -> Result<(), Refusal> {
         self.find_halt_and_stage(past, launch);
+        launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
 
         let is_strict = self
@@ -222,9 +247,23 @@ impl<F: Frontend> Publisher<'_, F> {
 }
 
 impl Launch {
+    /// Finds the hosts and pools that a newer commit has added, and that the release would drop.
+    fn find_lost_hosts(&mut self, past: &Past) {
+        let removed = past.removed_rows();
+        for (name, old) in &past.last.records {
+            let is_lost = !self.manifest.records.contains_key(name) && !removed.contains(&old.id);
+            if is_lost && self.manifest.outline.lacks_commit_of(old.standing.release) {
+                let source = past.last.describe(old.standing.release);
+                let text = format!("the definition lacks {source}, and would leave these without a release");
+                self.undone.add(Decision::Commit, text, Some(name));
+            }
+        }
+    }
+
     /// Finds the commits, rollbacks, ends of access and new secrets that the selected hosts would lose.
     fn find_returning_content(&mut self, past: &Past, unknown: &BTreeMap<u64, String>) {
         let (manifest, last, mut rollbacks) = (&self.manifest, &past.last, Vec::new());
+        let is_committed = self.origin.commit.as_ref().is_some_and(|commit| !commit.is_dirty);
         // A host that has waited only for approvals has had this check.
         let is_added = |name| {
             !manifest.outline.outside.contains(name) && (!self.is_same_release || last.outline.outside.contains(name))
@@ -246,7 +285,7 @@ impl Launch {
             let (number, mut add) = (old.standing.release, |decision, text| {
                 self.undone.add(decision, text, Some(name));
             });
-            let is_older = manifest.outline.contains_commit_of.get(&number) == Some(&false);
+            let is_older = manifest.outline.lacks_commit_of(number);
             if let Some(reason) = unknown.get(&number) {
                 add(
                     Decision::Commit,
@@ -258,11 +297,25 @@ impl Launch {
                     format!("the definition lacks {}", last.describe(number)),
                 );
             }
-            if !is_older && !self.course.is_rollback {
-                continue;
-            }
 
-            let mut access = compare(Some(&old.fingerprint), &new.fingerprint);
+            let mut access = if is_older || self.course.is_rollback {
+                compare(Some(&old.fingerprint), &new.fingerprint)
+            } else if is_committed && last.is_uncommitted(old.standing.changed) {
+                let parts = find_returning_parts(old, new);
+                if !parts.is_empty() {
+                    let (source, names) = (
+                        last.describe(old.standing.changed),
+                        manifest.tables.list(parts.keys().copied()),
+                    );
+                    add(
+                        Decision::Commit,
+                        format!("the definition may lack uncommitted changes of {source}: {names}"),
+                    );
+                }
+                parts
+            } else {
+                continue;
+            };
             access.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
             // `publish` reads the current values of secrets, also for an old commit.
             let secrets = changed_secrets(old, new)

@@ -134,6 +134,7 @@ impl Launch {
                     .or_else(|| old?.proven_bundle());
             }
         }
+        outline.outside.extend(outline.undefined.iter().cloned());
         outline.held = outline
             .outside
             .iter()
@@ -163,7 +164,7 @@ impl Launch {
     fn find_lost_promotions(&mut self, past: &Past, sightings: &[Sighting]) {
         let is_halted = past.release().is_some_and(|release| release.halted.is_some());
         let (last, outline) = (&past.last, &self.manifest.outline);
-        let is_older = outline.contains_commit_of.get(&past.number()) == Some(&false);
+        let is_older = outline.lacks_commit_of(past.number());
         for (name, staged) in last
             .staged
             .iter()
@@ -295,6 +296,7 @@ impl<F: Frontend> Publisher<'_, F> {
         launch.hold(&past, self.request.only_continues());
         let reports = self.make_rows(&mut launch, &past, sightings, pushes)?;
         self.show_interrupted(&past.last, &launch.manifest);
+        self.show_lacking_commits(&past, &launch.manifest);
         let Launch {
             number,
             mut manifest,

@@ -52,10 +52,10 @@ impl Manifest {
             } else {
                 let same = old.filter(|old| old.bundle.digest == record.bundle.digest);
                 record.standing = same.map(|old| old.standing.clone()).unwrap_or_default();
-                record.standing.phase = if record.is_unfinished {
-                    Phase::Withheld
-                } else {
-                    Phase::Complete
+                record.standing.phase = match record.standing.phase {
+                    _ if !record.is_unfinished => Phase::Complete,
+                    Phase::Suspended => Phase::Suspended,
+                    _ => Phase::Withheld,
                 };
             }
         }
@@ -64,6 +64,26 @@ impl Manifest {
             self.origins.clone_from(&before.origins);
             self.tables.extend(before.tables.clone());
             self.outline.keeps_decisions = before.outline.keeps_decisions;
+            let has_suspended = self.records.values().any(|it| it.standing.phase == Phase::Suspended);
+            self.outline.suspended_rules = before.outline.suspended_rules.clone().filter(|_| has_suspended);
+        }
+    }
+
+    /// Turns the prunings of the release `number` into requests, which outlast the releases of mesos-iac 0.1.3.
+    fn postpone_prunings(&mut self, number: u64) {
+        for (name, record) in &mut self.records {
+            let staged = self.staged.get(name).into_iter().flat_map(|staged| &staged.prunes);
+            let requests = staged.chain(&record.prunes).map(|id| (*id, number));
+            record.standing.postponed.extend(requests);
+        }
+    }
+
+    /// Withdraws the interrupted rollouts, as the release after a person's halt does.
+    fn withhold_suspended(&mut self) {
+        for record in self.records.values_mut() {
+            if record.standing.phase == Phase::Suspended {
+                record.standing.phase = Phase::Withheld;
+            }
         }
     }
 }
@@ -82,11 +102,11 @@ impl<F: Frontend> Publisher<'_, F> {
                 break;
             };
             let is_of_this_program = !read_origins(self.reader, &self.read_keys, &release)?.is_empty();
-            releases.push((number, release));
+            releases.push((number, release, is_of_this_program));
 
             if is_of_this_program {
                 let message = format!(
-                    "an earlier mesos-iac has written release {current}, and may have ended a halt, a promotion or a pruning; upgrade all checkouts"
+                    "an earlier mesos-iac has written release {current}, and may have ended a halt or a rollout, or undone a commit; see `history --from store`, and upgrade all checkouts"
                 );
                 self.frontend.notify(Event::Warning { message });
                 break;
@@ -94,8 +114,17 @@ impl<F: Frontend> Publisher<'_, F> {
         }
 
         let mut before = None;
-        for (number, release) in releases.iter().rev() {
-            before = self.load_earlier(*number, release, before.as_ref())?.or(before);
+        for (number, release, is_of_this_program) in releases.iter().rev() {
+            let Some(mut manifest) = self.load_earlier(*number, release, before.as_ref())? else {
+                continue;
+            };
+            if *is_of_this_program {
+                manifest.postpone_prunings(*number);
+            }
+            if release.halt_by_person(false).is_some() {
+                manifest.withhold_suspended();
+            }
+            before = Some(manifest);
         }
         Ok(before)
     }

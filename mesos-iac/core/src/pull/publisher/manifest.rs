@@ -167,6 +167,9 @@ pub(super) struct Outline {
     /// The answers of Git for earlier releases, so that `promote` needs no history.
     #[serde(default)]
     pub(super) contains_commit_of: BTreeMap<u64, bool>,
+    /// Hosts that a newer commit has added. The release has nothing for them, so they are outside of every stage.
+    #[serde(default)]
+    pub(super) undefined: BTreeSet<HostName>,
     /// The setting of the site, for checkouts that are older than it.
     #[serde(default)]
     pub(super) keeps_decisions: bool,
@@ -180,6 +183,11 @@ impl Outline {
     /// Returns the held hosts and pools that a promotion can reach.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &HostName> {
         self.held.iter().filter(|name| !self.stranded.contains_key(*name))
+    }
+
+    /// Returns whether Git has said that the commit of the release lacks that of an earlier one.
+    pub(super) fn lacks_commit_of(&self, number: u64) -> bool {
+        self.contains_commit_of.get(&number) == Some(&false)
     }
 
     /// Returns whether a stage has brought the release to a host or pool.
@@ -417,6 +425,13 @@ impl Manifest {
     /// Returns the record of a host or pool, unless `next` has another key.
     pub(super) fn predecessor(&self, name: &HostName, next: &Record) -> Option<&Record> {
         self.records.get(name).filter(|old| old.id == next.id)
+    }
+
+    /// Returns whether a promotion would take a commit away from a host or pool, as from staging after a hotfix.
+    pub(super) fn is_ahead(&self, name: &HostName, record: &Record) -> bool {
+        self.outline.lacks_commit_of(record.standing.release)
+            && self.staged.contains_key(name)
+            && self.outline.outside.contains(name)
     }
 
     /// Returns a text such as `release 4 (commit 3f2a…, by anna)`.

@@ -138,7 +138,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 }
                 // A later commit that declares a resource again has withdrawn the request.
                 let may_lack = |number: &u64| {
-                    outline.contains_commit_of.get(number) == Some(&false)
+                    outline.lacks_commit_of(*number)
                         || staged.is_some() && *number == past.number() && unknown_commits.contains_key(number)
                 };
                 requested.retain(|id, number| !declared.contains(id) || may_lack(number));

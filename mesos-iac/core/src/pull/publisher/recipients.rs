@@ -1,11 +1,11 @@
 //! Finds the hosts and members that a release concerns, and compares them with what the store remembers.
 
 use super::driver::{condense, refuse_late_clock, valid_report};
-use super::manifest::{Manifest, Target};
+use super::manifest::{Manifest, Record, Target};
 use super::release::Past;
 use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Id, PublicKey, Report, Version, name_id};
+use crate::pull::format::{Id, PublicKey, Report, Version, Window, name_id};
 use crate::pull::reader::scope::member_name;
 use crate::pull::site::SiteError;
 use crate::words::HostName;
@@ -19,6 +19,15 @@ pub(super) struct Recipient {
     pub(super) name: HostName,
     pub(super) key: PublicKey,
     pub(super) pool_limit: Option<u32>,
+}
+
+/// Returns the index of a window, which is added unless `windows` has an equal one.
+fn add_window(windows: &mut Vec<Window>, window: &Window) -> usize {
+    let is_equal = |other: &Window| other.text == window.text && other.is_for_reboots == window.is_for_reboots;
+    windows.iter().position(is_equal).unwrap_or_else(|| {
+        windows.push(window.clone());
+        windows.len() - 1
+    })
 }
 
 impl Past {
@@ -55,6 +64,51 @@ impl Past {
 }
 
 impl<F: Frontend> Publisher<'_, F> {
+    /// Adds the unselected hosts that a newer commit has enrolled to `recipients`, and their windows to `windows`.
+    /// Returns their records, which a release from this checkout keeps.
+    pub(super) fn add_newer_hosts(
+        &self,
+        recipients: &mut Vec<Recipient>,
+        windows: &mut Vec<Window>,
+        past: &Past,
+    ) -> BTreeMap<HostName, Record> {
+        let defined: HashSet<HostName> = recipients.iter().map(|recipient| recipient.name.clone()).collect();
+        let (removed, own) = (past.removed_rows(), self.frontend.origin().commit);
+        let mut answers = BTreeMap::new();
+        let mut is_newer = |number: u64| {
+            *answers.entry(number).or_insert_with(|| {
+                let commit = past.last.origins.get(&number).and_then(|origin| origin.commit.as_ref());
+                let commits = own.as_ref().zip(commit).filter(|(own, other)| own.id != other.id);
+                commits.is_some_and(|(own, other)| self.frontend.contains_commit(own, other) != Ok(true))
+            })
+        };
+
+        let mut records = BTreeMap::new();
+        for target in past.last.targets.iter().filter(|target| target.pool.is_none()) {
+            let name = &target.name;
+            let Some(old) = past.last.records.get(name).filter(|_| !defined.contains(name)) else {
+                continue;
+            };
+            if self.request.selects(name) || removed.contains(&old.id) || !is_newer(old.standing.release) {
+                continue;
+            }
+
+            let published = past.release().map_or(&[][..], |release| &release.course.windows);
+            let own_windows = old.windows.iter().filter_map(|index| published.get(*index));
+            let record = Record {
+                windows: own_windows.map(|window| add_window(windows, window)).collect(),
+                ..old.clone()
+            };
+            records.insert(name.clone(), record);
+            recipients.push(Recipient {
+                name: name.clone(),
+                key: target.key,
+                pool_limit: None,
+            });
+        }
+        records
+    }
+
     /// Refuses removed keys, and names the hosts and pools that the release would lose without a removal.
     pub(super) fn check_recipients(&mut self, recipients: &[Recipient], past: &Past) -> Result<(), Refusal> {
         let removed = past.removed_rows();

@@ -66,13 +66,14 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(crate) fn publish(&mut self, cluster: &Cluster) -> Result<(), F::Error> {
         let mut survey = self.survey(cluster)?;
         let past = self.read_past()?;
-        let recipients = self.defined_recipients(&survey);
-        self.check_recipients(&recipients, &past)?;
-        let windows: Vec<_> = cluster
+        let mut recipients = self.defined_recipients(&survey);
+        let mut windows: Vec<_> = cluster
             .windows
             .iter()
             .map(|window| Window::new(window, now()))
             .collect();
+        let undefined = self.add_newer_hosts(&mut recipients, &mut windows, &past);
+        self.check_recipients(&recipients, &past)?;
         let (has_same_windows, mut sightings) = (past.has_windows(&windows), None);
         if let Some((definition, inputs)) = past
             .last
@@ -90,7 +91,8 @@ impl<F: Frontend> Publisher<'_, F> {
         }
         let mut definition = self.read_definition(survey)?;
         let sightings = sightings.map_or_else(|| self.find_targets(&recipients, &past), Ok)?;
-        let is_same = has_same_windows && is_published(&definition, &past.last);
+        let is_same =
+            has_same_windows && recipients.len() == past.last.records.len() && is_published(&definition, &past.last);
         if is_same
             && self.can_resume(&past, &sightings)
             && self.find_damaged_bundles(&past.last, &sightings)?.is_empty()
@@ -115,6 +117,8 @@ impl<F: Frontend> Publisher<'_, F> {
         let written = self.reader.store.traffic().bytes_written;
         let (mut manifest, attachments) = self.make_records(&mut definition, &past, &sightings, &outside)?;
         manifest.outline.outside = outside;
+        manifest.outline.undefined = undefined.keys().cloned().collect_tree();
+        manifest.records.extend(undefined);
         let mut launch = Launch::new(
             &past,
             manifest,
@@ -407,11 +411,10 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 }
 
-/// Returns whether the last release has exactly the bundles of the definition.
+/// Returns whether the last release has all bundles of the definition.
 fn is_published(definition: &Definition<'_>, last: &Manifest) -> bool {
     let mut enrolled = definition.drafts.iter().filter(|draft| draft.key.is_some());
     last.outline.stranded.is_empty()
-        && enrolled.clone().count() == last.records.len()
         && enrolled.all(|draft| {
             let record = last.wanted(&draft.name);
             record.is_some_and(|record| record.fingerprint == draft.fingerprint && record.windows == draft.windows)

@@ -163,6 +163,33 @@ impl<F: Frontend> Publisher<'_, F> {
         }
     }
 
+    /// Says what a hotfix does to the release that waits, and which hosts have a commit that the release lacks.
+    pub(super) fn show_lacking_commits(&mut self, past: &Past, manifest: &Manifest) {
+        if past.has_waiting_release() && manifest.outline.lacks_commit_of(past.number()) {
+            let waiting = past
+                .last
+                .staged
+                .iter()
+                .filter(|(name, _)| !past.last.is_ahead(name, &past.last.records[*name]));
+            let message = format!("release {} no longer waits for `promote`", past.number());
+            self.note(waiting.map(|(name, _)| name.clone()).collect(), &message);
+        }
+
+        let mut lists = BTreeMap::<u64, Vec<HostName>>::new();
+        for (name, record) in &manifest.records {
+            if manifest.is_ahead(name, record) {
+                lists.entry(record.standing.release).or_default().push(name.clone());
+            }
+        }
+        for (number, hosts) in lists {
+            let kept = manifest.describe(number);
+            self.note(
+                hosts,
+                &format!("{kept} stays; the definition lacks that commit, so merge it before `promote`"),
+            );
+        }
+    }
+
     pub(super) fn show_not_undone(
         &mut self,
         manifest: &Manifest,

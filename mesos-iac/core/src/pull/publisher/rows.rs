@@ -83,7 +83,7 @@ impl Manifest {
         Row {
             is_staged: self.staged.contains_key(name),
             windows: record.windows.clone(),
-            releases: Some(Box::new(record.standing.to_row())),
+            releases: Some(Box::new(record.standing.to_row(self.is_ahead(name, record)))),
             ..Row::new(record.id, record.bundle.digest)
         }
     }

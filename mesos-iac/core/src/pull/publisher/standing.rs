@@ -121,10 +121,11 @@ impl Standing {
         self.earlier.first().filter(|earlier| earlier.undone_by.is_some())
     }
 
-    pub(super) fn to_row(&self) -> RowReleases {
+    pub(super) fn to_row(&self, is_ahead: bool) -> RowReleases {
         RowReleases {
             number: self.release,
             is_due: self.phase != Phase::Withheld,
+            is_ahead,
             previous: self.previous().map(|previous| previous.release),
             earlier: self
                 .earlier

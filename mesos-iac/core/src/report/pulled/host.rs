@@ -418,6 +418,9 @@ impl<'h> Assessor<'h> {
                 && report.plan.as_ref().is_some_and(|plan| !plan.orphans.is_empty());
             let reason = match report.progress {
                 Progress::Running => "the host is applying the release",
+                Progress::Applied if row.releases.as_ref().is_some_and(|it| it.is_ahead) => {
+                    "the newest release lacks the commit of the host; merge both, and run `publish --to`"
+                }
                 Progress::Applied if row.is_staged => "the host waits for `promote`",
                 Progress::Applied if must_prune => {
                     "the host has yet to prune; run `promote --continue` or `publish --prune`"

@@ -22,6 +22,7 @@ use crate::pull::site::Site;
 use crate::pull::{client, now, upkeep};
 use crate::words::{HostName, HumanDuration};
 use clap::{Args, ValueEnum};
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -79,6 +80,8 @@ struct EnrollCx<'a> {
     cluster: &'a Cluster,
     arguments: &'a EnrollArguments,
     site: Site,
+    /// The release that waits for `promote`, once the store is open.
+    staged: Cell<Option<u64>>,
 }
 
 pub(in crate::cli) fn enroll(
@@ -93,6 +96,7 @@ pub(in crate::cli) fn enroll(
         cluster,
         arguments,
         site: Site::new(machines, cluster.name()),
+        staged: Cell::default(),
     };
     cx.site.settings()?;
     match &arguments.pool {
@@ -132,6 +136,9 @@ impl EnrollCx<'_> {
             return Err(CliError::usage("the head in the store has expired, so hosts refuse it")
                 .with_hint("run `publish --renew`"));
         }
+        let is_staged = head.release.as_ref().is_some_and(|release| release.course.held > 0);
+        self.staged.set(is_staged.then_some(head.version.release));
+
         let login = access.host_login()?;
         // A named host tests the login at once. A join script may first run weeks later, and unattended.
         if arguments.pool.is_some() {
@@ -184,9 +191,17 @@ impl EnrollCx<'_> {
     }
 
     fn describe_next_step(&self) -> String {
+        let stage = self.staged.get().map(|number| {
+            format!(" with `--to`, from the commit that these hosts should run; release {number} waits for `promote`")
+        });
+        let stage = stage.unwrap_or_default();
+
         match is_in_lab() {
-            true => "next: run `publish --lab`".to_owned(),
-            false => format!("next: commit {}, and run `publish`", self.site.directory.display()),
+            true => format!("next: run `publish --lab`{stage}"),
+            false => format!(
+                "next: commit {}, and run `publish`{stage}",
+                self.site.directory.display()
+            ),
         }
     }
 }

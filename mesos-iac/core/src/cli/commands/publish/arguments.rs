@@ -45,7 +45,7 @@ pub(in crate::cli) struct PromoteArguments {
 /// Arguments of `rollback`.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct RollbackArguments {
-    /// Number of the release [default: the last complete one before the current one]
+    /// Number of the release [default: the one before the latest change of the selected hosts]
     #[arg(value_name = "RELEASE")]
     pub(super) number: Option<u64>,
     #[command(flatten)]
