@@ -387,9 +387,28 @@ fn leaving_approver_keeps_the_rules_and_the_way_back() {
 }
 
 #[test]
+fn rollback_stops_its_release_before_the_approvals() {
+    let site = guarded();
+    site.publish_value("2").expect(3);
+    approve(&site, "ben");
+    site.roll_out("promote * --no-wait").expect(3);
+    let reached = site.releases();
+
+    site.roll_out("rollback --to 'not web-[0-1]'").expect(3);
+    site.roll_out("promote --continue --unless-halted").expect(0);
+    assert_eq!(site.releases(), reached);
+
+    approve(&site, "ben");
+    site.roll_out("promote 'not web-[0-1]' --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["2", "2", "1", "1", "1", "1", "1"]);
+}
+
+#[test]
 fn stage_drops_no_hotfix_that_waits_for_approvals() {
     let site = guarded();
     site.publish_value("2 --to web-2").expect(3);
+    site.run("halt").expect(0);
+    site.roll_out("promote --continue").expect(0);
 
     assert_has(
         &site.publish_value("3 --to web-0").expect(1).stderr,

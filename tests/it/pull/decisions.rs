@@ -168,6 +168,11 @@ fn shallow_clone_can_promote_but_not_publish() {
         &site.publish_value("4 --to web-1").expect(1).stderr,
         &["this clone is shallow", "fetch-depth: 0"],
     );
+    site.variables.insert("LEAVER", "active".to_owned());
+    assert_has(
+        &site.publish_value("4 --to web-1 --undo commit").expect(1).stderr,
+        &["user[leaver]", "--undo access"],
+    );
     site.roll_out("promote * --waves 100%").expect(0);
 }
 

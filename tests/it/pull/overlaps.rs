@@ -124,6 +124,34 @@ fn rollback_prunes_only_what_it_undoes() {
 }
 
 #[test]
+fn halted_pruning_waits_for_the_next_promotion() {
+    let site = Simulation::published();
+    (1..7).for_each(|host| site.report(host, News::Orphan("file[/etc/old]")));
+    site.publish_value("1 --prune --gate false").expect(4);
+    site.publish_value("2 --to web-0").expect(0);
+
+    assert_has(
+        &site.roll_out("promote --continue").expect(0).stdout,
+        &["no host changes"],
+    );
+    assert_has(
+        &site.roll_out("promote * --plan").expect(0).stdout,
+        &["prune on web-[2-6]"],
+    );
+}
+
+#[test]
+fn rotation_names_the_stage_that_it_withdraws() {
+    let site = Simulation::published();
+    site.publish_value("2 --to web-0").expect(0);
+
+    assert_has(
+        &site.run("store rotate publish").expect(0).stdout,
+        &["had not reached all hosts"],
+    );
+}
+
+#[test]
 fn publisher_with_a_late_clock_fails() {
     let site = Simulation::published();
     (0..7).for_each(|host| site.report(host, News::Age(-31 * DAY.cast_signed())));

@@ -68,6 +68,15 @@ fn second_approver_reads_the_plan_that_the_first_signed() {
 }
 
 #[test]
+fn rollback_needs_no_log() {
+    let shop = restored_site();
+    std::fs::remove_dir_all(shop.path(".machines/shop.pull/store/log")).unwrap();
+
+    let plan = shop.expect(0, "rollback --to web-1 --plan");
+    assert!(plan.stdout.contains("going back to release 2 on web-1"), "{plan}");
+}
+
+#[test]
 fn staged_release_is_promoted_rolled_back_and_replaced() {
     let (shop, mut fields) = (restored_site(), Fields::default());
     assert!(shop.expect(1, PUBLISH).stderr.contains("winter sale"));

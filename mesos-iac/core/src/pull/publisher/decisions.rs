@@ -300,6 +300,8 @@ impl Launch {
 
             let mut access = if is_older || self.course.is_rollback {
                 compare(Some(&old.fingerprint), &new.fingerprint)
+            } else if unknown.contains_key(&number) {
+                find_returning_parts(old, new)
             } else if is_committed && last.is_uncommitted(old.standing.changed) {
                 let parts = find_returning_parts(old, new);
                 if !parts.is_empty() {

@@ -5,7 +5,7 @@ use super::decisions::{Decision, Undone};
 use super::drafts::Definition;
 use super::driver::Stored;
 use super::inquiries::Obstacles;
-use super::manifest::{Checkpoint, Manifest, ReleaseOrigin, Rules, store_index};
+use super::manifest::{Checkpoint, Manifest, Outline, ReleaseOrigin, Rules, store_index};
 use super::recipients::Sighting;
 use super::records::describe_change;
 use super::release::{Past, push_id, result_of};
@@ -207,6 +207,7 @@ impl Launch {
         let is_halted = past.release().is_some_and(|release| release.halted.is_some());
         let withholds_all = !only_continues && past.release().is_some_and(|it| it.halt_by_person(false).is_some());
         let (mut interrupts, mut has_suspended) = (false, false);
+        let stopped = past.find_unresumable_owners();
 
         for name in self.manifest.outline.held.clone() {
             let Some(mut new) = self.manifest.records.remove(&name) else {
@@ -222,6 +223,10 @@ impl Launch {
             let before = kept.standing.phase;
             let phase = match (before, self.part_of(&name, before)) {
                 (Phase::Complete | Phase::Withheld, _) => before,
+                // The host waits for the approvals of its way back.
+                _ if self.returning.contains(&name) && !self.manifest.outline.outside.contains(&name) => {
+                    Phase::Withheld
+                }
                 (_, Part::Continues) => Phase::Rolling,
                 (Phase::Rolling, _) if is_halted || self.narrows => Phase::Withheld,
                 _ if withholds_all
@@ -234,6 +239,11 @@ impl Launch {
             };
             interrupts |= (before, phase) == (Phase::Rolling, Phase::Suspended);
             has_suspended |= phase == Phase::Suspended;
+
+            // A rollout that only prunes leaves the bundle complete. Its request waits for the next promotion.
+            if before == Phase::Complete && self.part_of(&name, before) == Part::Stays && stopped.contains(&name) {
+                kept.prunes.clear();
+            }
 
             kept.proven = new.proven.and_then(|_| kept.proven_bundle());
             kept.standing.phase = phase;
@@ -294,6 +304,15 @@ impl<F: Frontend> Publisher<'_, F> {
 
         launch.manifest.outline.held.extend(unapproved.iter().cloned());
         launch.hold(&past, self.request.only_continues());
+        if self.request.only_continues() {
+            // A host that waits only for approvals stays in its stage.
+            let Outline { outside, held, .. } = &past.last.outline;
+            launch
+                .manifest
+                .outline
+                .outside
+                .retain(|name| outside.contains(name) || !held.contains(name));
+        }
         let reports = self.make_rows(&mut launch, &past, sightings, pushes)?;
         self.show_interrupted(&past.last, &launch.manifest);
         self.show_lacking_commits(&past, &launch.manifest);

@@ -4,8 +4,9 @@
 use super::manifest::{Manifest, ReleaseOrigin, Root, read_origins};
 use super::standing::Phase;
 use super::{Event, Frontend, Publisher};
-use crate::pull::format::{ObjectKind, Release, names};
+use crate::pull::format::{Course, EarlierRelease, ObjectKind, Release, names};
 use crate::pull::store::{Store as _, StoreError, if_intact};
+use crate::state::history::RunOrigin;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
@@ -88,9 +89,22 @@ impl Manifest {
     }
 }
 
+/// Returns the stand-in for the lost head of a release that `later` names.
+fn as_complete(later: &Release, earlier: EarlierRelease) -> Release {
+    Release {
+        origin: RunOrigin::new("publish", "an unknown person".to_owned()),
+        index: earlier.index,
+        manifest: earlier.manifest,
+        halted: None,
+        is_complete: true,
+        course: Course::default(),
+        ..later.clone()
+    }
+}
+
 impl<F: Frontend> Publisher<'_, F> {
     /// Returns the manifest before the release `current`, with all that the earlier ones tell about its hosts.
-    pub(super) fn replay_log(&mut self, current: u64) -> Result<Option<Manifest>, StoreError> {
+    pub(super) fn replay_log(&mut self, current: u64, release: &Release) -> Result<Option<Manifest>, StoreError> {
         let mut releases = Vec::new();
         for (&number, copies) in self.list_log()?.range(..current).rev().take(MAX_REPLAYED) {
             let Some(release) = copies
@@ -111,6 +125,13 @@ impl<F: Frontend> Publisher<'_, F> {
                 self.frontend.notify(Event::Warning { message });
                 break;
             }
+        }
+
+        // The log may have lost the release to which mesos-iac 0.1.3 would go back.
+        let oldest = releases.last().map_or(current, |(number, ..)| *number);
+        let is_known = releases.iter().any(|(.., is_of_this_program)| *is_of_this_program);
+        if let Some(previous) = release.course.previous.filter(|it| it.number < oldest && !is_known) {
+            releases.push((previous.number, as_complete(release, previous), false));
         }
 
         let mut before = None;

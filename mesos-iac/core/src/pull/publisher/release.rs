@@ -46,6 +46,15 @@ impl Past {
             .filter(|target| self.last.rows.get(&target.key.row_id()).is_some_and(Row::is_in_rollout))
     }
 
+    /// Returns the hosts and pools of an unfinished rollout that has halted, or that needs its soak or gate.
+    pub(super) fn find_unresumable_owners(&self) -> BTreeSet<&HostName> {
+        let is_watched = self.parts.iter().any(|(root, _)| root.checkpoint.rules.watches_waves());
+        let is_stopped = self
+            .release()
+            .is_some_and(|it| !it.is_complete && (it.halted.is_some() || is_watched));
+        self.placed().filter(|_| is_stopped).map(Target::owner).collect_tree()
+    }
+
     pub(super) fn has_waiting_release(&self) -> bool {
         !self.last.staged.is_empty() && self.release().is_some_and(|release| !release.course.is_rollback)
     }
@@ -154,7 +163,7 @@ impl<F: Frontend> Publisher<'_, F> {
         if let Some(((root, _), release)) = parts.as_ref().zip(current.head.release.as_ref()) {
             let number = current.head.version.release;
             let before = if last.origins.is_empty() {
-                self.replay_log(number)?
+                self.replay_log(number, release)?
             } else {
                 None
             };

@@ -52,6 +52,13 @@ fn rotate_key(mut access: StoreAccess, role: KeyRole, keeps_release: bool) -> Re
         (_, Some(publish)) => Rotation::Read { publish },
         (_, None) => Rotation::Publish { keeps_release },
     };
+    // A damaged head must not prevent the rotation.
+    let withdrawn = access
+        .reader
+        .head()
+        .ok()
+        .and_then(|it| it.head.release)
+        .filter(|_| !keeps_release);
     let (key, head) = upkeep::rotate_key(&mut access.reader, &root, rotation)?;
     let site = &access.reader.site;
     let file = site.key_path(role, key).display().to_string();
@@ -66,6 +73,13 @@ fn rotate_key(mut access: StoreAccess, role: KeyRole, keeps_release: bool) -> Re
         ),
         None => "the store has no release; hosts keep their bundles until the next `publish`".to_owned(),
     });
+    if withdrawn.is_some_and(|release| !release.is_complete || release.course.held > 0) {
+        lines.push(
+            "the withdrawn release had not reached all hosts; give each stage its own commit with `publish --to`; \
+             `history --from store` shows the commits"
+                .to_owned(),
+        );
+    }
     if !keeps_release && !head.pauses.is_empty() {
         lines.push("pauses stay in force; review them with `status --from store`".to_owned());
     }

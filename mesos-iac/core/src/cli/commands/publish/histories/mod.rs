@@ -181,6 +181,12 @@ impl History<'_> {
     fn start(&mut self, hosts: &[usize], summary: Summary) -> Verdict {
         let waits = |host: usize| host > 0 && summary.unapproved > 0;
         self.model.number = summary.release;
+        if self.model.goes_back {
+            hosts
+                .iter()
+                .filter(|host| waits(**host))
+                .for_each(|host| self.model.hosts[*host].give_up());
+        }
         self.model
             .start(&hosts.iter().copied().filter(|host| !waits(*host)).collect::<Vec<_>>());
         self.finish(summary)

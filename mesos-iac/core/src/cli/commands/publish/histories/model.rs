@@ -60,6 +60,13 @@ impl Expectation {
         self.promise == Promise::Open
     }
 
+    /// Ends an unfinished rollout.
+    pub(super) fn give_up(&mut self) {
+        if self.promise != Promise::Kept {
+            self.promise = Promise::Withdrawn;
+        }
+    }
+
     fn take_offer(&mut self, number: u64, goes_back: bool) {
         let (is_new, is_proven) = (
             self.due != self.offered,
