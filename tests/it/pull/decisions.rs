@@ -93,7 +93,7 @@ fn hotfix_says_what_becomes_of_the_stage() {
         &[
             "release 3 no longer waits",
             "note: web-0: release 3 (commit ",
-            "merge it before `promote`",
+            "publish a commit that contains it",
         ],
     );
     assert_has(&site.status("web-0").stdout, &["lacks the commit of the host"]);
@@ -188,6 +188,39 @@ fn rollback_stops_before_access_or_a_secret_returns() {
     let output = site.roll_out("rollback 1 --undo access,secret --waves 100%").expect(0);
     assert!(!output.stdout.contains("data stay"), "{output}");
     assert_has(&site.publish_value("3").expect(1).stderr, &["--undo rollback"]);
+}
+
+#[test]
+fn outdated_source_brings_no_secret_back() {
+    let mut site = Simulation::published();
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.publish_value("1 --to 'not web-0'").expect(0);
+    site.variables.remove("TOKEN");
+    site.publish_value("2 --to web-0").expect(0);
+
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &[
+            "web-[1-6],workers: secrets return from before release 2 (",
+            "env:TOKEN",
+            "--undo secret",
+        ],
+    );
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.publish_value("2 --to web-0").expect(0);
+    site.roll_out("promote * --waves 100%").expect(0);
+}
+
+#[test]
+fn edit_after_a_rollback_gets_a_warning() {
+    let site = Simulation::published();
+    site.publish_value("bad").expect(0);
+    site.roll_out("rollback --waves 100%").expect(0);
+
+    assert_has(
+        &site.publish_value("edited --plan").expect(0).stderr,
+        &["release 3 (", "has taken back a change of file[/etc/release]"],
+    );
 }
 
 #[test]

@@ -47,6 +47,30 @@ fn plan_lists_the_change_of_a_halted_release() {
 }
 
 #[test]
+fn plan_of_a_pushed_host_omits_past_changes() {
+    let mut site = Simulation::published();
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.publish_value("1").expect(0);
+    site.publish_value("2 --to web-0").expect(0);
+    site.report(1, News::PushBy("ben"));
+
+    let plan = site.roll_out("promote * --plan").expect(0).stdout;
+    assert!(
+        plan.contains("change on web-[1-6]") && !plan.contains("/etc/token"),
+        "{plan}"
+    );
+}
+
+#[test]
+fn removal_names_the_release_that_waits() {
+    let site = Simulation::published();
+    site.publish_value("2 --to web-0").expect(0);
+
+    let removal = site.run("enroll web-4 --remove --force --ssh-config none").expect(0);
+    assert_has(&removal.stdout, &["with `--to`", "release 2 waits"]);
+}
+
+#[test]
 fn late_host_gets_its_release_beside_a_stage() {
     let site = Simulation::published();
     site.run("pause web-3 --for 1h --reason off").expect(0);

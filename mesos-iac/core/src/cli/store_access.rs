@@ -116,6 +116,13 @@ impl StoreArguments {
         Ok(options)
     }
 
+    /// Returns the release that waits for `promote`, as far as the store tells.
+    pub(super) fn find_waiting_release(&self, site: &Site) -> Option<u64> {
+        let access = self.open_with(&RareKeyArguments::default(), site.clone(), Duration::ZERO);
+        let head = access.ok()?.reader.head().ok()?.head;
+        (head.release?.course.held > 0).then_some(head.version.release)
+    }
+
     /// Copies the removed keys of the site into the store. An absent store must not keep a key in the site.
     pub(super) fn store_removals(&self, site: &Site) {
         let access = self.open_with(&RareKeyArguments::default(), site.clone(), SHORT_PATIENCE);

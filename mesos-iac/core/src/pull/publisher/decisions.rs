@@ -12,6 +12,7 @@ use crate::words::{HostName, visible};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_DETAILS: usize = 20;
+const MAX_REPLACED_SECRETS: usize = 10_000;
 
 /// A value of `--undo`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,24 +51,42 @@ impl Decision {
             Self::Commit => ("commit", "publish from a checkout that contains that commit"),
             Self::Rollback => ("rollback", REVERT),
             Self::Access => ("access", REVERT),
-            Self::Secret => ("secret", REVERT),
+            Self::Secret => (
+                "secret",
+                "run `publish` with the current values of the secrets, and without the fault",
+            ),
             Self::Prune => ("prune", "a host prunes all its orphans or none, so add `--prune`"),
             Self::Orphans => ("orphans", "a host prunes all its orphans or none, so omit `--prune`"),
         }
     }
 }
 
-/// The hosts and pools for each decision and its description.
 #[derive(Default)]
-pub(super) struct Undone(BTreeMap<(Decision, String), Vec<HostName>>);
+pub(super) struct Undone {
+    /// The hosts and pools for each decision and its description.
+    decisions: BTreeMap<(Decision, String), Vec<HostName>>,
+    /// The hosts and pools for each warning about a decision that only a person can judge.
+    doubts: BTreeMap<String, Vec<HostName>>,
+}
 
 impl Undone {
     pub(super) fn add(&mut self, decision: Decision, text: String, host: Option<&HostName>) {
-        self.0.entry((decision, text)).or_default().extend(host.cloned());
+        self.decisions
+            .entry((decision, text))
+            .or_default()
+            .extend(host.cloned());
     }
 }
 
 impl Tables {
+    /// Returns the release that has replaced each earlier value of a secret.
+    fn find_replacing_releases(&self) -> BTreeMap<(Mark, Mark), u64> {
+        self.replaced_secrets
+            .iter()
+            .map(|(number, secret)| (*secret, *number))
+            .collect_tree()
+    }
+
     /// Returns whether a resource lets someone log in, or gives rights.
     pub(super) fn is_access(&self, id: Mark) -> bool {
         let (kind, key) = self
@@ -90,20 +109,36 @@ pub(super) fn changed_secrets(old: &Record, new: &Record) -> BTreeSet<Mark> {
     changed.map(|(source, _)| *source).collect_tree()
 }
 
-/// Returns the rollback that has given a host `old`, and whether `new` has every change that it has undone.
-fn find_rollback(old: &Record, new: &Record) -> Option<(u64, bool)> {
-    let undone = old
-        .standing
-        .undone()
-        .filter(|_| old.standing.release < old.standing.changed)?;
-    let bad = undone.fingerprint(old);
-    let corrected = compare(Some(&bad), &new.fingerprint);
-    Some((
-        undone.undone_by?,
-        compare(Some(&bad), &old.fingerprint)
-            .keys()
-            .all(|id| !corrected.contains_key(id)),
-    ))
+/// The effect of a release on a host that has gone back.
+struct Relapse {
+    /// The release that has gone back.
+    rollback: u64,
+    /// True if all undone parts return as they were.
+    is_complete: bool,
+    /// The undone parts that change again.
+    parts: BTreeSet<Mark>,
+}
+
+impl Relapse {
+    fn find(old: &Record, new: &Record) -> Option<Self> {
+        let undone = old
+            .standing
+            .undone()
+            .filter(|_| old.standing.release < old.standing.changed)?;
+        let bad = undone.fingerprint(old);
+        let restored = compare(Some(&bad), &old.fingerprint);
+        let corrected = compare(Some(&bad), &new.fingerprint);
+        let changed = compare(Some(&old.fingerprint), &new.fingerprint);
+
+        Some(Self {
+            rollback: undone.undone_by?,
+            is_complete: restored.keys().all(|id| !corrected.contains_key(id)),
+            parts: restored
+                .into_keys()
+                .filter(|id| changed.contains_key(id))
+                .collect_tree(),
+        })
+    }
 }
 
 /// Returns the parts that the release of `old` has changed, and that `new` has as they were before.
@@ -123,6 +158,20 @@ fn find_returning_parts(old: &Record, new: &Record) -> BTreeMap<Mark, char> {
 }
 
 impl Manifest {
+    /// Returns the old and the new record of each host and pool that a launch adds to the stages of its release.
+    fn list_added<'m>(
+        &'m self,
+        last: &'m Self,
+        is_same_release: bool,
+    ) -> impl Iterator<Item = (&'m HostName, &'m Record, &'m Record)> {
+        // A host that has waited only for approvals has had the check.
+        let is_added = move |name| {
+            !self.outline.outside.contains(name) && (!is_same_release || last.outline.outside.contains(name))
+        };
+        let added = self.records.iter().filter(move |(name, _)| is_added(*name));
+        added.filter_map(|(name, new)| Some((name, last.predecessor(name, new)?, new)))
+    }
+
     fn is_uncommitted(&self, number: u64) -> bool {
         let commit = self.origins.get(&number).and_then(|origin| origin.commit.as_ref());
         commit.is_some_and(|commit| commit.is_dirty)
@@ -168,6 +217,8 @@ impl<F: Frontend> Publisher<'_, F> {
         self.find_halt_and_stage(past, launch);
         launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
+        launch.find_returning_secrets(&past.last);
+        launch.find_relapses(&past.last);
 
         let is_strict = self
             .reader
@@ -181,8 +232,13 @@ impl<F: Frontend> Publisher<'_, F> {
             _ => decision == Decision::Access,
         };
 
+        for (text, hosts) in &launch.undone.doubts {
+            let message = visible(&format!("{}: {text}", abridge_names(hosts)));
+            self.frontend.notify(Event::Warning { message });
+        }
+
         let (mut details, mut refused) = (Vec::new(), BTreeSet::new());
-        for ((decision, text), hosts) in std::mem::take(&mut launch.undone.0) {
+        for ((decision, text), hosts) in std::mem::take(&mut launch.undone.decisions) {
             let text = visible(&if hosts.is_empty() {
                 text
             } else {
@@ -260,24 +316,12 @@ impl Launch {
         }
     }
 
-    /// Finds the commits, rollbacks, ends of access and new secrets that the selected hosts would lose.
+    /// Finds the commits and the ends of access that the selected hosts would lose.
     fn find_returning_content(&mut self, past: &Past, unknown: &BTreeMap<u64, String>) {
-        let (manifest, last, mut rollbacks) = (&self.manifest, &past.last, Vec::new());
+        let (manifest, last) = (&self.manifest, &past.last);
         let is_committed = self.origin.commit.as_ref().is_some_and(|commit| !commit.is_dirty);
-        // A host that has waited only for approvals has had this check.
-        let is_added = |name| {
-            !manifest.outline.outside.contains(name) && (!self.is_same_release || last.outline.outside.contains(name))
-        };
 
-        for (name, new) in manifest.records.iter().filter(|(name, _)| is_added(*name)) {
-            let Some(old) = last.predecessor(name, new) else {
-                continue;
-            };
-            rollbacks.extend(
-                find_rollback(old, new)
-                    .filter(|_| !self.course.is_rollback)
-                    .map(|found| (name, found)),
-            );
+        for (name, old, new) in manifest.list_added(last, self.is_same_release) {
             if old.fingerprint == new.fingerprint {
                 continue;
             }
@@ -319,32 +363,82 @@ impl Launch {
                 continue;
             };
             access.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
-            // `publish` reads the current values of secrets, also for an old commit.
-            let secrets = changed_secrets(old, new)
-                .into_iter()
-                .filter(|_| self.course.is_rollback);
-            for (decision, subject, names) in [
-                (
-                    Decision::Access,
-                    "access returns",
+            if !access.is_empty() {
+                let (source, names) = (
+                    last.describe(old.standing.changed),
                     manifest.tables.list(access.into_keys()),
-                ),
-                (Decision::Secret, "secrets return", manifest.tables.list(secrets)),
-            ] {
-                if !names.is_empty() {
-                    add(
-                        decision,
-                        format!("{subject} from before {}: {names}", last.describe(old.standing.changed)),
-                    );
+                );
+                add(
+                    Decision::Access,
+                    format!("access returns from before {source}: {names}"),
+                );
+            }
+        }
+    }
+
+    /// Finds the secrets that would get an earlier value, from an earlier bundle or from an outdated source.
+    fn find_returning_secrets(&mut self, last: &Manifest) {
+        let replaced = last.tables.find_replacing_releases();
+        for (name, old, new) in self.manifest.list_added(last, self.is_same_release) {
+            let mut lists = BTreeMap::<u64, Vec<Mark>>::new();
+            for secret in new.secrets.iter().filter(|secret| !old.secrets.contains(secret)) {
+                let number = replaced.get(secret).copied();
+                if let Some(number) = number.or(self.course.is_rollback.then_some(old.standing.changed)) {
+                    lists.entry(number).or_default().push(secret.0);
+                }
+            }
+
+            for (number, sources) in lists {
+                let (source, names) = (last.describe(number), self.manifest.tables.list(sources));
+                let text = format!("secrets return from before {source}: {names}");
+                self.undone.add(Decision::Secret, text, Some(name));
+            }
+        }
+    }
+
+    /// Records the values of secrets that the launch replaces with new ones.
+    pub(super) fn note_replaced_secrets(&mut self, last: &Manifest) {
+        let known = last.tables.find_replacing_releases();
+        let Manifest { records, tables, .. } = &mut self.manifest;
+        for (name, new) in records.iter().filter(|_| !self.course.is_rollback) {
+            let old = last.predecessor(name, new).filter(|old| old.secrets != new.secrets);
+            for secret in old.iter().flat_map(|old| &old.secrets) {
+                let is_successor =
+                    |other: &(Mark, Mark)| other.0 == secret.0 && other != secret && !known.contains_key(other);
+                if !known.contains_key(secret) && new.secrets.iter().any(is_successor) {
+                    tables.replaced_secrets.insert((self.number, *secret));
                 }
             }
         }
 
+        while tables.replaced_secrets.len() > MAX_REPLACED_SECRETS {
+            tables.replaced_secrets.pop_first();
+        }
+    }
+
+    /// Finds the hosts on which a release changes again what a rollback has restored.
+    fn find_relapses(&mut self, last: &Manifest) {
+        let added = self
+            .manifest
+            .list_added(last, self.is_same_release)
+            .filter(|_| !self.course.is_rollback);
+        let relapses: Vec<_> = added
+            .filter_map(|(name, old, new)| Some((name, Relapse::find(old, new)?)))
+            .collect();
         // A correction on any host may be that of the fault.
-        if rollbacks.iter().all(|(_, (_, returns))| *returns) {
-            for (name, (number, _)) in rollbacks {
-                let text = format!("all changes return that {} has taken back", last.describe(number));
+        let is_complete = relapses.iter().all(|(_, relapse)| relapse.is_complete);
+
+        for (name, Relapse { rollback, parts, .. }) in relapses {
+            let source = last.describe(rollback);
+            if is_complete {
+                let text = format!("all changes return that {source} has taken back");
                 self.undone.add(Decision::Rollback, text, Some(name));
+            } else if !parts.is_empty() {
+                let names = self.manifest.tables.list(parts);
+                let text = format!(
+                    "{source} has taken back a change of {names}; its fault returns unless this release corrects it"
+                );
+                self.undone.doubts.entry(text).or_default().push(name.clone());
             }
         }
     }

@@ -102,7 +102,7 @@ impl Launch {
     }
 
     /// Completes each record as if its host took the release now.
-    fn follow(&mut self, last: &Manifest, sightings: &[Sighting]) -> serde_json::Result<()> {
+    fn follow(&mut self, last: &mut Manifest, sightings: &[Sighting]) -> serde_json::Result<()> {
         let mut reports = HashMap::<&HostName, Vec<_>>::new();
         for (target, report) in sightings {
             reports.entry(target.owner()).or_default().push(report.as_ref());
@@ -115,7 +115,12 @@ impl Launch {
             ..
         } = &mut self.manifest;
         for (name, record) in records {
-            let (old, reports) = (last.predecessor(name, record), reports.remove(name).unwrap_or_default());
+            let reports = reports.remove(name).unwrap_or_default();
+            if let Some(old) = last.records.get_mut(name) {
+                old.note_reports(&reports);
+            }
+
+            let old = last.predecessor(name, record);
             record.follow(old, self.number, self.course.is_rollback, &reports);
             // A repeated `publish` has a new number, but `rollback` must undo the whole change.
             if let Some(same) = last
@@ -280,7 +285,7 @@ impl<F: Frontend> Publisher<'_, F> {
         mut launch: Launch,
         mut sightings: Vec<Sighting>,
     ) -> Result<(), F::Error> {
-        launch.follow(&past.last, &sightings)?;
+        launch.follow(&mut past.last, &sightings)?;
         let unknown_commits = self.compare_commits(&past, &mut launch);
         self.list_orphans(&mut launch, &past, &sightings, &unknown_commits);
         let pushes = self.find_replaced_pushes(&past.last, &sightings);
@@ -313,6 +318,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 .outside
                 .retain(|name| outside.contains(name) || !held.contains(name));
         }
+        launch.note_replaced_secrets(&past.last);
         let reports = self.make_rows(&mut launch, &past, sightings, pushes)?;
         self.show_interrupted(&past.last, &launch.manifest);
         self.show_lacking_commits(&past, &launch.manifest);

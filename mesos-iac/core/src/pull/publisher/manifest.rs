@@ -208,6 +208,9 @@ pub(super) struct Tables {
     /// Pairs of a resource and a resource with lasting effects, which is the same one or watches it.
     #[serde(default)]
     pub(super) lasting: BTreeSet<(Mark, Mark)>,
+    /// The latest values of secrets that hosts have given up, each after the release that has replaced it.
+    #[serde(default)]
+    pub(super) replaced_secrets: BTreeSet<(u64, (Mark, Mark))>,
 }
 
 impl Tables {
@@ -229,6 +232,7 @@ impl Tables {
         self.changes.extend(other.changes);
         self.objects.extend(other.objects);
         self.lasting.extend(other.lasting);
+        self.replaced_secrets.extend(other.replaced_secrets);
     }
 }
 
@@ -492,6 +496,7 @@ impl Manifest {
         let releases: HashSet<u64> = records()
             .flat_map(|record| record.standing.releases())
             .chain(newest)
+            .chain(self.tables.replaced_secrets.last().map(|(number, _)| *number))
             .collect();
         self.origins.retain(|number, _| releases.contains(number));
         self.tables.objects.retain(|key, _| used.contains(key));

@@ -5,7 +5,7 @@ use super::drafts::Definition;
 use super::manifest::{Fingerprint, Manifest, Record, StoredBundle, Tables};
 use super::recipients::Sighting;
 use super::release::{Past, result_of};
-use super::standing::{Phase, Reports, may_run};
+use super::standing::{Phase, Reports};
 use super::{Event, Frontend, Publisher, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Mark, Progress, mark};
@@ -141,7 +141,7 @@ pub(super) fn describe_change(
     tables: &mut Tables,
 ) -> serde_json::Result<Mark> {
     let (new, earlier) = (&record.fingerprint, &record.standing.earlier);
-    let mut bases: Vec<_> = earlier.iter().filter(|it| may_run(reports, it.bundle.digest)).collect();
+    let mut bases: Vec<_> = earlier.iter().filter(|it| it.may_run(reports)).collect();
     let is_first = matches!(reports, [Some(report)] if report.bundle.is_none());
     if bases.is_empty() && !is_first {
         match last.filter(|last| last.fingerprint == *new) {

@@ -163,7 +163,7 @@ impl<F: Frontend> Publisher<'_, F> {
         }
     }
 
-    /// Says what a hotfix does to the release that waits, and which hosts have a commit that the release lacks.
+    /// Names the waiting release that a hotfix replaces, and the hosts with a commit that the release lacks.
     pub(super) fn show_lacking_commits(&mut self, past: &Past, manifest: &Manifest) {
         if past.has_waiting_release() && manifest.outline.lacks_commit_of(past.number()) {
             let waiting = past
@@ -185,7 +185,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let kept = manifest.describe(number);
             self.note(
                 hosts,
-                &format!("{kept} stays; the definition lacks that commit, so merge it before `promote`"),
+                &format!("{kept} stays; before `promote`, publish a commit that contains it"),
             );
         }
     }

@@ -31,8 +31,14 @@ impl<F: Frontend> Publisher<'_, F> {
                 "cannot promote release {expected}: the store has {}",
                 past.last.describe(number)
             );
-            let hint = "try that release, or publish the commit of the expected one with `--to`";
-            return Err(Refusal::new(visible(&message), hint).into());
+            let commit = past
+                .last
+                .origins
+                .get(&expected)
+                .and_then(|origin| origin.commit.as_ref());
+            let commit = commit.map_or_else(|| "the commit of the expected one".to_owned(), ToString::to_string);
+            let hint = format!("try that release, or stage {commit} again with `publish --to HOSTS --undo commit`");
+            return Err(Refusal::new(visible(&message), visible(&hint)).into());
         }
         if let Some(reason) = release.halted.as_ref().filter(|_| self.request.keeps_halt) {
             let message = visible(&format!(

@@ -1,7 +1,7 @@
 //! The releases of one host or pool: the one that is due, the one before, and those that it may still run.
 
 use super::manifest::{Fingerprint, Record, StoredBundle};
-use crate::pull::format::{Digest, Mark, Progress, Report, RowReleases, mark};
+use crate::pull::format::{Mark, Progress, Report, RowReleases, mark};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
@@ -42,6 +42,9 @@ pub(super) struct EarlierBundle {
     pub(super) is_previous: bool,
     /// The release that has gone back from this bundle.
     pub(super) undone_by: Option<u64>,
+    /// True once all hosts have reported a later bundle as applied.
+    #[serde(default)]
+    is_left: bool,
     /// Positions of the current parts that it lacks.
     omitted: Box<[usize]>,
     /// Its other parts, with their positions.
@@ -71,6 +74,7 @@ impl EarlierBundle {
             bundle: old.bundle,
             is_previous: false,
             undone_by: None,
+            is_left: false,
             omitted: omitted.into(),
             inserted: inserted.into(),
             secrets: old.secrets.as_slice().into(),
@@ -91,6 +95,20 @@ impl EarlierBundle {
         Fingerprint { parts, controlled }
     }
 
+    /// Returns whether a host may have parts of the bundle. After a failure, the report names only the latest one.
+    pub(super) fn may_run(&self, reports: &Reports<'_>) -> bool {
+        let is_certain = |report: &Report| matches!(report.progress, Progress::Applied | Progress::Waiting);
+        let is_unknown = reports.iter().any(|report| !report.is_some_and(is_certain));
+        self.is_reported(reports) || is_unknown && !self.is_left
+    }
+
+    fn is_reported(&self, reports: &Reports<'_>) -> bool {
+        reports
+            .iter()
+            .flatten()
+            .any(|report| report.bundle == Some(self.bundle.digest))
+    }
+
     pub(super) fn restore(&self, current: &Record) -> Record {
         let mut record = Record::new(current.id, self.bundle, self.fingerprint(current));
         record.secrets = self.secrets.to_vec();
@@ -102,14 +120,6 @@ impl EarlierBundle {
 
 /// The reports of a host, or of the members of a pool.
 pub(super) type Reports<'r> = [Option<&'r Report>];
-
-/// Returns whether a host may have parts of a bundle. After a failure, the report names only the latest one.
-pub(super) fn may_run(reports: &Reports<'_>, bundle: Digest) -> bool {
-    let is_certain = |report: &Report| matches!(report.progress, Progress::Applied | Progress::Waiting);
-    reports
-        .iter()
-        .any(|report| report.is_none_or(|report| report.bundle == Some(bundle) || !is_certain(report)))
-}
 
 impl Standing {
     pub(super) fn previous(&self) -> Option<&EarlierBundle> {
@@ -148,6 +158,18 @@ impl Standing {
 }
 
 impl Record {
+    /// Remembers that the earlier bundles are gone, which the report after a later push or failure does not tell.
+    pub(super) fn note_reports(&mut self, reports: &Reports<'_>) {
+        let is_applied =
+            |report: &Report| report.bundle == Some(self.bundle.digest) && report.progress == Progress::Applied;
+        if !reports.is_empty() && reports.iter().all(|report| report.is_some_and(is_applied)) {
+            self.standing
+                .earlier
+                .iter_mut()
+                .for_each(|earlier| earlier.is_left = true);
+        }
+    }
+
     /// Makes this record the successor of `old` in the release `number`. Going back keeps the number of the record.
     pub(super) fn follow(&mut self, old: Option<&Self>, number: u64, is_rollback: bool, reports: &Reports<'_>) {
         let mut standing = Standing {
@@ -185,13 +207,16 @@ impl Record {
         let mut list = vec![replaced];
         for (index, earlier) in old.standing.earlier.iter().enumerate() {
             let (digest, is_previous) = (earlier.bundle.digest, earlier.is_previous && keeps_previous);
-            let is_reported = reports.iter().flatten().any(|report| report.bundle == Some(digest));
             // The oldest one is the last that the host has applied completely.
             let has_room = list.len() < MAX_EARLIER || index + 1 == old.standing.earlier.len();
 
-            if is_previous || digest != self.bundle.digest && (is_reported || has_room && may_run(reports, digest)) {
+            if is_previous
+                || digest != self.bundle.digest
+                    && (earlier.is_reported(reports) || has_room && earlier.may_run(reports))
+            {
                 list.push(EarlierBundle {
                     is_previous,
+                    is_left: earlier.is_left,
                     ..EarlierBundle::new(&earlier.restore(old), &self.fingerprint)
                 });
             }

@@ -419,7 +419,7 @@ impl<'h> Assessor<'h> {
             let reason = match report.progress {
                 Progress::Running => "the host is applying the release",
                 Progress::Applied if row.releases.as_ref().is_some_and(|it| it.is_ahead) => {
-                    "the newest release lacks the commit of the host; merge both, and run `publish --to`"
+                    "the newest release lacks the commit of the host; publish one that contains it"
                 }
                 Progress::Applied if row.is_staged => "the host waits for `promote`",
                 Progress::Applied if must_prune => {

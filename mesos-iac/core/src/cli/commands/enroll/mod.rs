@@ -22,7 +22,6 @@ use crate::pull::site::Site;
 use crate::pull::{client, now, upkeep};
 use crate::words::{HostName, HumanDuration};
 use clap::{Args, ValueEnum};
-use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -80,8 +79,6 @@ struct EnrollCx<'a> {
     cluster: &'a Cluster,
     arguments: &'a EnrollArguments,
     site: Site,
-    /// The release that waits for `promote`, once the store is open.
-    staged: Cell<Option<u64>>,
 }
 
 pub(in crate::cli) fn enroll(
@@ -96,7 +93,6 @@ pub(in crate::cli) fn enroll(
         cluster,
         arguments,
         site: Site::new(machines, cluster.name()),
-        staged: Cell::default(),
     };
     cx.site.settings()?;
     match &arguments.pool {
@@ -136,9 +132,6 @@ impl EnrollCx<'_> {
             return Err(CliError::usage("the head in the store has expired, so hosts refuse it")
                 .with_hint("run `publish --renew`"));
         }
-        let is_staged = head.release.as_ref().is_some_and(|release| release.course.held > 0);
-        self.staged.set(is_staged.then_some(head.version.release));
-
         let login = access.host_login()?;
         // A named host tests the login at once. A join script may first run weeks later, and unattended.
         if arguments.pool.is_some() {
@@ -191,8 +184,10 @@ impl EnrollCx<'_> {
     }
 
     fn describe_next_step(&self) -> String {
-        let stage = self.staged.get().map(|number| {
-            format!(" with `--to`, from the commit that these hosts should run; release {number} waits for `promote`")
+        let stage = self.arguments.store.find_waiting_release(&self.site).map(|number| {
+            format!(
+                " with `--to`, from the commit that the selected hosts should run; release {number} waits for `promote`"
+            )
         });
         let stage = stage.unwrap_or_default();
 
