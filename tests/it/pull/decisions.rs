@@ -212,6 +212,29 @@ fn outdated_source_brings_no_secret_back() {
 }
 
 #[test]
+fn rollback_outlasts_a_hotfix_but_not_its_correction() {
+    let mut site = with_leaver();
+    sh(&site, &format!("{COMMIT} bad"));
+    site.publish_value("bad").expect(0);
+    site.roll_out("rollback --to 'not web-0' --waves 100%").expect(0);
+
+    sh(&site, "git checkout -q HEAD~");
+    site.variables.insert("TOKEN", "new-token".to_owned());
+    site.publish_value("2 --to 'not web-0'").expect(0);
+    sh(&site, "git checkout -q -");
+    site.publish_value("bad --to web-0").expect(0);
+    assert_has(
+        &site.roll_out("promote *").expect(1).stderr,
+        &["that release 4 (", "--undo rollback"],
+    );
+
+    sh(&site, &format!("{COMMIT} revert"));
+    site.publish_value("2 --to *").expect(0);
+    let plan = site.publish_value("bad --plan").expect(0);
+    assert!(!plan.stderr.contains("taken back"), "{plan}");
+}
+
+#[test]
 fn edit_after_a_rollback_gets_a_warning() {
     let site = Simulation::published();
     site.publish_value("bad").expect(0);

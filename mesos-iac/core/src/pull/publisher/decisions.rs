@@ -4,7 +4,7 @@ use super::launch::Launch;
 use super::manifest::{Manifest, Record, Tables};
 use super::records::compare;
 use super::release::Past;
-use super::standing::Phase;
+use super::standing::{Phase, TakenBack};
 use super::{Event, Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::Mark;
@@ -41,7 +41,6 @@ impl Decision {
 
     /// Returns the name, and the way to keep the decision.
     pub(crate) const fn describe(self) -> (&'static str, &'static str) {
-        const REVERT: &str = "publish a new commit that reverts only the fault";
         match self {
             Self::Halt => ("halt", "`promote --continue` or `rollback` ends a halt"),
             Self::Stage => (
@@ -49,12 +48,9 @@ impl Decision {
                 "select hosts with `--to`, or finish the earlier release with `promote` first",
             ),
             Self::Commit => ("commit", "publish from a checkout that contains that commit"),
-            Self::Rollback => ("rollback", REVERT),
-            Self::Access => ("access", REVERT),
-            Self::Secret => (
-                "secret",
-                "run `publish` with the current values of the secrets, and without the fault",
-            ),
+            Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
+            Self::Access => ("access", "publish a commit in which that access stays ended"),
+            Self::Secret => ("secret", "publish a commit with the current values of the secrets"),
             Self::Prune => ("prune", "a host prunes all its orphans or none, so add `--prune`"),
             Self::Orphans => ("orphans", "a host prunes all its orphans or none, so omit `--prune`"),
         }
@@ -109,38 +105,6 @@ pub(super) fn changed_secrets(old: &Record, new: &Record) -> BTreeSet<Mark> {
     changed.map(|(source, _)| *source).collect_tree()
 }
 
-/// The effect of a release on a host that has gone back.
-struct Relapse {
-    /// The release that has gone back.
-    rollback: u64,
-    /// True if all undone parts return as they were.
-    is_complete: bool,
-    /// The undone parts that change again.
-    parts: BTreeSet<Mark>,
-}
-
-impl Relapse {
-    fn find(old: &Record, new: &Record) -> Option<Self> {
-        let undone = old
-            .standing
-            .undone()
-            .filter(|_| old.standing.release < old.standing.changed)?;
-        let bad = undone.fingerprint(old);
-        let restored = compare(Some(&bad), &old.fingerprint);
-        let corrected = compare(Some(&bad), &new.fingerprint);
-        let changed = compare(Some(&old.fingerprint), &new.fingerprint);
-
-        Some(Self {
-            rollback: undone.undone_by?,
-            is_complete: restored.keys().all(|id| !corrected.contains_key(id)),
-            parts: restored
-                .into_keys()
-                .filter(|id| changed.contains_key(id))
-                .collect_tree(),
-        })
-    }
-}
-
 /// Returns the parts that the release of `old` has changed, and that `new` has as they were before.
 fn find_returning_parts(old: &Record, new: &Record) -> BTreeMap<Mark, char> {
     let Some(previous) = old
@@ -182,7 +146,10 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Asks Git which commits of earlier releases the launch contains. Returns the reason for each missing answer.
     pub(super) fn compare_commits(&self, past: &Past, launch: &mut Launch) -> BTreeMap<u64, String> {
         let standings = past.last.records.values().map(|record| &record.standing);
-        let numbers = standings.flat_map(|it| it.postponed.values().copied().chain([it.release]));
+        let numbers = standings.flat_map(|it| {
+            let undone = it.taken_back.iter().map(|undone| undone.release);
+            it.postponed.values().copied().chain(undone).chain([it.release])
+        });
         let numbers: BTreeSet<u64> = numbers
             .chain([past.number()])
             .filter(|_| !launch.course.is_rollback)
@@ -218,7 +185,10 @@ impl<F: Frontend> Publisher<'_, F> {
         launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
         launch.find_returning_secrets(&past.last);
-        launch.find_relapses(&past.last);
+        if !launch.course.is_rollback {
+            launch.find_relapses(&past.last);
+            launch.forget_answered_rollbacks(&past.last);
+        }
 
         let is_strict = self
             .reader
@@ -418,28 +388,62 @@ impl Launch {
 
     /// Finds the hosts on which a release changes again what a rollback has restored.
     fn find_relapses(&mut self, last: &Manifest) {
-        let added = self
-            .manifest
-            .list_added(last, self.is_same_release)
-            .filter(|_| !self.course.is_rollback);
-        let relapses: Vec<_> = added
-            .filter_map(|(name, old, new)| Some((name, Relapse::find(old, new)?)))
-            .collect();
-        // A correction on any host may be that of the fault.
-        let is_complete = relapses.iter().all(|(_, relapse)| relapse.is_complete);
+        let mut rollbacks = BTreeMap::<u64, Vec<_>>::new();
+        for (name, old, new) in self.manifest.list_added(last, self.is_same_release) {
+            for undone in &old.standing.taken_back {
+                rollbacks
+                    .entry(undone.rollback)
+                    .or_default()
+                    .push((name, old, new, undone));
+            }
+        }
 
-        for (name, Relapse { rollback, parts, .. }) in relapses {
-            let source = last.describe(rollback);
-            if is_complete {
-                let text = format!("all changes return that {source} has taken back");
-                self.undone.add(Decision::Rollback, text, Some(name));
-            } else if !parts.is_empty() {
-                let names = self.manifest.tables.list(parts);
-                let text = format!(
-                    "{source} has taken back a change of {names}; its fault returns unless this release corrects it"
-                );
-                self.undone.doubts.entry(text).or_default().push(name.clone());
+        for (number, hosts) in rollbacks {
+            let source = last.describe(number);
+            // A correction on any host may be that of the fault.
+            let returns = hosts
+                .iter()
+                .all(|(_, _, new, undone)| undone.is_part_of(&new.fingerprint));
+
+            for (name, old, new, undone) in hosts {
+                let names = self.manifest.tables.list(list_changed_parts(undone, old, new));
+                if names.is_empty() {
+                    continue;
+                }
+                if returns {
+                    let text = format!("all changes return that {source} has taken back");
+                    self.undone.add(Decision::Rollback, text, Some(name));
+                } else if !self.manifest.outline.lacks_commit_of(undone.release) {
+                    let text = format!(
+                        "{source} has taken back a change of {names}; its fault returns unless this release corrects it"
+                    );
+                    self.undone.doubts.entry(text).or_default().push(name.clone());
+                }
             }
         }
     }
+
+    /// Ends the memory of a rollback with the first release that builds on the undone one. A hotfix keeps it.
+    fn forget_answered_rollbacks(&mut self, last: &Manifest) {
+        let Manifest { records, outline, .. } = &mut self.manifest;
+        for (name, new) in records
+            .iter_mut()
+            .filter(|(_, new)| !new.standing.taken_back.is_empty())
+        {
+            let mut undone = std::mem::take(&mut new.standing.taken_back);
+            undone.retain(|undone| match outline.contains_commit_of.get(&undone.release) {
+                Some(is_contained) => !is_contained,
+                None => last
+                    .predecessor(name, new)
+                    .is_some_and(|old| list_changed_parts(undone, old, new).is_empty()),
+            });
+            new.standing.taken_back = undone;
+        }
+    }
+}
+
+/// Returns the parts of an undone change that differ between two records.
+fn list_changed_parts(undone: &TakenBack, old: &Record, new: &Record) -> Vec<Mark> {
+    let changed = compare(Some(&old.fingerprint), &new.fingerprint).into_keys();
+    changed.filter(|id| undone.parts.contains_key(id)).collect()
 }

@@ -477,6 +477,7 @@ impl Manifest {
         let mut used: HashSet<Mark> = listed.iter().copied().collect();
         for record in records() {
             used.extend(record.standing.postponed.keys().chain([&record.change]));
+            used.extend(record.standing.taken_back.iter().flat_map(|it| it.parts.keys()));
             for earlier in &record.standing.earlier {
                 let parts = earlier.inserted.iter().map(|(_, part)| part).chain(&earlier.secrets);
                 used.extend(parts.map(|(name, _)| name));

@@ -1,12 +1,15 @@
 //! The releases of one host or pool: the one that is due, the one before, and those that it may still run.
 
 use super::manifest::{Fingerprint, Record, StoredBundle};
+use super::records::compare;
+use crate::collect::CollectTree as _;
 use crate::pull::format::{Mark, Progress, Report, RowReleases, mark};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
 /// Limit on the earlier bundles of a host whose report does not name the one that it runs.
 const MAX_EARLIER: usize = 8;
+const MAX_TAKEN_BACK: usize = 4;
 
 /// The progress of the bundle of a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +34,44 @@ pub(super) struct Standing {
     pub(super) earlier: Vec<EarlierBundle>,
     /// The release that has asked to prune each resource which the bundle of an older commit declares.
     pub(super) postponed: BTreeMap<Mark, u64>,
+    /// The rollbacks that no release has answered yet. The newest comes first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) taken_back: Vec<TakenBack>,
+}
+
+/// The change that a rollback has undone on a host.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct TakenBack {
+    pub(super) rollback: u64,
+    /// The release with the change.
+    pub(super) release: u64,
+    /// The content of each changed part in that release, or `None` if the release lacks the part.
+    pub(super) parts: BTreeMap<Mark, Option<Mark>>,
+}
+
+impl TakenBack {
+    fn new(rollback: u64, bad: &Record, restored: &Fingerprint) -> Self {
+        let changed = compare(Some(&bad.fingerprint), restored).into_keys();
+        Self {
+            rollback,
+            release: bad.standing.changed,
+            parts: changed.map(|id| (id, bad.fingerprint.content_of(id))).collect_tree(),
+        }
+    }
+
+    pub(super) fn is_part_of(&self, fingerprint: &Fingerprint) -> bool {
+        self.parts
+            .iter()
+            .all(|(id, content)| fingerprint.content_of(*id) == *content)
+    }
+}
+
+impl Fingerprint {
+    pub(super) fn content_of(&self, id: Mark) -> Option<Mark> {
+        self.parts
+            .iter()
+            .find_map(|(other, content)| (*other == id).then_some(*content))
+    }
 }
 
 /// An earlier record, as its difference from the current one.
@@ -154,6 +195,7 @@ impl Standing {
         earlier
             .chain([self.release, self.changed])
             .chain(self.postponed.values().copied())
+            .chain(self.taken_back.iter().flat_map(|it| [it.rollback, it.release]))
     }
 }
 
@@ -186,6 +228,17 @@ impl Record {
                 standing.changed = old.standing.changed;
             }
             standing.postponed.clone_from(&old.standing.postponed);
+            standing.taken_back.clone_from(&old.standing.taken_back);
+            if is_rollback && !has_same_content {
+                standing.taken_back.retain(|it| !it.is_part_of(&self.fingerprint));
+                // `rollback RELEASE` can also end an earlier rollback.
+                if self.standing.release < old.standing.release {
+                    standing
+                        .taken_back
+                        .insert(0, TakenBack::new(number, old, &self.fingerprint));
+                    standing.taken_back.truncate(MAX_TAKEN_BACK);
+                }
+            }
 
             if old.bundle.digest == self.bundle.digest {
                 standing.earlier.clone_from(&old.standing.earlier);
