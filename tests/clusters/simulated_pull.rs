@@ -48,8 +48,14 @@ pub(crate) fn with_workers(at_most: u32) -> Result<Cluster> {
     if let Ok(window) = std::env::var("REBOOT_WINDOW") {
         cluster = cluster.reboot_window("*", &window);
     }
+    let last = std::env::var("LAST_HOST").unwrap_or_else(|_| "7".to_owned());
     cluster
-        .hosts(hosts("web-[0-7]").connect("127.0.0.1").port(1).role(Simulated))
+        .hosts(
+            hosts(&format!("web-[0-{last}]"))
+                .connect("127.0.0.1")
+                .port(1)
+                .role(Simulated),
+        )
         .pool(pool("workers").at_most(at_most).role(Simulated))
         .pool(pool("builders").at_most(2).role(Simulated))
         .build()

@@ -1,8 +1,10 @@
 //! Commands for some hosts while others have another release. `web-0` is staging.
 
-use super::simulation::{DAY, Simulation, assert_has};
+use super::simulation::{DAY, PUBLISH, SECRET, Simulation, assert_has};
 use super::windows::closed_window;
+use crate::support::example_program_path;
 use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+use serde_json::json;
 
 const PRODUCTION: &str = "--to 'not web-0' --waves 100%";
 
@@ -99,8 +101,43 @@ fn promotion_keeps_its_gate_through_later_stages() {
         &["missing `--gate`"],
     );
     site.roll_out("promote --continue --gate true").expect(3);
-    site.roll_out("promote --continue --gate true --override").expect(0);
+    let output = site.roll_out("promote --continue --gate true --override").expect(0);
+    assert_has(
+        &output.stdout,
+        &["continuing release 2\n", "the rollout of release 2 is complete"],
+    );
+    assert!(!output.stdout.contains("release 3"), "{output}");
     assert_eq!(site.releases(), ["3", "2", "2", "2", "2", "2", "2"]);
+}
+
+#[test]
+fn interrupted_promotion_names_the_newer_release() {
+    let mut site = Simulation::published();
+    site.publish_value("2 --to web-0").expect(0);
+
+    // The gate stands for CI, which stages the next merge during the promotion.
+    let program = example_program_path("clusters").display().to_string();
+    site.variables
+        .extend([("PROGRAM", program), ("TOKEN", SECRET.to_owned())]);
+    let stage = format!("\"$PROGRAM\" {PUBLISH} --to web-0 --set simulated.release=3");
+    assert_has(
+        &site.roll_out(&format!("promote * --gate '{stage}'")).expect(6).stderr,
+        &["release 3 has followed release 2", "`promote --continue`"],
+    );
+
+    site.roll_out("promote --continue --gate true --waves 100%").expect(0);
+    assert_eq!(site.releases(), ["3", "2", "2", "2", "2", "2", "2"]);
+}
+
+#[test]
+fn status_names_a_host_that_the_checkout_lacks() {
+    let site = Simulation::published();
+    assert_eq!(site.release()["not_defined"], json!([]));
+
+    let older = site.lab.run_with(&["status", "--from", "store"], |command| {
+        command.env("LAST_HOST", "5");
+    });
+    assert_has(&older.stdout, &["not in this checkout, so not checked: web-6\n"]);
 }
 
 #[test]

@@ -47,7 +47,7 @@ impl Decision {
                 "stage",
                 "select hosts with `--to`, or finish the earlier release with `promote` first",
             ),
-            Self::Commit => ("commit", "publish from a checkout that contains that commit"),
+            Self::Commit => ("commit", "publish from a checkout that contains all of that release"),
             Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
             Self::Access => ("access", "publish a commit in which that access stays ended"),
             Self::Secret => ("secret", "publish a commit with the current values of the secrets"),

@@ -408,7 +408,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let release = self.write_release(&mut current, number, release, true, &moved_pauses)?;
         rollout.note_roll_call(current.head.version);
         (self.summary.release, self.summary.complete, self.summary.has_started) = (number, release.is_complete, true);
-        self.frontend.notify(Event::ReleaseStored { release: number });
+        self.show_start(&manifest, Event::ReleaseStored { release: number });
         let stored = Stored {
             current,
             release,

@@ -10,7 +10,7 @@ use crate::pull::format::{
 };
 use crate::pull::reader::reports::{ReadKeys, Reporter};
 use crate::pull::reader::{CONTENTS, Reader};
-use crate::pull::site::Removal;
+use crate::pull::site::{Removal, SiteError};
 use crate::pull::store::{Store as _, StoreError, if_intact, in_parallel};
 use crate::state::history::{Commit, RunOrigin};
 use crate::words::{HostName, HumanDuration};
@@ -383,6 +383,22 @@ pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) 
     let origins =
         open::<Root>(reader, keys, release.manifest).and_then(|root| open_or_default(reader, keys, root.origins));
     Ok(if_intact(origins)?.unwrap_or_default())
+}
+
+/// Returns the hosts and pools of a release, apart from removed hosts. A damaged manifest has none.
+pub(crate) fn read_owners(
+    reader: &Reader,
+    keys: &ReadKeys,
+    release: &Release,
+) -> Result<BTreeSet<HostName>, SiteError> {
+    let parts = open::<Root>(reader, keys, release.manifest)
+        .and_then(|root| in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part)));
+    let targets = if_intact(parts)?.into_iter().flatten().flatten();
+
+    let removals = reader.merge_removals(BTreeSet::new(), false)?;
+    let removed: HashSet<Id> = removals.iter().map(|removal| removal.row).collect();
+    let kept = targets.filter(|target| !removed.contains(&target.key.row_id()));
+    Ok(kept.map(|target| target.owner().clone()).collect_tree())
 }
 
 impl Manifest {

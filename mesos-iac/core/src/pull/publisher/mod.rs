@@ -38,7 +38,7 @@ pub(crate) use {
     decisions::Decision,
     driver::amend_head,
     inquiries::PlannedHost,
-    manifest::{Origins, Rules, read_origins, read_resource_names},
+    manifest::{Origins, Rules, read_origins, read_owners, read_resource_names},
 };
 
 use super::format::{FormatError, PrivateKey};
@@ -201,6 +201,10 @@ pub(crate) enum Event {
         wave: usize,
         hosts: Vec<HostName>,
     },
+    /// The start of a rollout that gives hosts the earlier releases that are due to them.
+    DueReleasesContinued {
+        releases: BTreeSet<u64>,
+    },
     ReleaseStored {
         release: u64,
     },
@@ -264,6 +268,9 @@ pub(crate) struct Summary {
     pub(crate) stranded: usize,
     /// Number of hosts that prune only with a due reboot.
     pub(crate) unpruned: usize,
+    /// The releases that the rollout brings, unless that is only the newest one.
+    #[serde(skip)]
+    pub(crate) due_releases: BTreeSet<u64>,
     /// True once this command has written a release or continued its rollout.
     #[serde(skip)]
     pub(crate) has_started: bool,

@@ -325,9 +325,8 @@ impl<F: Frontend> Publisher<'_, F> {
             .iter()
             .map(|target| reports.remove(&target.key).flatten());
         let rollout = build_rollout(definition, &manifest, &release, checkpoint, reports, false);
-        self.frontend.notify(Event::ReleaseContinued {
-            release: self.summary.release,
-        });
+        let number = self.summary.release;
+        self.show_start(&manifest, Event::ReleaseContinued { release: number });
         self.show_changes(&manifest, &rollout, &BTreeSet::new(), &release.course);
         let stored = Stored {
             current: past.current,

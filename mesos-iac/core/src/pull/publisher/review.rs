@@ -190,6 +190,20 @@ impl<F: Frontend> Publisher<'_, F> {
         }
     }
 
+    /// Announces a rollout with `event`, after the earlier releases that it brings.
+    pub(super) fn show_start(&mut self, manifest: &Manifest, event: Event) {
+        let placed = manifest
+            .rows
+            .values()
+            .filter(|row| manifest.outline.continues && row.is_in_rollout());
+        let releases: BTreeSet<u64> = placed.filter_map(|row| row.release_of(row.bundle)).collect_tree();
+        if releases.iter().any(|number| *number != self.summary.release) {
+            self.summary.due_releases.clone_from(&releases);
+            self.frontend.notify(Event::DueReleasesContinued { releases });
+        }
+        self.frontend.notify(event);
+    }
+
     pub(super) fn show_not_undone(
         &mut self,
         manifest: &Manifest,

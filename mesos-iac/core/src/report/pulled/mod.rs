@@ -9,7 +9,7 @@ use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
 use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey};
-use crate::pull::publisher::{Origins, read_origins};
+use crate::pull::publisher::{Origins, read_origins, read_owners};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -31,6 +31,8 @@ pub(crate) struct PullStatus {
     hosts: Vec<PulledHost>,
     pools: Vec<PoolStatus>,
     unenrolled: Vec<HostName>,
+    /// Hosts and pools of the release that the definition lacks.
+    undefined: Vec<HostName>,
     now: u64,
     traffic: Traffic,
     pub(crate) results: FleetResults,
@@ -82,6 +84,7 @@ impl PullStatus {
             hosts: Vec::new(),
             pools: Vec::new(),
             unenrolled: scope.unenrolled.clone(),
+            undefined: Vec::new(),
             now: crate::pull::now(),
             traffic: Traffic::default(),
             results: FleetResults::default(),
@@ -96,6 +99,11 @@ impl PullStatus {
             Ok::<_, StoreError>(assessor.assess(name.clone(), *key, None, received))
         })?;
 
+        let mut known_rows = scope
+            .hosts
+            .iter()
+            .filter(|(_, key)| assessor.row(*key).is_some())
+            .count();
         for (pool, at_most) in &scope.pools {
             let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else {
                 continue;
@@ -109,11 +117,13 @@ impl PullStatus {
                 .filter(|row| Some(row.bundle) == bundle)
                 .count()
                 .saturating_sub(1);
+            let present = found.present.iter().filter(|(key, _)| has_row(key)).count();
+            known_rows += present + usize::from(bundle.is_some());
             status.pools.push(PoolStatus {
                 pool: pool.clone(),
                 members: found.present.len().min(*at_most),
                 at_most: *at_most,
-                absent: published.saturating_sub(found.present.iter().filter(|(key, _)| has_row(key)).count()),
+                absent: published.saturating_sub(present),
                 invalid_reports: found.invalid.len(),
                 is_overfull: found.is_overfull || found.present.len() > *at_most,
             });
@@ -127,6 +137,19 @@ impl PullStatus {
                 }
             }
         }
+        if let Some(release) = head
+            .release
+            .as_ref()
+            .filter(|_| scope.is_whole && known_rows < rows.len())
+        {
+            let mut owners = read_owners(reader, keys, release)?;
+            let (hosts, pools) = (scope.hosts.iter().map(|it| &it.0), scope.pools.iter().map(|it| &it.0));
+            for name in hosts.chain(pools).chain(&scope.unenrolled) {
+                owners.remove(name);
+            }
+            status.undefined.extend(owners);
+        }
+
         let mut drains = HashMap::<HostName, Vec<Reason>>::new();
         for holder in &assessed {
             for host in &holder.drained_hosts {

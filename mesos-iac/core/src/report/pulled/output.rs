@@ -143,6 +143,7 @@ impl PullStatus {
             "expires": self.head.expires,
             "pools": self.pools,
             "not_enrolled": self.unenrolled,
+            "not_defined": self.undefined,
             "traffic": self.traffic,
         });
         reporter.write_line(&named("pull_release", line))?;
@@ -279,6 +280,12 @@ impl PullStatus {
             notes.push(format!(
                 "not enrolled, so not checked: {}",
                 detail.format_names(&self.unenrolled)
+            ));
+        }
+        if !self.undefined.is_empty() {
+            let names = detail.format_names(&self.undefined);
+            notes.push(format!(
+                "in the release, but not in this checkout, so not checked: {names}"
             ));
         }
         // A report from the far future has no known age.

@@ -11,6 +11,7 @@ pub(in crate::cli) use arguments::{PromoteArguments, PublishArguments, RollbackA
 
 use crate::cli::args::{Selection, TargetArguments};
 use crate::cli::error::CliError;
+use crate::cli::exit_code;
 use crate::cli::host_run::Secrets;
 use crate::cli::run_origin;
 use crate::cli::selection::matching_hosts_and_pools;
@@ -204,7 +205,7 @@ fn roll_out(
                 &format!("release {} is unfinished: {}", summary.release, error.message()),
             );
         }
-        return Err(error);
+        return Err(explain_conflict(error, &access.reader, summary.release));
     }
     let Outcome { text, result, exit } = Outcome::of(command, &summary, &request);
     let written = frontend.output.finish(&summary, access.reader.store.traffic(), &text);
@@ -213,6 +214,20 @@ fn roll_out(
     }
     let code = exit?;
     written.map(|()| ExitCode::from(code))
+}
+
+/// Advises against a plain repetition if another command has replaced the release `own`, as CI does after a merge.
+fn explain_conflict(error: CliError, reader: &Reader, own: u64) -> CliError {
+    let is_conflict = error.exit_code() == ExitCode::from(exit_code::LOCKED);
+    let head = is_conflict.then(|| reader.head().ok()).flatten();
+    let Some(newest) = head.map(|it| it.head.version.release).filter(|newest| *newest > own) else {
+        return error;
+    };
+
+    error.with_hint(format!(
+        "release {newest} has followed release {own}, and `promote HOSTS` would now roll it out; `status --from store` \
+         shows what runs where, and `promote --continue` finishes what is still due"
+    ))
 }
 
 /// Names the hosts that have entered the selection of `store approvals` since. The rules list hosts by name.

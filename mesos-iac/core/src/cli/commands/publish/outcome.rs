@@ -1,5 +1,6 @@
 //! Turns the summary of a rollout into its last line and its exit code.
 
+use super::output::name_releases;
 use crate::cli::error::CliError;
 use crate::cli::exit_code;
 use crate::pull::publisher::{Request, Summary};
@@ -27,21 +28,22 @@ impl Outcome {
             ..
         } = *summary;
         let progress = format!("applied on {applied} of {changed} changed hosts");
+        let is_earlier = !summary.due_releases.is_empty();
+        let subject = match is_earlier {
+            true => format!("the rollout of {}", name_releases(&summary.due_releases)),
+            false => format!("release {release}"),
+        };
         let stage = request.stage.as_ref().map(|stage| stage.text.as_str());
         let again = match (command, stage) {
             ("publish" | "rollback", None) => format!("run `{command}` again"),
             _ => "run `promote --continue`".to_owned(),
         };
         let (mut code, mut result, mut text) = match (&summary.halted, &summary.closed_window) {
-            (Some(_), _) => (
-                exit_code::FAILED,
-                "halted",
-                format!("release {release} is halted; {progress}"),
-            ),
+            (Some(_), _) => (exit_code::FAILED, "halted", format!("{subject} is halted; {progress}")),
             (_, Some(window)) => (
                 exit_code::INCOMPLETE,
                 "waiting",
-                format!("release {release} is unfinished; {progress}; {window}; {again} then"),
+                format!("{subject} is unfinished; {progress}; {window}; {again} then"),
             ),
             _ if complete && !summary.has_started => (
                 exit_code::SUCCESS,
@@ -68,7 +70,7 @@ impl Outcome {
                 "complete",
                 format!("release {release} is complete; no host changes now, and new members of pools get it"),
             ),
-            _ if complete && held > 0 => (
+            _ if complete && held > 0 && !is_earlier => (
                 exit_code::SUCCESS,
                 "complete",
                 format!("the stage of release {release} is complete; {progress}"),
@@ -76,12 +78,12 @@ impl Outcome {
             _ if complete => (
                 exit_code::SUCCESS,
                 "complete",
-                format!("release {release} is complete; {progress}"),
+                format!("{subject} is complete; {progress}"),
             ),
             _ => (
                 exit_code::INCOMPLETE,
                 UNFINISHED,
-                format!("release {release} is unfinished; {again} to continue"),
+                format!("{subject} is unfinished; {again} to continue"),
             ),
         };
         if code == exit_code::SUCCESS && unapproved > 0 {

@@ -9,16 +9,25 @@ use crate::pull::store::Traffic;
 use crate::report::Detail;
 use crate::words::visible;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 
 /// Number of distinct failures, of distinct changes, and of resources in each change that are shown without `-v`.
 const MAX_LISTED: usize = 20;
+
+/// Returns a text such as `release 4 and release 6`.
+pub(super) fn name_releases(numbers: &BTreeSet<u64>) -> String {
+    let names: Vec<_> = numbers.iter().map(|number| format!("release {number}")).collect();
+    names.join(" and ")
+}
 
 pub(super) struct Output<'e> {
     terminal: OutputSettings<'e>,
     command: &'static str,
     changes: usize,
     failures: usize,
+    /// True if the rollout does not bring the newest release, whose number would mislead.
+    continues_due_releases: bool,
     /// First write error, which must not stop a rollout.
     error: Option<io::Error>,
 }
@@ -30,6 +39,7 @@ impl<'e> Output<'e> {
             command,
             changes: 0,
             failures: 0,
+            continues_due_releases: false,
             error: None,
         };
         if terminal.format == Format::Json {
@@ -74,6 +84,11 @@ impl<'e> Output<'e> {
             Event::Soaking { wave, time } => format!("  wave {wave} must stay healthy for {time}"),
             Event::Planning { hosts } => format!("planning over SSH: {}", abridge_names(hosts)),
             Event::WavePlanned { wave, hosts } => format!("wave {wave} would change {}", abridge_names(hosts)),
+            Event::DueReleasesContinued { releases } => {
+                self.continues_due_releases = true;
+                format!("continuing {}", name_releases(releases))
+            }
+            Event::ReleaseStored { .. } | Event::ReleaseContinued { .. } if self.continues_due_releases => return,
             Event::ReleaseStored { release } if self.command == "promote" => format!("promoting release {release}"),
             Event::ReleaseStored { release } => format!("stored release {release}"),
             Event::ReleaseContinued { release } => match self.command {
