@@ -45,7 +45,7 @@ pub(in crate::cli) struct PromoteArguments {
 /// Arguments of `rollback`.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct RollbackArguments {
-    /// Number of the release [default: the one before the latest change of the selected hosts]
+    /// Number of the release; each host has its own [default: the last complete one before the current one]
     #[arg(value_name = "RELEASE")]
     pub(super) number: Option<u64>,
     #[command(flatten)]
