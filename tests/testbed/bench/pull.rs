@@ -1,6 +1,6 @@
 //! Publishes real objects for many Mesos agents, whose reports are simulated, and compares the costs with their
 //! budgets: `cargo bench --bench pull [-- [--s3] SIZE…]`. The store is a directory in `$TMPDIR`, or `SeaweedFS` with
-//! `--s3`.
+//! `--s3`. `bench-pull.sh` adds `--against PROGRAM`, which compares this program with its build at another commit.
 //!
 //! Each command runs in a process of its own, which is this program again. All times are processor times.
 #![expect(
@@ -22,7 +22,7 @@ use seaweed::{ADDRESS, HOST_LOGIN, OPERATOR_LOGIN, Seaweed};
 use serde_json::Value;
 use std::fs;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 
 const SIZE_VARIABLE: &str = "SIMULATED_AGENTS";
@@ -88,8 +88,9 @@ struct Run {
 }
 
 impl Run {
-    fn start(directory: &Path, size: u32, line: &str) -> Child {
-        Command::new(std::env::current_exe().unwrap())
+    /// Another `token` changes the bundles of all hosts.
+    fn start(program: &Path, directory: &Path, size: u32, token: &str, line: &str) -> Child {
+        Command::new(program)
             .args(line.split(' ').chain(["--format", "json"]))
             .current_dir(directory)
             .env_clear()
@@ -97,7 +98,7 @@ impl Run {
             .env(SIZE_VARIABLE, size.to_string())
             .envs([
                 ("PATH", "/usr/bin:/bin"),
-                ("TOKEN", "token"),
+                ("TOKEN", token),
                 ("OPERATOR", OPERATOR_LOGIN),
                 ("HOST", HOST_LOGIN),
             ])
@@ -152,6 +153,27 @@ impl Run {
     }
 }
 
+fn enroll(directory: &Path, size: u32) -> SimulatedFleet {
+    let names: Vec<_> = (1..=size).map(|number| format!("agent-{number}")).collect();
+    SimulatedFleet::enroll(&directory.join(".machines"), "simulated", Some(OPERATOR_LOGIN), &names).unwrap()
+}
+
+/// The commands of a site that stages a release: name, token, command line and exit code.
+const STAGED_RELEASE: [(&str, &str, &str, i32); 7] = [
+    ("first publish", "a", "publish --waves 100% --allow-down 100000", 0),
+    ("publish without a change", "a", "publish", 0),
+    ("status", "a", "status --from store", 0),
+    ("publish to a stage", "b", "publish --to agent-1", 0),
+    ("status during the stage", "b", "status --from store", 0),
+    (
+        "publish to the other hosts",
+        "b",
+        "publish --waves 100% --allow-down 100000",
+        0,
+    ),
+    ("status afterwards", "b", "status --from store", 0),
+];
+
 #[derive(Default)]
 struct Budgets {
     is_exceeded: bool,
@@ -166,10 +188,31 @@ impl Budgets {
         self.is_exceeded |= !is_kept;
     }
 
+    /// Runs each command with this program and then with `reference`, each with its own store.
+    fn compare_programs(&mut self, size: u32, reference: &Path) {
+        let sites = [std::env::current_exe().unwrap(), reference.to_owned()].map(|program| {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path();
+            Run::finish(Run::start(&program, path, size, "", "store init"), path, 0);
+            (enroll(path, size), program, directory)
+        });
+
+        println!("{size} Mesos agents with simulated reports: this program / the reference");
+        for (subject, token, line, status) in STAGED_RELEASE {
+            let line = line.replace("publish", PUBLISH);
+            let [own, other] = sites.each_ref().map(|(fleet, program, directory)| {
+                let child = Run::start(program, directory.path(), size, token, &line);
+                Run::finish_with(fleet, child, directory.path(), status)
+            });
+            self.compare(&format!("{subject}: seconds"), own.seconds, other.seconds, 1.1);
+            self.compare(&format!("{subject}: peak MB"), own.megabytes, other.megabytes, 1.1);
+        }
+    }
+
     /// Returns the commands whose time must grow linearly.
     fn measure(&mut self, size: u32, uses_s3: bool) -> [(&'static str, Run); 4] {
-        let directory = tempfile::tempdir().unwrap();
-        let start = |line: &str| Run::start(directory.path(), size, line);
+        let (program, directory) = (std::env::current_exe().unwrap(), tempfile::tempdir().unwrap());
+        let start = |line: &str| Run::start(&program, directory.path(), size, "token", line);
         let run = |line: &str, status| Run::finish(start(line), directory.path(), status);
         let server = uses_s3.then(|| Seaweed::start(None));
         let address = server.as_ref().map(|server| {
@@ -183,14 +226,7 @@ impl Budgets {
             "{size} Mesos agents with simulated reports, in {}",
             if uses_s3 { "SeaweedFS" } else { "a directory" }
         );
-        let names: Vec<_> = (1..=size).map(|number| format!("agent-{number}")).collect();
-        let fleet = SimulatedFleet::enroll(
-            &directory.path().join(".machines"),
-            "simulated",
-            Some(OPERATOR_LOGIN),
-            &names,
-        )
-        .unwrap();
+        let fleet = enroll(directory.path(), size);
 
         let first = Run::finish_with(&fleet, start(&format!("{PUBLISH} --no-wait")), directory.path(), 3);
         let rest = Run::finish_with(&fleet, start(PUBLISH), directory.path(), 0);
@@ -261,14 +297,16 @@ fn main() -> ExitCode {
         save_usage();
         return status;
     }
-    let (mut sizes, mut uses_s3) = (Vec::new(), false);
-    for argument in std::env::args().skip(1) {
+    let (mut sizes, mut uses_s3, mut reference) = (Vec::new(), false, None);
+    let mut arguments = std::env::args().skip(1);
+    while let Some(argument) = arguments.next() {
         match (argument.as_str(), argument.parse::<u32>()) {
             ("--bench", _) => {}
             ("--s3", _) => uses_s3 = true,
+            ("--against", _) => reference = arguments.next().map(PathBuf::from),
             (_, Ok(size @ 10..=100_000)) => sizes.push(size),
             _ => {
-                println!("invalid argument {argument:?}: expected `--s3`, or 10 to 100000 hosts");
+                println!("invalid argument {argument:?}: expected `--s3`, `--against PROGRAM`, or 10 to 100000 hosts");
                 return ExitCode::FAILURE;
             }
         }
@@ -278,6 +316,11 @@ fn main() -> ExitCode {
     }
     sizes.sort_unstable();
     let mut budgets = Budgets::default();
+    if let Some(reference) = reference {
+        budgets.compare_programs(sizes[0], &reference);
+        return ExitCode::from(u8::from(budgets.is_exceeded));
+    }
+
     let results: Vec<_> = sizes
         .into_iter()
         .map(|size| (size, budgets.measure(size, uses_s3)))
