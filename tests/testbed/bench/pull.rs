@@ -193,6 +193,11 @@ impl Budgets {
         let sites = [std::env::current_exe().unwrap(), reference.to_owned()].map(|program| {
             let directory = tempfile::tempdir().unwrap();
             let path = directory.path();
+            // The resident size counts pages of the program, and varies by megabytes with the way its file was cached.
+            let copy = path.join("program");
+            fs::copy(program, &copy).unwrap();
+            let program = copy;
+
             Run::finish(Run::start(&program, path, size, "", "store init"), path, 0);
             (enroll(path, size), program, directory)
         });
