@@ -154,6 +154,47 @@ fn later_commit_keeps_an_uncommitted_end_of_access() {
 }
 
 #[test]
+fn uncommitted_end_of_access_outlasts_further_releases() {
+    let mut site = with_leaver();
+    sh(&site, &format!("touch users; git add users; {COMMIT} 3"));
+    site.variables.insert("LEAVER", "active".to_owned());
+    site.publish_value("3").expect(0);
+    sh(&site, "echo disabled >users");
+    site.variables.insert("LEAVER", "disabled".to_owned());
+    site.publish_value("3").expect(0);
+    site.publish_value("4").expect(0);
+
+    // Another person has other uncommitted changes.
+    site.variables.insert("LEAVER", "active".to_owned());
+    for (person, script) in [("ben", "echo other >users"), ("anna", "git checkout -q users")] {
+        sh(&site, script);
+        site.variables.insert("MESOS_IAC_PERSON", person.to_owned());
+        assert_has(
+            &site.publish_value("4").expect(1).stderr,
+            &["access may return", "user[leaver]", "--undo access"],
+        );
+    }
+}
+
+#[test]
+fn shallow_clone_brings_no_earlier_leaver_back() {
+    let mut site = with_leaver();
+    sh(
+        &site,
+        &format!("git branch old HEAD~; git clone -q --depth 1 -b old \"file://$PWD\" shallow; {COMMIT} 3"),
+    );
+    site.publish_value("3").expect(0);
+
+    site.variables
+        .insert("CARGO_MANIFEST_DIR", site.lab.path("shallow").display().to_string());
+    site.variables.insert("LEAVER", "active".to_owned());
+    assert_has(
+        &site.publish_value("1 --undo commit").expect(1).stderr,
+        &["access may return", "user[leaver]", "--undo access"],
+    );
+}
+
+#[test]
 fn shallow_clone_can_promote_but_not_publish() {
     let mut site = with_leaver();
     sh(

@@ -49,7 +49,10 @@ impl Decision {
             ),
             Self::Commit => ("commit", "publish from a checkout that contains all of that release"),
             Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
-            Self::Access => ("access", "publish a commit in which that access stays ended"),
+            Self::Access => (
+                "access",
+                "publish from a full clone, with a commit that restores no ended access",
+            ),
             Self::Secret => ("secret", "publish a commit with the current values of the secrets"),
             Self::Prune => ("prune", "a host prunes all its orphans or none, so add `--prune`"),
             Self::Orphans => ("orphans", "a host prunes all its orphans or none, so omit `--prune`"),
@@ -136,9 +139,10 @@ impl Manifest {
         added.filter_map(|(name, new)| Some((name, last.predecessor(name, new)?, new)))
     }
 
-    fn is_uncommitted(&self, number: u64) -> bool {
-        let commit = self.origins.get(&number).and_then(|origin| origin.commit.as_ref());
-        commit.is_some_and(|commit| commit.is_dirty)
+    /// Returns the person who has published a release with uncommitted changes.
+    fn find_uncommitted_author(&self, number: u64) -> Option<&String> {
+        let origin = self.origins.get(&number)?;
+        origin.commit.as_ref()?.is_dirty.then_some(&origin.person)
     }
 }
 
@@ -181,6 +185,13 @@ impl<F: Frontend> Publisher<'_, F> {
         launch: &mut Launch,
         unknown: &BTreeMap<u64, String>,
     ) -> Result<(), Refusal> {
+        let is_strict = self
+            .reader
+            .settings
+            .keeps_decisions
+            .unwrap_or(past.last.outline.keeps_decisions);
+        launch.manifest.outline.keeps_decisions = is_strict;
+
         self.find_halt_and_stage(past, launch);
         launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
@@ -190,12 +201,6 @@ impl<F: Frontend> Publisher<'_, F> {
             launch.forget_answered_rollbacks(&past.last);
         }
 
-        let is_strict = self
-            .reader
-            .settings
-            .keeps_decisions
-            .unwrap_or(past.last.outline.keeps_decisions);
-        launch.manifest.outline.keeps_decisions = is_strict;
         // The manual of 0.1.3 promises the others, and that `promote` continues a halted rollout.
         let is_always_kept = |decision| match decision {
             Decision::Halt => !launch.needs_approvals_first || past.was_complete(),
@@ -312,36 +317,52 @@ impl Launch {
                 );
             }
 
-            let mut access = if is_older || self.course.is_rollback {
-                compare(Some(&old.fingerprint), &new.fingerprint)
-            } else if unknown.contains_key(&number) {
-                find_returning_parts(old, new)
-            } else if is_committed && last.is_uncommitted(old.standing.changed) {
-                let parts = find_returning_parts(old, new);
-                if !parts.is_empty() {
-                    let (source, names) = (
-                        last.describe(old.standing.changed),
-                        manifest.tables.list(parts.keys().copied()),
-                    );
-                    add(
-                        Decision::Commit,
-                        format!("the definition may lack uncommitted changes of {source}: {names}"),
-                    );
-                }
-                parts
-            } else {
+            let is_foreign = |author: &String| is_committed || *author != self.origin.person;
+            // A later release with a commit and the same bundle shows that the edits are committed.
+            let may_lack_edits = last.find_uncommitted_author(number).is_some()
+                && last
+                    .find_uncommitted_author(old.standing.changed)
+                    .is_some_and(is_foreign);
+            let is_earlier = is_older || self.course.is_rollback;
+            let is_unknown = unknown.contains_key(&number);
+            if !is_earlier && !is_unknown && !may_lack_edits {
                 continue;
+            }
+
+            let source = last.describe(old.standing.changed);
+            let mut changed = compare(Some(&old.fingerprint), &new.fingerprint);
+            let returning = if is_earlier {
+                changed.clone()
+            } else {
+                find_returning_parts(old, new)
             };
-            access.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
-            if !access.is_empty() {
-                let (source, names) = (
-                    last.describe(old.standing.changed),
-                    manifest.tables.list(access.into_keys()),
-                );
+            if !is_earlier && !is_unknown && !returning.is_empty() {
+                let names = manifest.tables.list(returning.keys().copied());
                 add(
-                    Decision::Access,
-                    format!("access returns from before {source}: {names}"),
+                    Decision::Commit,
+                    format!("the definition may lack uncommitted changes of {source}: {names}"),
                 );
+            }
+
+            // The store has the state before one release. Without Git's answer, an older state may return too.
+            let previous = old.standing.previous().map(|previous| previous.release);
+            let lacks_base = is_unknown || previous.is_some_and(|it| last.find_uncommitted_author(it).is_some());
+            changed.retain(|id, _| lacks_base && !returning.contains_key(id));
+            // A site that keeps no decisions only warns of an unknown commit.
+            let doubt = if manifest.outline.keeps_decisions {
+                Decision::Access
+            } else {
+                Decision::Commit
+            };
+
+            for (mut parts, decision, verb) in
+                [(returning, Decision::Access, "returns"), (changed, doubt, "may return")]
+            {
+                parts.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
+                if !parts.is_empty() {
+                    let names = manifest.tables.list(parts.into_keys());
+                    add(decision, format!("access {verb} from before {source}: {names}"));
+                }
             }
         }
     }

@@ -119,7 +119,7 @@ pub(crate) type Origins = BTreeMap<u64, ReleaseOrigin>;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ReleaseOrigin {
-    person: String,
+    pub(super) person: String,
     pub(crate) commit: Option<Commit>,
     /// Going back takes the limits of rolling updates from this object.
     pub(super) outline: Option<Digest>,
@@ -385,12 +385,12 @@ pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) 
     Ok(if_intact(origins)?.unwrap_or_default())
 }
 
-/// Returns the hosts and pools of a release, apart from removed hosts. A damaged manifest has none.
+/// Returns the hosts of a release with their keys, and its pools. Omits removed hosts. A damaged manifest has none.
 pub(crate) fn read_owners(
     reader: &Reader,
     keys: &ReadKeys,
     release: &Release,
-) -> Result<BTreeSet<HostName>, SiteError> {
+) -> Result<BTreeMap<HostName, Option<PublicKey>>, SiteError> {
     let parts = open::<Root>(reader, keys, release.manifest)
         .and_then(|root| in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part)));
     let targets = if_intact(parts)?.into_iter().flatten().flatten();
@@ -398,7 +398,8 @@ pub(crate) fn read_owners(
     let removals = reader.merge_removals(BTreeSet::new(), false)?;
     let removed: HashSet<Id> = removals.iter().map(|removal| removal.row).collect();
     let kept = targets.filter(|target| !removed.contains(&target.key.row_id()));
-    Ok(kept.map(|target| target.owner().clone()).collect_tree())
+    let owners = kept.map(|target| (target.owner().clone(), target.pool.is_none().then_some(target.key)));
+    Ok(owners.collect_tree())
 }
 
 impl Manifest {

@@ -16,9 +16,9 @@ use crate::pull::reader::scope::{Scope, member_name};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, Traffic, in_parallel};
 use crate::words::HostName;
-use host::{Assessment, Assessor, PulledHost};
+use host::{Assessment, Assessor, PullState, PulledHost};
 use serde::Serialize;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 pub(crate) struct PullStatus {
     head: Head,
@@ -31,7 +31,7 @@ pub(crate) struct PullStatus {
     hosts: Vec<PulledHost>,
     pools: Vec<PoolStatus>,
     unenrolled: Vec<HostName>,
-    /// Hosts and pools of the release that the definition lacks.
+    /// Hosts and pools of the release that the definition lacks, and that have no state.
     undefined: Vec<HostName>,
     now: u64,
     traffic: Traffic,
@@ -90,14 +90,15 @@ impl PullStatus {
             results: FleetResults::default(),
             tally: Tally::default(),
         };
-        let mut assessed = in_parallel(&scope.hosts, |(name, key)| {
+        let assess = |(name, key): &(HostName, PublicKey)| {
             let received = reader.report(keys, Reporter { key: *key, pool: None })?;
             let received = match received {
                 Received::Valid(key, report) => Received::Valid(key, assessor.condense(report)),
                 other => other,
             };
             Ok::<_, StoreError>(assessor.assess(name.clone(), *key, None, received))
-        })?;
+        };
+        let mut assessed = in_parallel(&scope.hosts, assess)?;
 
         let mut known_rows = scope
             .hosts
@@ -144,10 +145,24 @@ impl PullStatus {
         {
             let mut owners = read_owners(reader, keys, release)?;
             let (hosts, pools) = (scope.hosts.iter().map(|it| &it.0), scope.pools.iter().map(|it| &it.0));
-            for name in hosts.chain(pools).chain(&scope.unenrolled) {
+            for name in hosts.chain(pools) {
                 owners.remove(name);
             }
-            status.undefined.extend(owners);
+
+            // An older checkout lacks newer hosts. A silent host with a key in the checkout has left the definition.
+            let enrolled = reader.site.hosts()?;
+            let named = owners.iter().filter_map(|(name, key)| Some((name.clone(), (*key)?)));
+            let mut checked = HashSet::new();
+            for one in in_parallel(&named.collect::<Vec<_>>(), assess)? {
+                if one.host.state != PullState::Silent || !enrolled.contains_key(&one.host.host) {
+                    checked.insert(one.host.host.clone());
+                    assessed.push(one);
+                }
+            }
+
+            status.unenrolled.retain(|name| !checked.contains(name));
+            owners.retain(|name, _| !checked.contains(name) && !scope.unenrolled.contains(name));
+            status.undefined.extend(owners.into_keys());
         }
 
         let mut drains = HashMap::<HostName, Vec<Reason>>::new();
