@@ -55,6 +55,13 @@ impl Past {
         self.placed().filter(|_| is_stopped).map(Target::owner).collect_tree()
     }
 
+    /// Returns whether a host lacked its bundle when the release became complete.
+    fn was_behind(&self, target: &Target) -> bool {
+        let id = target.key.row_id();
+        self.parts.iter().any(|(root, _)| root.behind.contains(&id))
+            || self.last.rows.get(&id).is_some_and(|row| row.catches_up)
+    }
+
     pub(super) fn has_waiting_release(&self) -> bool {
         !self.last.staged.is_empty() && self.release().is_some_and(|release| !release.course.is_rollback)
     }
@@ -211,8 +218,7 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Returns whether the rollout of the last release, as it stands, does all that the request asks of its bundles.
     pub(super) fn can_resume(&self, past: &Past, sightings: &[Sighting]) -> bool {
         let last = &past.last;
-        let Some((release, (root, _))) = past.release().filter(|it| it.halted.is_none()).zip(past.parts.as_ref())
-        else {
+        let Some(release) = past.release().filter(|it| it.halted.is_none() && past.parts.is_some()) else {
             return false;
         };
         let is_settled = |target: &Target| {
@@ -220,7 +226,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 && !self.request.replaces_pushes
                 && target.pool.is_none()
                 && last.outline.has_reached(target.owner())
-                && !root.behind.contains(&target.key.row_id())
+                && !past.was_behind(target)
         };
         let continues = self.request.only_continues() && release.is_complete;
         let is_selected = |name: &HostName| match last.records.get(name).map(|record| record.standing.phase) {
@@ -244,7 +250,16 @@ impl<F: Frontend> Publisher<'_, F> {
             })
         };
         let adds_orphans = self.request.prunes && sightings.iter().any(adds_orphan);
+        // A host that has applied a halted bundle does not wait, but only a launch makes that bundle due again.
+        let adds_withheld = last.records.iter().any(|(name, record)| {
+            record.standing.phase == Phase::Withheld
+                && !self.request.only_continues()
+                && is_selected(name)
+                && !last.outline.undefined.contains(name)
+        });
+
         !adds_override
+            && !adds_withheld
             && !adds_orphans
             && !resumes_others
             && !last.outline.waiting().any(|name| self.request.selects(name))
@@ -380,12 +395,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
     fn keep_release(&mut self, past: &Past, sightings: &[Sighting]) -> Result<(), F::Error> {
         let (last, is_behind) = (&past.last, |target: &Target| {
-            target.pool.is_some()
-                || self.request.replaces_pushes
-                || past
-                    .parts
-                    .as_ref()
-                    .is_some_and(|(root, _)| root.behind.contains(&target.key.row_id()))
+            target.pool.is_some() || self.request.replaces_pushes || past.was_behind(target)
         });
         let behind = sightings.iter().filter(|(target, report)| {
             is_behind(target)

@@ -146,7 +146,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .iter()
             .filter(|(name, _)| self.request.selects(name))
             .map(|(_, record)| &record.standing);
-        let reached = selected.filter(|it| it.phase != Phase::Withheld || it.previous().is_some());
+        let reached = selected.filter(|it| it.phase != Phase::Withheld || it.previous().or(it.undone()).is_some());
         reached.map(|it| it.changed).max().unwrap_or(0)
     }
 

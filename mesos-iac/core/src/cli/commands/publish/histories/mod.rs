@@ -19,6 +19,8 @@ const ALL: &[usize] = &[0, 1, 2, 3];
 /// The host that has a closed window in some histories.
 const DB: usize = 2;
 const STEPS: usize = 10;
+/// Histories with rare cases, which the short test adds.
+const RARE_SEEDS: [u64; 6] = [698, 752, 1148, 1406, 3220, 4096];
 
 #[derive(Role, Clone)]
 #[role(name = "versioned-files")]
@@ -227,6 +229,13 @@ impl History<'_> {
         match self.run("promote", &Checkout::default(), request) {
             Ok(summary) if summary.has_started => {
                 require(!self.model.is_halted_by_person, "a decision stands", "promote")?;
+
+                // Earlier stages stay selected, so the plan lists their late hosts, which get a wave.
+                for event in &self.fleet.events {
+                    if let Event::Change { hosts, .. } = event {
+                        indices(hosts).for_each(|host| self.model.hosts[host].catches_up = false);
+                    }
+                }
                 self.start(hosts, summary)
             }
             _ => Ok(()),
@@ -425,9 +434,11 @@ impl History<'_> {
         self.fleet.fails = false;
         self.fleet.hosts.iter_mut().for_each(|host| host.is_off = false);
         self.judge_runs()?;
-        // The first command ends the stage, and the second what that has interrupted.
-        if !self.last.complete {
-            self.continue_rollout(true)?;
+        // The stage may halt once, for a failure that no command has seen yet. What it has interrupted comes last.
+        for _ in 0..2 {
+            if !self.last.complete {
+                self.continue_rollout(true)?;
+            }
         }
         self.continue_rollout(true)?;
         for (host, expected) in self.fleet.hosts.iter().zip(&self.model.hosts) {
@@ -487,9 +498,10 @@ fn play(seed: u64) -> Verdict {
 
 #[test]
 fn overlapping_commands_keep_their_promises() {
-    let range = std::env::var("ROLLOUT_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
-    let (first, end) = range.split_once("..").unwrap();
-    let seeds: std::ops::Range<u64> = first.parse().unwrap()..end.parse().unwrap();
+    let range = std::env::var("ROLLOUT_SEEDS").ok();
+    let (first, end) = range.as_deref().unwrap_or("0..24").split_once("..").unwrap();
+    let rare = RARE_SEEDS.into_iter().filter(|_| range.is_none());
+    let seeds = (first.parse().unwrap()..end.parse().unwrap()).chain(rare);
     let count = std::thread::available_parallelism().unwrap().get();
 
     let mut failures = BTreeMap::<_, Vec<String>>::new();
