@@ -87,6 +87,17 @@ fn late_host_gets_its_release_beside_a_stage() {
 }
 
 #[test]
+fn late_host_stays_behind_after_a_rollback_of_others() {
+    let site = Simulation::published();
+    site.run("pause web-3 --for 1h --reason off").expect(0);
+    site.publish_value("2").expect(0);
+    site.publish_value("3 --to web-0").expect(0);
+    site.roll_out("rollback --to web-0").expect(0);
+
+    assert_has(&site.roll_out("promote --continue").expect(0).stdout, &["web-3"]);
+}
+
+#[test]
 fn promotion_keeps_its_gate_through_later_stages() {
     let mut site = Simulation::published();
     site.variables.insert("CHANGE_WINDOW", closed_window());
@@ -101,7 +112,9 @@ fn promotion_keeps_its_gate_through_later_stages() {
         &["missing `--gate`"],
     );
     site.roll_out("promote --continue --gate true").expect(3);
-    let output = site.roll_out("promote --continue --gate true --override").expect(0);
+    let output = site
+        .roll_out("promote --continue --gate 'test $MESOS_IAC_RELEASE = 2' --override")
+        .expect(0);
     assert_has(
         &output.stdout,
         &["continuing release 2\n", "the rollout of release 2 is complete"],
@@ -130,14 +143,30 @@ fn interrupted_promotion_names_the_newer_release() {
 }
 
 #[test]
-fn status_names_a_host_that_the_checkout_lacks() {
-    let site = Simulation::published();
+fn status_checks_a_host_that_the_checkout_lacks() {
+    let mut site = Simulation::published();
     assert_eq!(site.release()["not_defined"], json!([]));
+    site.variables.insert("LAST_HOST", "5".to_owned());
 
-    let older = site.lab.run_with(&["status", "--from", "store"], |command| {
-        command.env("LAST_HOST", "5");
-    });
-    assert_has(&older.stdout, &["not in this checkout, so not checked: web-6\n"]);
+    site.report(6, News::Problem("cannot check for drift: no bundle"));
+    assert_has(&site.status("").expect(4).stdout, &["web-6", "no bundle"]);
+
+    // The host has left the definition, and is switched off.
+    site.report(6, News::Age(DAY.cast_signed()));
+    assert_has(
+        &site.status("").expect(0).stdout,
+        &["not in this checkout, so not checked: web-6\n"],
+    );
+
+    // The checkout is older than the host.
+    let path = ".machines/simulated.pull/hosts";
+    let hosts = site.lab.read(path);
+    let others = hosts.split_inclusive('\n').filter(|line| !line.starts_with("web-6 "));
+    std::fs::write(site.lab.path(path), others.collect::<String>()).unwrap();
+    for last_host in ["5", "7"] {
+        site.variables.insert("LAST_HOST", last_host.to_owned());
+        assert_has(&site.status("").expect(5).stdout, &["1 silent"]);
+    }
 }
 
 #[test]
@@ -189,7 +218,10 @@ fn halted_pruning_waits_for_the_next_promotion() {
     let site = Simulation::published();
     (1..7).for_each(|host| site.report(host, News::Orphan("file[/etc/old]")));
     site.publish_value("1 --prune --gate false").expect(4);
-    site.publish_value("2 --to web-0").expect(0);
+    assert_has(
+        &site.publish_value("2 --to web-0").expect(0).stdout,
+        &["release 2 is unfinished; its pruning waits for `promote`"],
+    );
 
     assert_has(
         &site.roll_out("promote --continue").expect(0).stdout,

@@ -309,10 +309,14 @@ impl<F: Frontend> Publisher<'_, F> {
             }),
             Step::Gate => {
                 let hosts: Vec<_> = rollout.latest_wave().map(|node| node.name.clone()).collect();
-                if let Err(reason) = self
-                    .frontend
-                    .check_gate(self.summary.release, stored.release.waves, &hosts)
-                {
+                let rows = stored.manifest.rows.values().filter(|row| {
+                    stored.manifest.outline.continues
+                        && (rollout.checkpoint.closed + 1..=rollout.open).contains(&row.place)
+                });
+                let due = rows.filter_map(|row| row.release_of(row.bundle)).max();
+                let release = due.unwrap_or(self.summary.release);
+
+                if let Err(reason) = self.frontend.check_gate(release, stored.release.waves, &hosts) {
                     // The next rollout starts with these hosts.
                     let wave = rollout.select(|node| rollout.is_in_latest_wave(node));
                     stored

@@ -281,6 +281,13 @@ pub(crate) struct Summary {
     pub(crate) cpu: PhaseTimes,
 }
 
+impl Summary {
+    /// Returns the newest release that the rollout brings to a host.
+    pub(crate) fn rolled_out_release(&self) -> u64 {
+        self.due_releases.last().copied().unwrap_or(self.release)
+    }
+}
+
 /// Processor time in seconds. `store` includes sealing.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub(crate) struct PhaseTimes {

@@ -144,13 +144,16 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn show_interrupted(&mut self, last: &Manifest, manifest: &Manifest) {
         let mut lists = BTreeMap::<(u64, &str), Vec<HostName>>::new();
         for (name, record) in &manifest.records {
-            let was_due = || {
-                last.predecessor(name, record)
-                    .is_some_and(|old| old.standing.phase != Phase::Withheld)
-            };
+            let old = last.predecessor(name, record);
+            let was_due = old.is_some_and(|old| old.standing.phase != Phase::Withheld);
+            let staged = manifest.staged.get(name).filter(|staged| !staged.prunes.is_empty());
+            let postpones_pruning =
+                record.prunes.is_empty() && staged.is_some() && old.is_some_and(|old| !old.prunes.is_empty());
+
             let text = match record.standing.phase {
                 Phase::Suspended => "stays due; `promote --continue` continues it after this stage",
-                Phase::Withheld if was_due() => "is unfinished, and goes no further",
+                Phase::Withheld if was_due => "is unfinished, and goes no further",
+                Phase::Complete if postpones_pruning => "is unfinished; its pruning waits for `promote`",
                 _ => continue,
             };
             lists

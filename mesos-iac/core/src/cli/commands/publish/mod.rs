@@ -196,13 +196,17 @@ fn roll_out(
             summary.halted.as_ref().map(|reason| format!(": {reason}")),
         );
         let message = format!("{command} of {cluster}: {text}{}", reason.unwrap_or_default());
-        arguments.notify.send(&json!({ "cluster": cluster, "release": summary.release, "result": result, "message": message, "summary": summary }));
+        arguments.notify.send(&json!({ "cluster": cluster, "release": summary.rolled_out_release(), "result": result, "message": message, "summary": summary }));
     };
     if let Err(error) = ended {
         if summary.has_started {
             notify(
                 "interrupted",
-                &format!("release {} is unfinished: {}", summary.release, error.message()),
+                &format!(
+                    "release {} is unfinished: {}",
+                    summary.rolled_out_release(),
+                    error.message()
+                ),
             );
         }
         return Err(explain_conflict(error, &access.reader, summary.release));
