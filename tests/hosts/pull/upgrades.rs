@@ -1,6 +1,7 @@
 //! Tests that today's program takes over a store and hosts of release 0.1.2 or 0.1.3, and upgrades their agents.
 
 use super::site::{Definition, POOL, Site, json_events};
+use super::steering::closed_window;
 use super::{Test, tests};
 use crate::builds;
 use serde_json::Value;
@@ -20,6 +21,8 @@ pub(super) const STAGED_TESTS: &[Test] = tests![
     commands_for_real_hosts_keep_json_fields,
     staged_release_is_promoted_and_agents_are_upgraded,
     old_and_new_programs_take_turns,
+    promotion_outlasts_a_stage_of_the_old_program,
+    pruning_outlasts_a_stage_of_the_old_program,
 ];
 
 pub(super) fn use_old_release(definition: &mut Definition) {
@@ -236,6 +239,51 @@ fn old_and_new_programs_take_turns(site: &mut Site<'_>) {
     rollback.assert_output_contains("an earlier mesos-iac has written");
     site.state.definition = first;
     site.assert_released(site.nodes);
+    site.discard();
+}
+
+fn promotion_outlasts_a_stage_of_the_old_program(site: &mut Site<'_>) {
+    let (staging, production) = site.nodes.split_at(1);
+    let stage = format!("--to={}", staging[0]);
+    use_todays_program(site);
+    site.set("CHANGE_WINDOW", &closed_window());
+    site.raise(site.nodes);
+    site.publish(&stage, 0);
+    promote(site, 3);
+    let promoted = site.state.definition.clone();
+    site.raise(site.nodes);
+    site.publish(&stage, 0).assert_output_contains("stays due");
+
+    use_release_with_stages(&mut site.state.definition);
+    site.raise(site.nodes);
+    site.publish(&stage, 0);
+
+    use_todays_program(site);
+    site.start_rollout("promote", "--continue --override").wait().expect(0);
+    site.assert_released(staging);
+    site.state.definition = promoted;
+    site.assert_released(production);
+    site.discard();
+}
+
+fn pruning_outlasts_a_stage_of_the_old_program(site: &mut Site<'_>) {
+    let (staging, production) = (site.nodes[0], site.nodes[1]);
+    let stage = format!("--to={staging}");
+    use_todays_program(site);
+    site.set("CASE", "leaver");
+    site.publish("", 0);
+    site.set("CASE", "left");
+    site.publish(&format!("{stage} --prune"), 0);
+
+    use_release_with_stages(&mut site.state.definition);
+    site.raise(site.nodes);
+    site.publish(&stage, 0);
+    site.bed.run_on(production, "id leaver");
+
+    use_todays_program(site);
+    site.publish(&stage, 0);
+    promote(site, 0);
+    site.bed.run_on(production, "! id leaver");
     site.discard();
 }
 
