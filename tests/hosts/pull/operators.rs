@@ -120,7 +120,7 @@ fn agreeing_release_ends_a_push(site: &mut Site<'_>) {
     site.assert_file(site.nodes, "/etc/password", PUSHED);
     site.await_state(site.nodes, "current");
     site.set("PASSWORD", PASSWORD);
-    site.publish("", 0);
+    site.publish("--undo=secret", 0);
     site.assert_file(site.nodes, "/etc/password", PASSWORD);
 }
 

@@ -79,11 +79,19 @@ impl<F: Frontend> Publisher<'_, F> {
             .iter()
             .filter(|name| self.request.selects(name) && (has_work(name) || is_unfinished(*name)))
             .collect();
-        if selected.is_empty() && (number.is_none() || withdrawn.is_empty() || self.request.stage.is_some()) {
-            return Err(self.refuse_without_change(&past, number).into());
+        // The release that waits must go even if no host of its stage can go back.
+        let has_stranded = manifest.outline.stranded.keys().any(|name| self.request.selects(name));
+        let withdraws = (number.is_some() || has_stranded) && !withdrawn.is_empty() && self.request.stage.is_none();
+        if selected.is_empty() && !withdraws {
+            return Err(self.refuse_without_change(&past, number, has_stranded).into());
         }
+
         self.require_objects(&manifest, &changed)?;
-        let numbers = self.show_goals(&manifest, &selected, number);
+        let kept = withdrawn
+            .iter()
+            .map(|name| manifest.records[name].standing.release)
+            .max();
+        let numbers = self.show_goals(&manifest, &selected, number.or(kept.filter(|_| selected.is_empty())));
         self.note(
             withdrawn,
             &format!("release {} no longer waits for `promote`", past.number()),
@@ -264,7 +272,7 @@ impl<F: Frontend> Publisher<'_, F> {
         Ok(returning)
     }
 
-    fn refuse_without_change(&self, past: &Past, number: Option<u64>) -> Refusal {
+    fn refuse_without_change(&self, past: &Past, number: Option<u64>, has_stranded: bool) -> Refusal {
         let latest = self.find_latest_change(past);
         let changed = || {
             past.last
@@ -279,6 +287,12 @@ impl<F: Frontend> Publisher<'_, F> {
                 "cannot go further back: {} is undone already",
                 past.last.describe(latest)
             ),
+            None if has_stranded => {
+                return Refusal::new(
+                    "cannot go back: the selected hosts must keep their bundles",
+                    CHECKOUT_HINT,
+                );
+            }
             None if latest > 0 && changed().next().is_none() => {
                 format!("cannot go back: {} has changed no host yet", past.last.describe(latest))
             }
