@@ -151,7 +151,7 @@ fn status_checks_a_host_that_the_checkout_lacks() {
     site.report(6, News::Problem("cannot check for drift: no bundle"));
     assert_has(&site.status("").expect(4).stdout, &["web-6", "no bundle"]);
 
-    // The host has left the definition, and is switched off.
+    // The host is retired, and switched off.
     site.report(6, News::Age(DAY.cast_signed()));
     assert_has(
         &site.status("").expect(0).stdout,

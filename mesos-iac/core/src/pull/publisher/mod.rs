@@ -282,7 +282,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// Returns the newest release that the rollout brings to a host.
+    /// Returns the newest release that a host gets in the rollout.
     pub(crate) fn rolled_out_release(&self) -> u64 {
         self.due_releases.last().copied().unwrap_or(self.release)
     }

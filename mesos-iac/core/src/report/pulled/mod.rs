@@ -149,7 +149,7 @@ impl PullStatus {
                 owners.remove(name);
             }
 
-            // An older checkout lacks newer hosts. A silent host with a key in the checkout has left the definition.
+            // An older checkout lacks newer hosts. A silent host with a key in the checkout is retired.
             let enrolled = reader.site.hosts()?;
             let named = owners.iter().filter_map(|(name, key)| Some((name.clone(), (*key)?)));
             let mut checked = HashSet::new();
