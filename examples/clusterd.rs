@@ -3,6 +3,7 @@
 //! The hosts install ClusterD, the maintained fork of Mesos, from the repository of its maker. Pass their real addresses
 //! with `--inputs`. `docs/guide/mesos.md` shows how to start a task.
 
+use mesos_iac::machines::{Heat, Machine, Network};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::flags::agent;
@@ -30,6 +31,8 @@ pub fn cluster() -> Result<Cluster> {
         .set_each(ZooKeeperHost::ID, [1, 2, 3]);
     let agents = hosts("agent-[1-2]").addrs(["198.18.0.11", "198.18.0.12"]);
     Cluster::new("clusterd")
+        .provider(Heat::new().network(Network::new("198.18.0.0/24").gateway("198.18.0.254")))
+        .set(Machine::IMAGE, "debian-12")
         .hosts(masters.os(os.clone()).role(ZooKeeper::new()).role(mesos.master()))
         .hosts(agents.os(os).role(DockerHost).role(agent))
         .build()
