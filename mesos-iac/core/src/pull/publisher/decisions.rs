@@ -49,10 +49,7 @@ impl Decision {
             ),
             Self::Commit => ("commit", "publish from a checkout that contains all of that release"),
             Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
-            Self::Access => (
-                "access",
-                "publish from a full clone, with a commit that restores no ended access",
-            ),
+            Self::Access => ("access", "publish a commit that restores no ended access"),
             Self::Secret => ("secret", "publish a commit with the current values of the secrets"),
             Self::Prune => ("prune", "a host prunes all its orphans or none, so add `--prune`"),
             Self::Orphans => ("orphans", "a host prunes all its orphans or none, so omit `--prune`"),
@@ -122,6 +119,74 @@ fn find_returning_parts(old: &Record, new: &Record) -> BTreeMap<Mark, char> {
     let mut parts = compare(Some(&old.fingerprint), &new.fingerprint);
     parts.retain(|id, _| !others.contains_key(id));
     parts
+}
+
+/// The reason why a new bundle may be older than the one that its host has.
+#[derive(Clone, Copy)]
+enum Setback<'r> {
+    Rollback,
+    OlderCommit,
+    /// Git has no answer, for this reason.
+    UnknownCommit(&'r str),
+    UncommittedChanges,
+}
+
+impl Setback<'_> {
+    /// Describes the commit or the uncommitted changes that the host would lose.
+    fn describe_lost_commit(self, manifest: &Manifest, last: &Manifest, old: &Record, new: &Record) -> Option<String> {
+        let current = last.describe(old.standing.release);
+        match self {
+            Self::Rollback => None,
+            Self::OlderCommit => Some(format!("the definition lacks {current}")),
+            Self::UnknownCommit(reason) => Some(format!("the definition may lack {current}: {reason}")),
+            Self::UncommittedChanges => {
+                let returning = Some(find_returning_parts(old, new)).filter(|parts| !parts.is_empty())?;
+                let source = last.describe(old.standing.changed);
+                let names = manifest.tables.list(returning.into_keys());
+                Some(format!(
+                    "the definition may lack uncommitted changes of {source}: {names}"
+                ))
+            }
+        }
+    }
+
+    /// Describes the access that returns, and the access of unknown age.
+    fn describe_access(
+        self,
+        manifest: &Manifest,
+        last: &Manifest,
+        old: &Record,
+        new: &Record,
+    ) -> Vec<(Decision, String)> {
+        let mut changed = compare(Some(&old.fingerprint), &new.fingerprint);
+        let returning = match self {
+            Self::Rollback | Self::OlderCommit => changed.clone(),
+            Self::UnknownCommit(_) | Self::UncommittedChanges => find_returning_parts(old, new),
+        };
+
+        // The store has the state before one release. Without Git's answer, an older state may return too.
+        let previous = old.standing.previous().map(|previous| previous.release);
+        let lacks_base = matches!(self, Self::UnknownCommit(_))
+            || previous.is_some_and(|it| last.find_uncommitted_author(it).is_some());
+        changed.retain(|id, _| lacks_base && !returning.contains_key(id));
+        // A site that keeps no decisions only warns of an unknown commit.
+        let doubt = if manifest.outline.keeps_decisions {
+            Decision::Access
+        } else {
+            Decision::Commit
+        };
+
+        let mut texts = Vec::new();
+        for (mut parts, decision, verb) in [(returning, Decision::Access, "returns"), (changed, doubt, "may return")] {
+            parts.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
+            if !parts.is_empty() {
+                let source = last.describe(old.standing.changed);
+                let names = manifest.tables.list(parts.into_keys());
+                texts.push((decision, format!("access {verb} from before {source}: {names}")));
+            }
+        }
+        texts
+    }
 }
 
 impl Manifest {
@@ -291,78 +356,43 @@ impl Launch {
         }
     }
 
-    /// Finds the commits and the ends of access that the selected hosts would lose.
+    fn find_setback<'r>(
+        &self,
+        last: &Manifest,
+        old: &Record,
+        unknown: &'r BTreeMap<u64, String>,
+    ) -> Option<Setback<'r>> {
+        let number = old.standing.release;
+        let is_committed = self.origin.commit.as_ref().is_some_and(|commit| !commit.is_dirty);
+        let is_foreign = |author: &String| is_committed || *author != self.origin.person;
+        // A later release with a commit and the same bundle shows that the edits are committed.
+        let may_lack_edits = last.find_uncommitted_author(number).is_some()
+            && last
+                .find_uncommitted_author(old.standing.changed)
+                .is_some_and(is_foreign);
+
+        match unknown.get(&number) {
+            Some(reason) => Some(Setback::UnknownCommit(reason)),
+            None if self.manifest.outline.lacks_commit_of(number) => Some(Setback::OlderCommit),
+            None if self.course.is_rollback => Some(Setback::Rollback),
+            None => may_lack_edits.then_some(Setback::UncommittedChanges),
+        }
+    }
+
+    /// Finds the selected hosts whose new bundle may be older than their current one, and what they would lose.
     fn find_returning_content(&mut self, past: &Past, unknown: &BTreeMap<u64, String>) {
         let (manifest, last) = (&self.manifest, &past.last);
-        let is_committed = self.origin.commit.as_ref().is_some_and(|commit| !commit.is_dirty);
-
-        for (name, old, new) in manifest.list_added(last, self.is_same_release) {
-            if old.fingerprint == new.fingerprint {
+        let added = manifest.list_added(last, self.is_same_release);
+        for (name, old, new) in added.filter(|(_, old, new)| old.fingerprint != new.fingerprint) {
+            let Some(setback) = self.find_setback(last, old, unknown) else {
                 continue;
-            }
+            };
 
-            let (number, mut add) = (old.standing.release, |decision, text| {
+            if let Some(text) = setback.describe_lost_commit(manifest, last, old, new) {
+                self.undone.add(Decision::Commit, text, Some(name));
+            }
+            for (decision, text) in setback.describe_access(manifest, last, old, new) {
                 self.undone.add(decision, text, Some(name));
-            });
-            let is_older = manifest.outline.lacks_commit_of(number);
-            if let Some(reason) = unknown.get(&number) {
-                add(
-                    Decision::Commit,
-                    format!("the definition may lack {}: {reason}", last.describe(number)),
-                );
-            } else if is_older {
-                add(
-                    Decision::Commit,
-                    format!("the definition lacks {}", last.describe(number)),
-                );
-            }
-
-            let is_foreign = |author: &String| is_committed || *author != self.origin.person;
-            // A later release with a commit and the same bundle shows that the edits are committed.
-            let may_lack_edits = last.find_uncommitted_author(number).is_some()
-                && last
-                    .find_uncommitted_author(old.standing.changed)
-                    .is_some_and(is_foreign);
-            let is_earlier = is_older || self.course.is_rollback;
-            let is_unknown = unknown.contains_key(&number);
-            if !is_earlier && !is_unknown && !may_lack_edits {
-                continue;
-            }
-
-            let source = last.describe(old.standing.changed);
-            let mut changed = compare(Some(&old.fingerprint), &new.fingerprint);
-            let returning = if is_earlier {
-                changed.clone()
-            } else {
-                find_returning_parts(old, new)
-            };
-            if !is_earlier && !is_unknown && !returning.is_empty() {
-                let names = manifest.tables.list(returning.keys().copied());
-                add(
-                    Decision::Commit,
-                    format!("the definition may lack uncommitted changes of {source}: {names}"),
-                );
-            }
-
-            // The store has the state before one release. Without Git's answer, an older state may return too.
-            let previous = old.standing.previous().map(|previous| previous.release);
-            let lacks_base = is_unknown || previous.is_some_and(|it| last.find_uncommitted_author(it).is_some());
-            changed.retain(|id, _| lacks_base && !returning.contains_key(id));
-            // A site that keeps no decisions only warns of an unknown commit.
-            let doubt = if manifest.outline.keeps_decisions {
-                Decision::Access
-            } else {
-                Decision::Commit
-            };
-
-            for (mut parts, decision, verb) in
-                [(returning, Decision::Access, "returns"), (changed, doubt, "may return")]
-            {
-                parts.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
-                if !parts.is_empty() {
-                    let names = manifest.tables.list(parts.into_keys());
-                    add(decision, format!("access {verb} from before {source}: {names}"));
-                }
             }
         }
     }
