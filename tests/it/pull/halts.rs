@@ -209,6 +209,19 @@ fn host_that_cannot_go_back_is_never_promoted() {
 }
 
 #[test]
+fn rollback_of_only_a_new_host_names_the_reason() {
+    let mut site = Simulation::published();
+    let new = SimulatedFleet::enroll(&site.lab.path(".machines"), "simulated", None, &["web-7".to_owned()]);
+    site.fleet.hosts.extend(new.unwrap().hosts);
+    site.publish_value("2").expect(0);
+
+    let output = site.roll_out("rollback --to web-7").expect(1);
+    assert_has(&output.stderr, &["the selected hosts must keep their bundles"]);
+    assert_has(&output.stdout, &["cannot undo on web-7", "no bundle for this key"]);
+    assert_eq!(site.releases(), ["2"; 8]);
+}
+
+#[test]
 fn cleaning_keeps_the_release_of_a_rollback() {
     let site = Simulation::published();
     site.roll_out("publish --set simulated.release=2 --waves 100%")

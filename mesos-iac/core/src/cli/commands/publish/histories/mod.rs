@@ -231,9 +231,13 @@ impl History<'_> {
                 require(!self.model.is_halted_by_person, "a decision stands", "promote")?;
 
                 // Earlier stages stay selected, so the plan lists their late hosts, which get a wave.
+                // A host that the release has not reached must keep its place.
                 for event in &self.fleet.events {
                     if let Event::Change { hosts, .. } = event {
-                        indices(hosts).for_each(|host| self.model.hosts[host].catches_up = false);
+                        for host in indices(hosts) {
+                            let host = &mut self.model.hosts[host];
+                            host.catches_up &= host.offered != host.due;
+                        }
                     }
                 }
                 self.start(hosts, summary)
