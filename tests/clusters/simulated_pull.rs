@@ -49,14 +49,18 @@ pub(crate) fn with_workers(at_most: u32) -> Result<Cluster> {
         cluster = cluster.reboot_window("*", &window);
     }
     let last = std::env::var("LAST_HOST").unwrap_or_else(|_| "7".to_owned());
-    cluster
+    cluster = cluster
         .hosts(
             hosts(&format!("web-[0-{last}]"))
                 .connect("127.0.0.1")
                 .port(1)
                 .role(Simulated),
         )
-        .pool(pool("workers").at_most(at_most).role(Simulated))
-        .pool(pool("builders").at_most(2).role(Simulated))
-        .build()
+        .pool(pool("workers").at_most(at_most).role(Simulated));
+    let builders = std::env::var("BUILDERS").ok().and_then(|count| count.parse().ok());
+    let builders = builders.unwrap_or(2);
+    if builders > 0 {
+        cluster = cluster.pool(pool("builders").at_most(builders).role(Simulated));
+    }
+    cluster.build()
 }

@@ -3,7 +3,7 @@
 use super::simulation::{DAY, PUBLISH, SECRET, Simulation, assert_has};
 use super::windows::closed_window;
 use crate::support::example_program_path;
-use mesos_iac::testing::simulated_hosts::SimulatedNews as News;
+use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews as News};
 use serde_json::json;
 
 const PRODUCTION: &str = "--to 'not web-0' --waves 100%";
@@ -94,7 +94,13 @@ fn late_host_stays_behind_after_a_rollback_of_others() {
     site.publish_value("3 --to web-0").expect(0);
     site.roll_out("rollback --to web-0").expect(0);
 
-    assert_has(&site.roll_out("promote --continue").expect(0).stdout, &["web-3"]);
+    assert_has(
+        &site.roll_out("promote --continue").expect(0).stdout,
+        &["behind: web-3:"],
+    );
+    site.run("resume web-3").expect(0);
+    site.roll_out("promote --continue").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
 }
 
 #[test]
@@ -113,8 +119,9 @@ fn promotion_keeps_its_gate_through_later_stages() {
     );
     site.roll_out("promote --continue --gate true").expect(3);
     let output = site
-        .roll_out("promote --continue --gate 'test $MESOS_IAC_RELEASE = 2' --override")
+        .roll_out("promote --continue --gate 'test $MESOS_IAC_RELEASE = 2' --notify 'cat >notice' --override")
         .expect(0);
+    assert_has(&site.lab.read("notice"), &[r#""release":2,"#]);
     assert_has(
         &output.stdout,
         &["continuing release 2\n", "the rollout of release 2 is complete"],
@@ -167,6 +174,62 @@ fn status_checks_a_host_that_the_checkout_lacks() {
         site.variables.insert("LAST_HOST", last_host.to_owned());
         assert_has(&site.status("").expect(5).stdout, &["1 silent"]);
     }
+    assert_has(&site.status("web-[5-6]").expect(5).stdout, &["1 silent"]);
+    site.status("web-5,web-7").expect(0);
+}
+
+#[test]
+fn status_takes_a_newer_key_and_limit_from_the_release() {
+    let mut site = Simulation::published();
+    let path = ".machines/simulated.pull/hosts";
+    let outdated = site.lab.read(path);
+    let new = SimulatedFleet::enroll(&site.lab.path(".machines"), "simulated", None, &["web-6".to_owned()]);
+    site.fleet.hosts[6] = new.unwrap().hosts.remove(0);
+    site.variables.insert("BUILDERS", "3".to_owned());
+    site.publish_value("2").expect(0);
+    site.fleet.join("builders", &["a", "b", "c"]).unwrap();
+
+    std::fs::write(site.lab.path(path), outdated).unwrap();
+    site.variables.remove("BUILDERS");
+    assert_has(&site.status("").expect(0).stdout, &["3 of at most 3 members"]);
+
+    site.report(6, News::Problem("cannot check for drift: no bundle"));
+    for selection in ["", "web-6"] {
+        assert_has(&site.status(selection).expect(4).stdout, &["web-6", "no bundle"]);
+    }
+}
+
+#[test]
+fn status_checks_a_pool_whose_key_the_checkout_lacks() {
+    let mut site = Simulation::published();
+    let path = site.lab.path(".machines/simulated.pull/site.json");
+    let outdated = std::fs::read_to_string(&path).unwrap();
+    site.run("store rotate builders").expect(0);
+    site.publish_value("2").expect(0);
+    // No release names the member.
+    site.fleet.join("builders", &["late"]).unwrap();
+    site.report(7, News::Problem("cannot check for drift: no bundle"));
+
+    let current = std::fs::read_to_string(&path).unwrap();
+    let mut without_key: serde_json::Value = serde_json::from_str(&outdated).unwrap();
+    without_key["pools"]
+        .as_object_mut()
+        .unwrap()
+        .remove("builders")
+        .unwrap();
+    for settings in [outdated, without_key.to_string(), current] {
+        std::fs::write(&path, settings).unwrap();
+        assert_has(&site.status("web-0,builders").expect(4).stdout, &["builders.late."]);
+        site.status("web-0").expect(0);
+
+        site.variables.insert("BUILDERS", "0".to_owned());
+        assert_has(&site.status("").expect(4).stdout, &["builders.late.", "no bundle"]);
+        site.variables.remove("BUILDERS");
+    }
+
+    // The key of the release is no longer valid.
+    site.run("store rotate builders").expect(0);
+    assert_has(&site.status("").expect(0).stdout, &["invalid reports: 1"]);
 }
 
 #[test]

@@ -52,7 +52,7 @@ impl StoreSource {
         }
         if !scope.is_whole && scope.hosts.is_empty() && scope.pools.is_empty() {
             let message = format!("no selected host is enrolled: {}", fold_names(&scope.unenrolled));
-            return Err(CliError::usage(message).with_hint("omit `--from`, or run `enroll`"));
+            return Err(CliError::usage(message).with_hint("omit `--from`, update the checkout, or run `enroll`"));
         }
         Ok(Self { reader, keys, scope })
     }

@@ -112,6 +112,16 @@ pub(super) struct Root {
     /// `None` up to mesos-iac 0.1.3, whose records have no [`Standing`].
     #[serde(default)]
     origins: Option<Digest>,
+    /// Empty up to mesos-iac 0.1.3.
+    #[serde(default)]
+    pools: Vec<EnrolledPool>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct EnrolledPool {
+    pub(crate) name: HostName,
+    pub(crate) key: PublicKey,
+    pub(crate) at_most: usize,
 }
 
 /// The releases that records name, by their numbers.
@@ -385,6 +395,24 @@ pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) 
     Ok(if_intact(origins)?.unwrap_or_default())
 }
 
+/// Returns the wanted pools of a release, except those with a removed key. A damaged manifest has none.
+pub(crate) fn read_pools(
+    reader: &Reader,
+    keys: &ReadKeys,
+    release: &Release,
+    is_wanted: impl Fn(&EnrolledPool) -> bool,
+) -> Result<Vec<EnrolledPool>, SiteError> {
+    let root = if_intact(open::<Root>(reader, keys, release.manifest))?;
+    let mut pools = root.map(|root| root.pools).unwrap_or_default();
+    pools.retain(is_wanted);
+
+    if !pools.is_empty() {
+        let removals = reader.merge_removals(BTreeSet::new(), false)?;
+        pools.retain(|pool| removals.iter().all(|removal| removal.row != pool.key.row_id()));
+    }
+    Ok(pools)
+}
+
 /// Returns the hosts of a release with their keys, and its pools. Omits removed hosts. A damaged manifest has none.
 pub(crate) fn read_owners(
     reader: &Reader,
@@ -478,6 +506,19 @@ impl Manifest {
         })
     }
 
+    fn list_pools(&self, reader: &Reader) -> Vec<EnrolledPool> {
+        let limits = self.outline.topology.iter().flat_map(|topology| &topology.pools);
+        let pools = limits.filter_map(|(name, limit)| {
+            let key = reader.pool_key(name)?;
+            (self.records.get(name)?.id == key.row_id()).then(|| EnrolledPool {
+                name: name.clone(),
+                key,
+                at_most: *limit as usize,
+            })
+        });
+        pools.collect()
+    }
+
     /// Stores the parts. Returns the root and an index without shards, which the caller completes and stores.
     pub(super) fn store_parts(&mut self, reader: &Reader) -> Result<(Root, Index), StoreError> {
         let records = || self.records.values().chain(self.staged.values());
@@ -532,6 +573,7 @@ impl Manifest {
             staged: seal_in_parts(reader, &self.staged.iter().collect::<Vec<_>>())?,
             outline: Some(seal(reader, &self.outline)?),
             origins: Some(seal(reader, &self.origins)?),
+            pools: self.list_pools(reader),
         };
         let parts = [&root.records, &root.targets, &root.staged]
             .into_iter()

@@ -114,15 +114,14 @@ impl Reader {
     fn locate_report(&self, host: Reporter<'_>) -> (String, Option<Sender>) {
         let id = host.key.report_id();
         let sender = match host.pool {
-            Some(pool) => self.member_sender(pool, id),
+            Some(pool) => member_sender(self.pool_key(pool), id),
             None => Some(Sender::Host(host.key)),
         };
         (names::report(host.pool, id), sender)
     }
 
-    fn member_sender(&self, pool: &HostName, report_id: Id) -> Option<Sender> {
-        let pool = self.settings.pools.get(pool)?.key;
-        Some(Sender::Member { pool, report_id })
+    pub(crate) fn pool_key(&self, pool: &HostName) -> Option<PublicKey> {
+        self.settings.pools.get(pool).map(|record| record.key)
     }
 
     pub(crate) fn report(&self, keys: &ReadKeys, host: Reporter<'_>) -> Result<Received<Report>, StoreError> {
@@ -223,19 +222,23 @@ impl Reader {
         Ok(all)
     }
 
-    fn member_report(&self, keys: &ReadKeys, pool: &HostName, report_id: Id) -> Result<Received<Report>, StoreError> {
-        self.receive_report(
-            keys,
-            &names::report(Some(pool), report_id),
-            self.member_sender(pool, report_id),
-        )
-    }
-
     /// Returns up to `at_most` members. A flood of reports costs bounded work, and displaces none of `known`.
     pub(crate) fn members<T: Send>(
         &self,
         keys: &ReadKeys,
         pool: &HostName,
+        at_most: usize,
+        known: &[PublicKey],
+        condense: impl Fn(Report) -> T + Sync,
+    ) -> Result<Members<T>, StoreError> {
+        self.members_with_key(keys, (pool, self.pool_key(pool)), at_most, known, condense)
+    }
+
+    /// Returns [`Self::members`] for a key of the pool that the checkout may lack.
+    pub(crate) fn members_with_key<T: Send>(
+        &self,
+        keys: &ReadKeys,
+        (pool, pool_key): (&HostName, Option<PublicKey>),
         at_most: usize,
         known: &[PublicKey],
         condense: impl Fn(Report) -> T + Sync,
@@ -262,7 +265,8 @@ impl Reader {
         let is_overfull = listed > max_listed || times.len() > max_unknown;
         let ids: Vec<Id> = known.into_iter().chain(times.into_keys().take(max_unknown)).collect();
         let reports = in_parallel(&ids, |id| {
-            self.member_report(keys, pool, *id).map(|received| match received {
+            let received = self.receive_report(keys, &names::report(Some(pool), *id), member_sender(pool_key, *id));
+            received.map(|received| match received {
                 Received::Valid(key, report) if !has_left(&report) => Some(Ok((key, condense(report)))),
                 Received::Invalid(_) => Some(Err(*id)),
                 _ => None,
@@ -282,6 +286,10 @@ impl Reader {
         }
         Ok(members)
     }
+}
+
+fn member_sender(pool: Option<PublicKey>, report_id: Id) -> Option<Sender> {
+    pool.map(|pool| Sender::Member { pool, report_id })
 }
 
 /// Returns whether a member has left. A farewell in a turn does not count, because the release may have caused it.

@@ -9,7 +9,7 @@ use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
 use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey};
-use crate::pull::publisher::{Origins, read_origins, read_owners};
+use crate::pull::publisher::{EnrolledPool, Origins, read_origins, read_owners, read_pools};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -100,19 +100,25 @@ impl PullStatus {
         };
         let mut assessed = in_parallel(&scope.hosts, assess)?;
 
-        let mut known_rows = scope
+        let known_hosts = scope
             .hosts
             .iter()
             .filter(|(_, key)| assessor.row(*key).is_some())
             .count();
-        for (pool, at_most) in &scope.pools {
-            let Some(pool_key) = reader.settings.pools.get(pool).map(|record| record.key) else {
-                continue;
-            };
+        let mut known_rows = known_hosts;
+        let pools = select_pools(reader, keys, scope, &head)?;
+        for EnrolledPool {
+            name: pool,
+            key: pool_key,
+            at_most,
+        } in &pools
+        {
+            status.unenrolled.retain(|name| name != pool);
             // Reading beyond the limit lets the members of the release take precedence over invented ones.
-            let mut found = reader.members(keys, pool, 2 * at_most + 1000, &[], |report| assessor.condense(report))?;
+            let (limit, condense) = (2 * at_most + 1000, |report| assessor.condense(report));
+            let mut found = reader.members_with_key(keys, (pool, Some(*pool_key)), limit, &[], condense)?;
             let has_row = |key: &PublicKey| assessor.row(*key).is_some();
-            let bundle = assessor.row(pool_key).map(|row| row.bundle);
+            let bundle = assessor.row(*pool_key).map(|row| row.bundle);
             let published = rows
                 .iter()
                 .filter(|row| Some(row.bundle) == bundle)
@@ -134,20 +140,28 @@ impl PullStatus {
             for (key, report) in found.present.into_iter().take(*at_most) {
                 let name = member_name(pool, report.machine_name.as_ref(), key);
                 if scope.includes_member(&name) {
-                    assessed.push(assessor.assess(name, key, Some((pool, pool_key)), Received::Valid(key, report)));
+                    assessed.push(assessor.assess(name, key, Some((pool, *pool_key)), Received::Valid(key, report)));
                 }
             }
         }
-        if let Some(release) = head
-            .release
-            .as_ref()
-            .filter(|_| scope.is_whole && known_rows < rows.len())
-        {
+
+        let may_lack_keys = match scope.is_whole {
+            true => known_rows < rows.len(),
+            false => known_hosts < scope.hosts.len() || !scope.unenrolled.is_empty(),
+        };
+        if let Some(release) = head.release.as_ref().filter(|_| may_lack_keys) {
             let mut owners = read_owners(reader, keys, release)?;
-            let (hosts, pools) = (scope.hosts.iter().map(|it| &it.0), scope.pools.iter().map(|it| &it.0));
-            for name in hosts.chain(pools) {
-                owners.remove(name);
+            for ((name, key), one) in scope.hosts.iter().zip(&mut assessed) {
+                // The host was enrolled again from another checkout.
+                if let Some(newer) = owners.remove(name).flatten().filter(|newer| newer != key) {
+                    *one = assess(&(name.clone(), newer))?;
+                }
             }
+            for pool in &pools {
+                owners.remove(&pool.name);
+            }
+            let unenrolled: HashSet<&HostName> = scope.unenrolled.iter().collect();
+            owners.retain(|name, _| scope.is_whole || unenrolled.contains(name));
 
             // An older checkout lacks newer hosts. A silent host with a key in the checkout is retired.
             let enrolled = reader.site.hosts()?;
@@ -161,7 +175,7 @@ impl PullStatus {
             }
 
             status.unenrolled.retain(|name| !checked.contains(name));
-            owners.retain(|name, _| !checked.contains(name) && !scope.unenrolled.contains(name));
+            owners.retain(|name, _| !checked.contains(name) && !unenrolled.contains(name));
             status.undefined.extend(owners.into_keys());
         }
 
@@ -230,6 +244,29 @@ impl PullStatus {
             .is_some_and(|release| release.halted.is_some());
         self.head.expires <= self.now || is_halted || self.pools.iter().any(|pool| pool.is_overfull)
     }
+}
+
+/// Returns the selected pools. An older checkout may lack a pool of the release, its current key or its higher limit.
+fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) -> Result<Vec<EnrolledPool>, SiteError> {
+    let enrolled = scope.pools.iter().filter_map(|(name, at_most)| {
+        Some(EnrolledPool {
+            name: name.clone(),
+            key: reader.pool_key(name)?,
+            at_most: *at_most,
+        })
+    });
+    let mut pools: Vec<_> = enrolled.collect();
+    let Some(release) = &head.release else { return Ok(pools) };
+
+    let is_lacking = |other: &EnrolledPool| match pools.iter().find(|pool| pool.name == other.name) {
+        Some(pool) => pool.key != other.key || pool.at_most < other.at_most,
+        None => scope.is_whole || scope.unenrolled.contains(&other.name),
+    };
+    for other in read_pools(reader, keys, release, is_lacking)? {
+        pools.retain(|pool| pool.name != other.name);
+        pools.push(other);
+    }
+    Ok(pools)
 }
 
 /// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
