@@ -45,7 +45,8 @@ start_in_background() {
     set -m
     (
         set +m
-        renice -n 10 "$BASHPID" >/dev/null
+        # The value is absolute, and only root may raise a priority that is already lower.
+        if (($(nice) < 10)); then renice -n 10 "$BASHPID" >/dev/null; fi
         while [ $# -gt 0 ]; do
             step "$1" "$2"
             shift 2

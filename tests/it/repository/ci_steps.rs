@@ -32,3 +32,9 @@ fn failed_step_fails_the_run() {
         assert_eq!(run_steps(steps), (status, results.to_owned()), "{steps}");
     }
 }
+
+#[test]
+fn background_step_keeps_a_lower_priority() {
+    let steps = "renice -n 19 $$; is_lowest() { [ $(nice) = 19 ]; }; start_in_background a is_lowest";
+    assert_eq!(run_steps(steps), (0, "a ok".to_owned()));
+}
