@@ -15,7 +15,7 @@ const SEARCHES = {
   'prune': ['guide/pruning'],
   'rotate a password': ['guide/rotating-secrets'],
   'canary': ['guide/rolling-updates', 'guide/rollouts'],
-  'rollback': ['guide/pull'],
+  'rollback': ['guide/on-call'],
   'locked out': ['guide/recovery'],
   'sudo password': ['guide/connections'],
   'restart a service': ['guide/definitions'],
