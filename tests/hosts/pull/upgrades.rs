@@ -23,6 +23,7 @@ pub(super) const STAGED_TESTS: &[Test] = tests![
     old_and_new_programs_take_turns,
     promotion_outlasts_a_stage_of_the_old_program,
     pruning_outlasts_a_stage_of_the_old_program,
+    status_checks_a_pool_of_the_old_program_or_fails,
 ];
 
 pub(super) fn use_old_release(definition: &mut Definition) {
@@ -284,6 +285,39 @@ fn pruning_outlasts_a_stage_of_the_old_program(site: &mut Site<'_>) {
     site.publish(&stage, 0);
     promote(site, 0);
     site.bed.run_on(production, "! id leaver");
+    site.discard();
+}
+
+fn status_checks_a_pool_of_the_old_program_or_fails(site: &mut Site<'_>) {
+    const STATUS: &str = "status --from=store";
+    let path = site.bed.path(".machines/pulling.pull/site.json");
+    let read = || std::fs::read_to_string(&path).unwrap();
+    let (without_pool, without_key) = (site.state.definition.clone(), read());
+    site.set_release(&[POOL], "1");
+    site.write_join_script();
+    let old_key = read();
+    site.run(&format!("store rotate {POOL}"), 0);
+    site.publish("", 0);
+    let current_key = read();
+
+    for definition in [without_pool, site.state.definition.clone()] {
+        site.state.definition = definition;
+        use_todays_program(site);
+        for settings in [&without_key, &old_key] {
+            std::fs::write(&path, settings).unwrap();
+            site.run(STATUS, 4)
+                .assert_output_contains("lacks their current keys: workers")
+                .assert_output_contains("2 current");
+            site.run(&format!("{STATUS} --limit=node-01"), 0);
+        }
+        std::fs::write(&path, &current_key).unwrap();
+        site.run(STATUS, 0)
+            .assert_output_contains("pool workers: 0 of at most 10");
+    }
+
+    // The key of the release is no longer valid.
+    site.run(&format!("store rotate {POOL}"), 0);
+    site.run(STATUS, 0);
     site.discard();
 }
 

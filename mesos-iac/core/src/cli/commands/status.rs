@@ -9,6 +9,7 @@ use crate::cli::store_access::StoreArguments;
 use crate::cli::store_source::StoreSource;
 use crate::model::Cluster;
 use crate::report::{FleetResults, Language, PullStatus, View};
+use crate::words::fold_names;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -113,7 +114,8 @@ pub(in crate::cli) fn status_from_store(
         .and_then(|()| out.flush())
         .err()
         .map(CliError::from)
-        .filter(|error| !error.is_broken_pipe());
+        .filter(|error| !error.is_broken_pipe())
+        .or_else(|| check_pool_keys(&status, &source).err());
     if let Some(error) = &error {
         Environment::print_to_stderr(&error.render(terminal.environment.stderr_style()));
     }
@@ -126,4 +128,16 @@ pub(in crate::cli) fn status_from_store(
         verdict.add(Grade::Failed);
     }
     Ok(verdict.exit(inspect.exit_code.detailed_exitcode || *drift_exitcode && status.results.has_drift()))
+}
+
+fn check_pool_keys(status: &PullStatus, source: &StoreSource) -> Result<(), CliError> {
+    if status.keyless_pools.is_empty() {
+        return Ok(());
+    }
+    let names = fold_names(&status.keyless_pools);
+    let directory = source.reader.site.directory.display();
+    Err(CliError::failed(format!(
+        "cannot check these pools, because this checkout lacks their current keys: {names}"
+    ))
+    .with_hint(format!("get the current {directory} from Git")))
 }

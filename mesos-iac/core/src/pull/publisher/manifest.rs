@@ -395,22 +395,68 @@ pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) 
     Ok(if_intact(origins)?.unwrap_or_default())
 }
 
-/// Returns the wanted pools of a release, except those with a removed key. A damaged manifest has none.
+/// The pools of a release, except those with a removed key.
+#[derive(Default)]
+pub(crate) struct ReleasePools {
+    pub(crate) readable: Vec<EnrolledPool>,
+    /// Pools whose key neither the release nor the checkout has, so that their reports cannot be verified.
+    pub(crate) keyless: Vec<HostName>,
+}
+
+/// Returns the wanted pools of a release, and all keyless ones. A damaged manifest has none.
 pub(crate) fn read_pools(
     reader: &Reader,
     keys: &ReadKeys,
     release: &Release,
     is_wanted: impl Fn(&EnrolledPool) -> bool,
-) -> Result<Vec<EnrolledPool>, SiteError> {
-    let root = if_intact(open::<Root>(reader, keys, release.manifest))?;
-    let mut pools = root.map(|root| root.pools).unwrap_or_default();
-    pools.retain(is_wanted);
+) -> Result<ReleasePools, SiteError> {
+    let Some(root) = if_intact(open::<Root>(reader, keys, release.manifest))? else {
+        return Ok(ReleasePools::default());
+    };
+    let (mut readable, mut keyless) = match root.origins {
+        Some(_) => (root.pools, Vec::new()),
+        None => if_intact(match_pool_keys(reader, keys, &root))?.unwrap_or_default(),
+    };
+    readable.retain(is_wanted);
 
-    if !pools.is_empty() {
+    if !readable.is_empty() || !keyless.is_empty() {
         let removals = reader.merge_removals(BTreeSet::new(), false)?;
-        pools.retain(|pool| removals.iter().all(|removal| removal.row != pool.key.row_id()));
+        let is_kept = |row: Id| removals.iter().all(|removal| removal.row != row);
+        readable.retain(|pool| is_kept(pool.key.row_id()));
+        keyless.retain(|(_, row)| is_kept(*row));
     }
-    Ok(pools)
+    let keyless = keyless.into_iter().map(|(name, _)| name).collect();
+    Ok(ReleasePools { readable, keyless })
+}
+
+type MatchedPools = (Vec<EnrolledPool>, Vec<(HostName, Id)>);
+
+/// Returns the pools of a release of mesos-iac 0.1.3 that have their key in the checkout, and the rows of the others.
+fn match_pool_keys(reader: &Reader, keys: &ReadKeys, root: &Root) -> Result<MatchedPools, StoreError> {
+    let outline: Outline = open_or_default(reader, keys, root.outline)?;
+    let limits: BTreeMap<_, _> = outline
+        .topology
+        .iter()
+        .flat_map(|topology| &topology.pools)
+        .map(|(name, limit)| (name, *limit))
+        .collect();
+    if limits.is_empty() {
+        return Ok(MatchedPools::default());
+    }
+    let rows = in_parallel(&root.records, |part| {
+        let records = open::<Vec<(HostName, Record)>>(reader, keys, *part)?.into_iter();
+        let pools = records.filter_map(|(name, record)| Some((*limits.get(&name)? as usize, name, record.id)));
+        Ok::<_, StoreError>(pools.collect::<Vec<_>>())
+    })?;
+
+    let (mut readable, mut keyless) = MatchedPools::default();
+    for (at_most, name, row) in rows.into_iter().flatten() {
+        match reader.pool_key(&name).filter(|key| key.row_id() == row) {
+            Some(key) => readable.push(EnrolledPool { name, key, at_most }),
+            None => keyless.push((name, row)),
+        }
+    }
+    Ok((readable, keyless))
 }
 
 /// Returns the hosts of a release with their keys, and its pools. Omits removed hosts. A damaged manifest has none.

@@ -9,7 +9,7 @@ use super::results::FleetResults;
 use super::tally::Tally;
 use crate::fleet::verdict::{HostState, Reason};
 use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey};
-use crate::pull::publisher::{EnrolledPool, Origins, read_origins, read_owners, read_pools};
+use crate::pull::publisher::{EnrolledPool, Origins, ReleasePools, read_origins, read_owners, read_pools};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{Scope, member_name};
@@ -33,6 +33,8 @@ pub(crate) struct PullStatus {
     unenrolled: Vec<HostName>,
     /// Hosts and pools of the release that the definition lacks, and that have no state.
     undefined: Vec<HostName>,
+    /// Selected pools whose members may have failed unseen.
+    pub(crate) keyless_pools: Vec<HostName>,
     now: u64,
     traffic: Traffic,
     pub(crate) results: FleetResults,
@@ -85,6 +87,7 @@ impl PullStatus {
             pools: Vec::new(),
             unenrolled: scope.unenrolled.clone(),
             undefined: Vec::new(),
+            keyless_pools: Vec::new(),
             now: crate::pull::now(),
             traffic: Traffic::default(),
             results: FleetResults::default(),
@@ -106,7 +109,11 @@ impl PullStatus {
             .filter(|(_, key)| assessor.row(*key).is_some())
             .count();
         let mut known_rows = known_hosts;
-        let pools = select_pools(reader, keys, scope, &head)?;
+        let ReleasePools {
+            readable: pools,
+            keyless,
+        } = select_pools(reader, keys, scope, &head)?;
+        status.keyless_pools = keyless;
         for EnrolledPool {
             name: pool,
             key: pool_key,
@@ -247,7 +254,7 @@ impl PullStatus {
 }
 
 /// Returns the selected pools. An older checkout may lack a pool of the release, its current key or its higher limit.
-fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) -> Result<Vec<EnrolledPool>, SiteError> {
+fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) -> Result<ReleasePools, SiteError> {
     let enrolled = scope.pools.iter().filter_map(|(name, at_most)| {
         Some(EnrolledPool {
             name: name.clone(),
@@ -256,17 +263,29 @@ fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) ->
         })
     });
     let mut pools: Vec<_> = enrolled.collect();
-    let Some(release) = &head.release else { return Ok(pools) };
+    let Some(release) = &head.release else {
+        return Ok(ReleasePools {
+            readable: pools,
+            keyless: Vec::new(),
+        });
+    };
 
     let is_lacking = |other: &EnrolledPool| match pools.iter().find(|pool| pool.name == other.name) {
         Some(pool) => pool.key != other.key || pool.at_most < other.at_most,
         None => scope.is_whole || scope.unenrolled.contains(&other.name),
     };
-    for other in read_pools(reader, keys, release, is_lacking)? {
+    let ReleasePools { readable, mut keyless } = read_pools(reader, keys, release, is_lacking)?;
+    keyless.retain(|name| {
+        scope.is_whole || scope.unenrolled.contains(name) || pools.iter().any(|pool| pool.name == *name)
+    });
+    for other in readable {
         pools.retain(|pool| pool.name != other.name);
         pools.push(other);
     }
-    Ok(pools)
+    Ok(ReleasePools {
+        readable: pools,
+        keyless,
+    })
 }
 
 /// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
