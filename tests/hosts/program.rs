@@ -5,9 +5,10 @@ use crate::builds;
 use rustix::process::{Pid, Signal};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::io::{BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::Child;
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -169,17 +170,34 @@ impl<'b> Program<'b> {
 pub(crate) struct RunningProgram {
     child: Child,
     outputs: Option<[JoinHandle<String>; 2]>,
+    /// Receives each line of both outputs as soon as the program has printed it.
+    lines: Receiver<String>,
 }
 
 impl RunningProgram {
     fn new(mut child: Child) -> Self {
+        let (sender, lines) = channel();
         let outputs = [
-            read_in_background(child.stdout.take()),
-            read_in_background(child.stderr.take()),
+            read_in_background(child.stdout.take(), sender.clone()),
+            read_in_background(child.stderr.take(), sender),
         ];
         Self {
             child,
             outputs: Some(outputs),
+            lines,
+        }
+    }
+
+    /// Waits until the program prints a line that contains `text`. Panics if it ends without one, or after the time limit.
+    #[track_caller]
+    pub(crate) fn wait_for_output(&self, text: &str, limit: Duration) {
+        let started = Instant::now();
+        let mut output = String::new();
+        while !output.contains(text) {
+            let Ok(line) = self.lines.recv_timeout(limit.saturating_sub(started.elapsed())) else {
+                panic!("{text:?} is missing:\n{output}");
+            };
+            output += &line;
         }
     }
 
@@ -235,11 +253,14 @@ impl RunningProgram {
 }
 
 /// Reads the program's stdout or stderr on a separate thread, so that a full pipe does not block the program.
-fn read_in_background(output: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
-    let mut output = output.expect("outputs are piped");
+fn read_in_background(output: Option<impl Read + Send + 'static>, lines: Sender<String>) -> JoinHandle<String> {
+    let mut output = BufReader::new(output.expect("outputs are piped"));
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
-        output.read_to_end(&mut bytes).ok();
+        while let Ok(length @ 1..) = output.read_until(b'\n', &mut bytes) {
+            let line = &bytes[bytes.len() - length..];
+            lines.send(String::from_utf8_lossy(line).into_owned()).ok();
+        }
         String::from_utf8_lossy(&bytes).into_owned()
     })
 }

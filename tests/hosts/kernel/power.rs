@@ -92,12 +92,15 @@ pub(super) fn boot_reverts_unconfirmed_run(bed: &Bed) {
     eventually("sshd leaves its port", RUN_LIMIT, || {
         !machine.succeeds("true") && !machine.succeeds("true")
     });
-    // Let the run finish its reruns.
+    // The run prints this note after its reruns.
+    running.wait_for_output(
+        "if the host reverts the run, it runs these commands again: command[generate]",
+        RUN_LIMIT,
+    );
+    // Let the run store its state. The revert must also work if that takes longer.
     std::thread::sleep(Duration::from_secs(10));
     machine.operate("cut");
-    running
-        .kill()
-        .assert_output_contains("if the host reverts the run, it runs these commands again: command[generate]");
+    drop(running.kill());
     machine.operate("start");
     let is_restored = "test $(hostname) = early-1 && grep -x 10 /proc/sys/vm/swappiness && grep -x 101 /proc/sys/vm/vfs_cache_pressure";
     eventually("the old settings are in force", RUN_LIMIT, || {
