@@ -56,6 +56,7 @@ impl<'b> Machine<'b> {
         command
             .args(words)
             .env("VM_DIR", self.directory.path())
+            .env("VM_OWNER", std::process::id().to_string())
             .env("VM_APPEND", format!("lsm={}", self.module));
         let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input).ok();

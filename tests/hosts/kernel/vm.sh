@@ -11,7 +11,7 @@
 #   ssh CMD   run a command in the guest as root
 #
 # VM_DIR (./vm), VM_PORT (22422), VM_WAIT (400 seconds) and VM_APPEND (kernel parameters) change the defaults. SELinux is
-# off unless VM_APPEND is `lsm=selinux`.
+# off unless VM_APPEND is `lsm=selinux`. If VM_OWNER is the ID of a process, the machine loses its power when that process ends.
 #
 # `cut` keeps every write that the guest has sent to its disks. It does not simulate a disk that loses its own cache.
 set -euo pipefail
@@ -78,7 +78,15 @@ start() {
         -append "root=/dev/vda ro console=ttyS0 quiet systemd.show_status=1 mitigations=off noresume ${VM_APPEND:-lsm=yama}" \
         -chardev "file,id=log,path=$dir/console.log,append=on" -serial chardev:log "${disks[@]}" -device virtio-rng-pci \
         -netdev "user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:$port-10.0.2.15:22" -device virtio-net-pci,netdev=net,romfile=
+    if [ -n "${VM_OWNER-}" ]; then end_with_owner "$(cat "$dir/pid")"; fi
     wait_for_login
+}
+
+# Killed tests cannot cut the power, and their files may be deleted. So the watcher needs no file, and has its own session.
+end_with_owner() {
+    # shellcheck disable=SC2016 # The inner shell expands its arguments.
+    setsid --fork sh -c 'while grep -qaF "$3" "/proc/$1/cmdline"; do [ -d "/proc/$2" ] || kill -KILL "$1"; sleep 1; done' \
+        watcher "$1" "$VM_OWNER" "$dir/root.img" </dev/null &>/dev/null
 }
 
 wait_for_login() {
