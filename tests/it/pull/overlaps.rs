@@ -7,6 +7,8 @@ use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews as News}
 use serde_json::json;
 
 const PRODUCTION: &str = "--to 'not web-0' --waves 100%";
+const HOSTS: &str = ".machines/simulated.pull/hosts";
+const UNCHECKED: &str = "cannot check the hosts and pools that this checkout may lack";
 
 #[test]
 fn production_goes_back_while_a_stage_is_open() {
@@ -149,6 +151,13 @@ fn interrupted_promotion_names_the_newer_release() {
     assert_eq!(site.releases(), ["3", "2", "2", "2", "2", "2", "2"]);
 }
 
+/// Removes the key of `web-6` from the checkout.
+fn forget_last_host(site: &Simulation) {
+    let hosts = site.lab.read(HOSTS);
+    let others = hosts.split_inclusive('\n').filter(|line| !line.starts_with("web-6 "));
+    std::fs::write(site.lab.path(HOSTS), others.collect::<String>()).unwrap();
+}
+
 #[test]
 fn status_checks_a_host_that_the_checkout_lacks() {
     let mut site = Simulation::published();
@@ -166,10 +175,7 @@ fn status_checks_a_host_that_the_checkout_lacks() {
     );
 
     // The checkout is older than the host.
-    let path = ".machines/simulated.pull/hosts";
-    let hosts = site.lab.read(path);
-    let others = hosts.split_inclusive('\n').filter(|line| !line.starts_with("web-6 "));
-    std::fs::write(site.lab.path(path), others.collect::<String>()).unwrap();
+    forget_last_host(&site);
     for last_host in ["5", "7"] {
         site.variables.insert("LAST_HOST", last_host.to_owned());
         assert_has(&site.status("").expect(5).stdout, &["1 silent"]);
@@ -230,6 +236,104 @@ fn status_checks_a_pool_whose_key_the_checkout_lacks() {
     // The key of the release is no longer valid.
     site.run("store rotate builders").expect(0);
     assert_has(&site.status("").expect(0).stdout, &["invalid reports: 1"]);
+}
+
+#[test]
+fn status_fails_if_a_damaged_manifest_may_hide_hosts() {
+    for (variable, value, host) in [("LAST_HOST", "5", 6), ("BUILDERS", "0", 7)] {
+        let mut site = Simulation::published();
+        site.fleet.join("builders", &["late"]).unwrap();
+        site.fleet.tick().unwrap();
+        let mut objects = site.objects();
+        objects.retain(|path, _| path.starts_with(site.object("objects")));
+
+        // A current checkout needs only the index.
+        objects.retain(|path, content| {
+            std::fs::remove_file(path).unwrap();
+            let errors = site.status("").stderr;
+            assert!(!errors.contains(UNCHECKED), "{errors}");
+            std::fs::write(path, content).unwrap();
+            errors.is_empty()
+        });
+
+        site.variables.insert(variable, value.to_owned());
+        if variable == "LAST_HOST" {
+            forget_last_host(&site);
+        }
+        site.report(host, News::Problem("cannot check for drift: no bundle"));
+        let mut hiding_objects = 0;
+        for (path, content) in &objects {
+            std::fs::write(path, "damaged").unwrap();
+            let status = site.status("").expect(4);
+            if !status.stdout.contains("no bundle") {
+                assert_has(&status.stderr, &[UNCHECKED]);
+                site.status("web-0").expect(0);
+                hiding_objects += 1;
+            }
+            std::fs::write(path, content).unwrap();
+        }
+        assert_ne!(hiding_objects, 0, "{variable}");
+    }
+}
+
+/// Rotates the read key and deletes the replaced one, so that the manifest is unreadable.
+fn replace_read_key(site: &mut Simulation) {
+    let keys = std::fs::read_dir(site.lab.path(".machines/simulated.pull/private")).unwrap();
+    let mut keys = keys.map(|entry| entry.unwrap().path());
+    let replaced = keys.find(|path| path.to_string_lossy().contains("/private/read-"));
+    site.run("store rotate read").expect(0);
+    std::fs::remove_file(replaced.unwrap()).unwrap();
+
+    // A simulated fleet keeps its first key list, and reports only news.
+    let hosts = std::mem::take(&mut site.fleet.hosts);
+    site.fleet = SimulatedFleet::enroll(&site.lab.path(".machines"), "simulated", None, &[]).unwrap();
+    site.fleet.hosts = hosts;
+    (0..site.fleet.hosts.len()).for_each(|host| site.report(host, News::Age(0)));
+}
+
+#[test]
+fn status_needs_a_current_checkout_after_a_new_read_key() {
+    let mut site = Simulation::published();
+    replace_read_key(&mut site);
+
+    // The host `web-7` does not pull.
+    site.status("").expect(0);
+    site.status("web-5,web-7").expect(0);
+
+    let hosts = site.lab.read(HOSTS);
+    forget_last_host(&site);
+    for selection in ["", "web-[5-6]"] {
+        assert_has(&site.status(selection).expect(4).stderr, &[UNCHECKED]);
+    }
+    site.status("web-5").expect(0);
+
+    // The checkout has the key of a host that its definition lacks.
+    std::fs::write(site.lab.path(HOSTS), hosts).unwrap();
+    site.variables.insert("LAST_HOST", "5".to_owned());
+    assert_has(&site.status("").expect(0).stdout, &["7 current"]);
+    site.report(6, News::Problem("cannot check for drift: no bundle"));
+    assert_has(&site.status("").expect(4).stdout, &["web-6", "no bundle"]);
+}
+
+#[test]
+fn status_knows_the_members_of_a_pool_without_a_manifest() {
+    let mut site = Simulation::published();
+    site.fleet.join("builders", &["a", "b"]).unwrap();
+    site.publish_value("2").expect(0);
+    site.fleet.failure = Some("no space left".to_owned());
+    site.publish_value("3 --to builders").expect(4);
+    site.fleet.failure = None;
+    site.publish_value("4 --to web-0").expect(0);
+    replace_read_key(&mut site);
+    site.report(8, News::Farewell);
+    assert_eq!(site.status("").stderr, "");
+
+    let mut site = Simulation::published();
+    site.fleet.join("builders", &["a"]).unwrap();
+    site.publish_value("2").expect(0);
+    replace_read_key(&mut site);
+    site.run("store rotate builders").expect(0);
+    site.status("").expect(0);
 }
 
 #[test]

@@ -115,7 +115,7 @@ pub(in crate::cli) fn status_from_store(
         .err()
         .map(CliError::from)
         .filter(|error| !error.is_broken_pipe())
-        .or_else(|| check_pool_keys(&status, &source).err());
+        .or_else(|| check_coverage(&status, &source).err());
     if let Some(error) = &error {
         Environment::print_to_stderr(&error.render(terminal.environment.stderr_style()));
     }
@@ -130,12 +130,22 @@ pub(in crate::cli) fn status_from_store(
     Ok(verdict.exit(inspect.exit_code.detailed_exitcode || *drift_exitcode && status.results.has_drift()))
 }
 
-fn check_pool_keys(status: &PullStatus, source: &StoreSource) -> Result<(), CliError> {
+/// Fails if selected hosts or pools may have failed unseen.
+fn check_coverage(status: &PullStatus, source: &StoreSource) -> Result<(), CliError> {
+    let directory = source.reader.site.directory.display();
+    if status.has_unchecked_rows {
+        return Err(CliError::failed(
+            "cannot check the hosts and pools that this checkout may lack: the manifest of the release is missing, damaged or sealed to a replaced read key",
+        )
+        .with_hint(format!(
+            "get the current definition and {directory} from Git; a `publish` from there replaces the manifest"
+        )));
+    }
+
     if status.keyless_pools.is_empty() {
         return Ok(());
     }
     let names = fold_names(&status.keyless_pools);
-    let directory = source.reader.site.directory.display();
     Err(CliError::failed(format!(
         "cannot check these pools, because this checkout lacks their current keys: {names}"
     ))

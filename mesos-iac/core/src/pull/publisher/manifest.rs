@@ -403,19 +403,22 @@ pub(crate) struct ReleasePools {
     pub(crate) keyless: Vec<HostName>,
 }
 
-/// Returns the wanted pools of a release, and all keyless ones. A damaged manifest has none.
+/// Returns the wanted pools of a release, and all keyless ones. `None` means an unreadable manifest.
 pub(crate) fn read_pools(
     reader: &Reader,
     keys: &ReadKeys,
     release: &Release,
     is_wanted: impl Fn(&EnrolledPool) -> bool,
-) -> Result<ReleasePools, SiteError> {
+) -> Result<Option<ReleasePools>, SiteError> {
     let Some(root) = if_intact(open::<Root>(reader, keys, release.manifest))? else {
-        return Ok(ReleasePools::default());
+        return Ok(None);
     };
-    let (mut readable, mut keyless) = match root.origins {
-        Some(_) => (root.pools, Vec::new()),
-        None => if_intact(match_pool_keys(reader, keys, &root))?.unwrap_or_default(),
+    let matched = match root.origins {
+        Some(_) => Some((root.pools, Vec::new())),
+        None => if_intact(match_pool_keys(reader, keys, &root))?,
+    };
+    let Some((mut readable, mut keyless)) = matched else {
+        return Ok(None);
     };
     readable.retain(is_wanted);
 
@@ -426,7 +429,7 @@ pub(crate) fn read_pools(
         keyless.retain(|(_, row)| is_kept(*row));
     }
     let keyless = keyless.into_iter().map(|(name, _)| name).collect();
-    Ok(ReleasePools { readable, keyless })
+    Ok(Some(ReleasePools { readable, keyless }))
 }
 
 type MatchedPools = (Vec<EnrolledPool>, Vec<(HostName, Id)>);
@@ -459,21 +462,24 @@ fn match_pool_keys(reader: &Reader, keys: &ReadKeys, root: &Root) -> Result<Matc
     Ok((readable, keyless))
 }
 
-/// Returns the hosts of a release with their keys, and its pools. Omits removed hosts. A damaged manifest has none.
+/// Returns the hosts of a release with their keys, and its pools, except removed ones. `None` means an unreadable manifest.
 pub(crate) fn read_owners(
     reader: &Reader,
     keys: &ReadKeys,
     release: &Release,
-) -> Result<BTreeMap<HostName, Option<PublicKey>>, SiteError> {
+) -> Result<Option<BTreeMap<HostName, Option<PublicKey>>>, SiteError> {
     let parts = open::<Root>(reader, keys, release.manifest)
         .and_then(|root| in_parallel(&root.targets, |part| open::<Vec<Target>>(reader, keys, *part)));
-    let targets = if_intact(parts)?.into_iter().flatten().flatten();
+    let Some(parts) = if_intact(parts)? else {
+        return Ok(None);
+    };
+    let targets = parts.into_iter().flatten();
 
     let removals = reader.merge_removals(BTreeSet::new(), false)?;
     let removed: HashSet<Id> = removals.iter().map(|removal| removal.row).collect();
     let kept = targets.filter(|target| !removed.contains(&target.key.row_id()));
     let owners = kept.map(|target| (target.owner().clone(), target.pool.is_none().then_some(target.key)));
-    Ok(owners.collect_tree())
+    Ok(Some(owners.collect_tree()))
 }
 
 impl Manifest {

@@ -7,8 +7,9 @@ mod text;
 
 use super::results::FleetResults;
 use super::tally::Tally;
+use crate::collect::CollectTree as _;
 use crate::fleet::verdict::{HostState, Reason};
-use crate::pull::format::{Head, KeyList, ObjectKind, Proposal, PublicKey};
+use crate::pull::format::{Digest, Head, Id, KeyList, ObjectKind, Proposal, PublicKey, Row};
 use crate::pull::publisher::{EnrolledPool, Origins, ReleasePools, read_origins, read_owners, read_pools};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
@@ -18,7 +19,7 @@ use crate::pull::store::{StoreError, Traffic, in_parallel};
 use crate::words::HostName;
 use host::{Assessment, Assessor, PullState, PulledHost};
 use serde::Serialize;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 pub(crate) struct PullStatus {
     head: Head,
@@ -35,6 +36,8 @@ pub(crate) struct PullStatus {
     undefined: Vec<HostName>,
     /// Selected pools whose members may have failed unseen.
     pub(crate) keyless_pools: Vec<HostName>,
+    /// True if the release may have selected hosts or pools that only its unreadable manifest names.
+    pub(crate) has_unchecked_rows: bool,
     now: u64,
     traffic: Traffic,
     pub(crate) results: FleetResults,
@@ -88,6 +91,7 @@ impl PullStatus {
             unenrolled: scope.unenrolled.clone(),
             undefined: Vec::new(),
             keyless_pools: Vec::new(),
+            has_unchecked_rows: false,
             now: crate::pull::now(),
             traffic: Traffic::default(),
             results: FleetResults::default(),
@@ -109,11 +113,10 @@ impl PullStatus {
             .filter(|(_, key)| assessor.row(*key).is_some())
             .count();
         let mut known_rows = known_hosts;
-        let ReleasePools {
-            readable: pools,
-            keyless,
-        } = select_pools(reader, keys, scope, &head)?;
-        status.keyless_pools = keyless;
+        let (selected, mut is_manifest_readable) = select_pools(reader, keys, scope, &head)?;
+        let pools = selected.readable;
+        status.keyless_pools = selected.keyless;
+        let mut member_keys = Vec::new();
         for EnrolledPool {
             name: pool,
             key: pool_key,
@@ -145,6 +148,7 @@ impl PullStatus {
                 .present
                 .sort_by_cached_key(|(key, report)| (!has_row(key), report.machine_name.clone()));
             for (key, report) in found.present.into_iter().take(*at_most) {
+                member_keys.push(key);
                 let name = member_name(pool, report.machine_name.as_ref(), key);
                 if scope.includes_member(&name) {
                     assessed.push(assessor.assess(name, key, Some((pool, *pool_key)), Received::Valid(key, report)));
@@ -157,7 +161,16 @@ impl PullStatus {
             false => known_hosts < scope.hosts.len() || !scope.unenrolled.is_empty(),
         };
         if let Some(release) = head.release.as_ref().filter(|_| may_lack_keys) {
-            let mut owners = read_owners(reader, keys, release)?;
+            let enrolled = reader.site.hosts()?;
+            let owners = read_owners(reader, keys, release)?;
+            is_manifest_readable &= owners.is_some();
+            let mut owners = owners.unwrap_or_else(|| {
+                let published = enrolled.iter().filter(|(_, host)| assessor.row(host.key).is_some());
+                published
+                    .map(|(name, host)| (name.clone(), Some(host.key)))
+                    .collect_tree()
+            });
+
             for ((name, key), one) in scope.hosts.iter().zip(&mut assessed) {
                 // The host was enrolled again from another checkout.
                 if let Some(newer) = owners.remove(name).flatten().filter(|newer| newer != key) {
@@ -171,7 +184,6 @@ impl PullStatus {
             owners.retain(|name, _| scope.is_whole || unenrolled.contains(name));
 
             // An older checkout lacks newer hosts. A silent host with a key in the checkout is retired.
-            let enrolled = reader.site.hosts()?;
             let named = owners.iter().filter_map(|(name, key)| Some((name.clone(), (*key)?)));
             let mut checked = HashSet::new();
             for one in in_parallel(&named.collect::<Vec<_>>(), assess)? {
@@ -185,6 +197,8 @@ impl PullStatus {
             owners.retain(|name, _| !checked.contains(name) && !unenrolled.contains(name));
             status.undefined.extend(owners.into_keys());
         }
+        status.has_unchecked_rows =
+            !is_manifest_readable && may_select_unknown_rows(reader, scope, &rows, &member_keys)?;
 
         let mut drains = HashMap::<HostName, Vec<Reason>>::new();
         for holder in &assessed {
@@ -253,8 +267,14 @@ impl PullStatus {
     }
 }
 
-/// Returns the selected pools. An older checkout may lack a pool of the release, its current key or its higher limit.
-fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) -> Result<ReleasePools, SiteError> {
+/// Returns the selected pools, and whether the manifest was readable. An older checkout may lack a pool of the release,
+/// its current key or its higher limit.
+fn select_pools(
+    reader: &Reader,
+    keys: &ReadKeys,
+    scope: &Scope,
+    head: &Head,
+) -> Result<(ReleasePools, bool), SiteError> {
     let enrolled = scope.pools.iter().filter_map(|(name, at_most)| {
         Some(EnrolledPool {
             name: name.clone(),
@@ -263,18 +283,18 @@ fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) ->
         })
     });
     let mut pools: Vec<_> = enrolled.collect();
-    let Some(release) = &head.release else {
-        return Ok(ReleasePools {
-            readable: pools,
-            keyless: Vec::new(),
-        });
-    };
 
     let is_lacking = |other: &EnrolledPool| match pools.iter().find(|pool| pool.name == other.name) {
         Some(pool) => pool.key != other.key || pool.at_most < other.at_most,
         None => scope.is_whole || scope.unenrolled.contains(&other.name),
     };
-    let ReleasePools { readable, mut keyless } = read_pools(reader, keys, release, is_lacking)?;
+    let published = match &head.release {
+        Some(release) => read_pools(reader, keys, release, is_lacking)?,
+        None => Some(ReleasePools::default()),
+    };
+    let is_manifest_readable = published.is_some();
+
+    let ReleasePools { readable, mut keyless } = published.unwrap_or_default();
     keyless.retain(|name| {
         scope.is_whole || scope.unenrolled.contains(name) || pools.iter().any(|pool| pool.name == *name)
     });
@@ -282,10 +302,41 @@ fn select_pools(reader: &Reader, keys: &ReadKeys, scope: &Scope, head: &Head) ->
         pools.retain(|pool| pool.name != other.name);
         pools.push(other);
     }
-    Ok(ReleasePools {
+    let selected = ReleasePools {
         readable: pools,
         keyless,
-    })
+    };
+    Ok((selected, is_manifest_readable))
+}
+
+/// Returns whether the selection may include rows that the checkout cannot name. The answer needs no manifest.
+fn may_select_unknown_rows(
+    reader: &Reader,
+    scope: &Scope,
+    rows: &[Row],
+    member_keys: &[PublicKey],
+) -> Result<bool, SiteError> {
+    let bundles: HashMap<Id, Digest> = rows.iter().map(|row| (row.id, row.bundle)).collect();
+    let pool_keys = scope.pools.iter().filter_map(|(name, _)| reader.pool_key(name));
+    let mut known_keys: Vec<PublicKey> = scope.hosts.iter().map(|(_, key)| *key).chain(pool_keys).collect();
+
+    if !scope.is_whole {
+        if scope.unenrolled.is_empty() && known_keys.iter().all(|key| bundles.contains_key(&key.row_id())) {
+            return Ok(false);
+        }
+        known_keys.extend(reader.settings.pools.values().map(|pool| pool.key));
+    }
+    known_keys.extend(reader.site.hosts()?.values().map(|host| host.key));
+    known_keys.extend(member_keys);
+
+    // An absent member has the bundle of its pool, or of the other members after an unfinished rollout.
+    let removals = reader.merge_removals(BTreeSet::new(), false)?;
+    let known_rows = known_keys
+        .iter()
+        .map(PublicKey::row_id)
+        .chain(removals.iter().map(|removal| removal.row));
+    let known_bundles: HashSet<&Digest> = known_rows.filter_map(|id| bundles.get(&id)).collect();
+    Ok(rows.iter().any(|row| !known_bundles.contains(&row.bundle)))
 }
 
 /// Formats seconds in one rounded-down unit, so that hosts with similar ages share a line.
