@@ -305,9 +305,15 @@ fn status_checks_a_pool_of_the_old_program_or_fails(site: &mut Site<'_>) {
         use_todays_program(site);
         for settings in [&without_key, &old_key] {
             std::fs::write(&path, settings).unwrap();
-            site.run(STATUS, 4)
+            let metrics = site.bed.path("status.prom");
+            site.run(&format!("{STATUS} --metrics={}", metrics.display()), 4)
                 .assert_output_contains("lacks their current keys: workers")
                 .assert_output_contains("2 current");
+            let metrics = std::fs::read_to_string(metrics).unwrap();
+            assert!(
+                metrics.contains("check_incomplete{cluster=\"pulling\"} 1\n"),
+                "{metrics}"
+            );
             site.run(&format!("{STATUS} --limit=node-01"), 0);
         }
         std::fs::write(&path, &current_key).unwrap();

@@ -185,6 +185,43 @@ fn status_checks_a_host_that_the_checkout_lacks() {
 }
 
 #[test]
+fn status_matches_patterns_against_the_release() {
+    let mut site = Simulation::published();
+    site.fleet.join("builders", &["late"]).unwrap();
+    site.variables
+        .extend([("LAST_HOST", "5".to_owned()), ("BUILDERS", "0".to_owned())]);
+    forget_last_host(&site);
+
+    site.report(7, News::Problem("cannot check for drift: no bundle"));
+    for selection in ["*", "*ers", "!web-*"] {
+        assert_has(&site.status(selection).expect(4).stdout, &["builders.late."]);
+    }
+    site.status("web-*").expect(0);
+
+    site.report(6, News::Problem("cannot check for drift: no bundle"));
+    for selection in ["web-*", "web-[5-9]", "!web-0,!*ers", "web-*,&*-[5-6]"] {
+        assert_has(&site.status(selection).expect(4).stdout, &["web-6", "no bundle"]);
+    }
+    for selection in ["web-5", "web-[0-5]", "web-*,!web-[5-6]", "workers"] {
+        assert!(!site.status(selection).expect(0).stdout.contains("web-6"));
+    }
+
+    // The release has no labels.
+    assert_has(
+        &site.status("role=simulated,!web-0").expect(0).stdout,
+        &["not in this checkout, so not checked: builders,web-6\n"],
+    );
+    assert!(
+        !site
+            .status("role=simulated,&web-*,!*-[5-6]")
+            .expect(0)
+            .stdout
+            .contains("not checked")
+    );
+    site.status("role=simulated,web-*").expect(4);
+}
+
+#[test]
 fn status_takes_a_newer_key_and_limit_from_the_release() {
     let mut site = Simulation::published();
     let path = ".machines/simulated.pull/hosts";
@@ -299,17 +336,25 @@ fn status_needs_a_current_checkout_after_a_new_read_key() {
     // The host `web-7` does not pull.
     site.status("").expect(0);
     site.status("web-5,web-7").expect(0);
+    site.status("web-* --metrics metrics").expect(0);
+    let sample = |value: u8| format!("mesos_iac_pull_check_incomplete{{cluster=\"simulated\"}} {value}\n");
+    assert_has(&site.lab.read("metrics"), &[&sample(0)]);
 
     let hosts = site.lab.read(HOSTS);
     forget_last_host(&site);
     for selection in ["", "web-[5-6]"] {
         assert_has(&site.status(selection).expect(4).stderr, &[UNCHECKED]);
     }
-    site.status("web-5").expect(0);
+    site.variables.insert("LAST_HOST", "5".to_owned());
+    assert_has(&site.status("web-* --metrics metrics").expect(4).stderr, &[UNCHECKED]);
+    assert_has(&site.lab.read("metrics"), &[&sample(1)]);
+    assert_has(&site.status("role=simulated").expect(4).stderr, &[UNCHECKED]);
+    for selection in ["web-5", "web-[0-5]", "web-4,web-5,!web-4", "role=simulated,&web-[0-1]"] {
+        site.status(selection).expect(0);
+    }
 
     // The checkout has the key of a host that its definition lacks.
     std::fs::write(site.lab.path(HOSTS), hosts).unwrap();
-    site.variables.insert("LAST_HOST", "5".to_owned());
     assert_has(&site.status("").expect(0).stdout, &["7 current"]);
     site.report(6, News::Problem("cannot check for drift: no bundle"));
     assert_has(&site.status("").expect(4).stdout, &["web-6", "no bundle"]);
@@ -326,7 +371,9 @@ fn status_knows_the_members_of_a_pool_without_a_manifest() {
     site.publish_value("4 --to web-0").expect(0);
     replace_read_key(&mut site);
     site.report(8, News::Farewell);
-    assert_eq!(site.status("").stderr, "");
+    for selection in ["", "web-*", "!builders"] {
+        assert_eq!(site.status(selection).stderr, "");
+    }
 
     let mut site = Simulation::published();
     site.fleet.join("builders", &["a"]).unwrap();

@@ -111,12 +111,13 @@ fn reading_needs_only_the_read_key() {
             .expect(0);
     }
     assert_eq!(site.objects(), before);
-    let gets = ["web-0", "web-[0-6]"].map(|hosts| {
+    let gets = ["web-0", "web-[0-6]", "web-*,!web-7"].map(|hosts| {
         events(&site.status(&format!("{hosts} --format json")), "pull_release")[0]["traffic"]["gets"]
             .as_u64()
             .unwrap()
     });
     assert_eq!(gets[1] - gets[0], 6);
+    assert_eq!(gets[2], gets[1]);
 }
 
 #[test]

@@ -2,11 +2,13 @@
 
 use super::args::Selection;
 use super::error::CliError;
-use super::selection::matching_hosts_and_pools;
+use super::selection::{matching_hosts_and_pools, parse_selection};
 use super::store_access::{SHORT_PATIENCE, StoreArguments};
 use crate::model::{Cluster, Host};
-use crate::pull::reader::{Reader, reports::ReadKeys, scope::Scope};
+use crate::pull::reader::scope::{OpenSelection, Scope};
+use crate::pull::reader::{Reader, reports::ReadKeys};
 use crate::words::{HostPattern, fold_names};
+use std::collections::HashMap;
 use std::path::Path;
 
 pub(super) struct StoreSource {
@@ -35,9 +37,23 @@ impl StoreSource {
         access.check_address(from)?;
         let (keys, reader) = (access.read_keys()?, access.reader);
         let enrolled = reader.site.hosts()?;
+
+        let key_of = |host: &Host| match host.is_pool() {
+            true => reader.pool_key(host.name()),
+            false => enrolled.get(host.name()).map(|host| host.key),
+        };
+        let terms = limit.filter(|_| members.is_none()).map(parse_selection).transpose()?;
+        let open_selection = terms.and_then(|terms| {
+            let hosts = cluster.hosts_and_pools().iter();
+            let defined: HashMap<_, _> = hosts.map(|host| (host.name().clone(), key_of(host))).collect();
+            let is_open = !terms.is_confined_to(|name| defined.contains_key(name));
+            is_open.then_some(OpenSelection { terms, defined })
+        });
+
         let mut scope = Scope {
             members,
             is_whole: limit.is_none(),
+            open_selection,
             ..Scope::default()
         };
         for host in selected {

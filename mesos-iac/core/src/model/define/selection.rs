@@ -140,6 +140,37 @@ impl HostSelection {
         self.tests().all(|test| matches!(test, Test::Name(_)))
     }
 
+    /// Returns whether the selection can match only names for which `is_known` holds.
+    #[cfg(feature = "controller")]
+    pub(crate) fn is_confined_to(&self, is_known: impl Fn(&HostName) -> bool) -> bool {
+        let confines = |term: &Term| match &term.test {
+            Test::Name(pattern) if !term.is_negated => pattern.expand().is_ok_and(|names| names.iter().all(&is_known)),
+            _ => false,
+        };
+        let is_confined = |item: &Item| item.terms.iter().any(confines);
+        let (narrowing, adding): (Vec<&Item>, Vec<&Item>) = self.items.iter().partition(|item| item.narrows);
+
+        narrowing.into_iter().any(is_confined) || !adding.is_empty() && adding.into_iter().all(is_confined)
+    }
+
+    /// Returns whether a host with this name is selected, or `None` if that depends on its labels.
+    #[cfg(feature = "controller")]
+    pub(crate) fn matches_name(&self, name: &HostName) -> Option<bool> {
+        let matches = |labels_hold: bool| {
+            let holds = |term: &Term| match &term.test {
+                Test::Name(pattern) => pattern.matches(name) != term.is_negated,
+                Test::Label(..) => labels_hold,
+            };
+            let item_holds = |item: &Item| item.terms.iter().all(holds);
+            let items = |narrows: bool| self.items.iter().filter(move |item| item.narrows == narrows);
+
+            let is_added = items(false).next().is_none() || items(false).any(item_holds);
+            is_added && items(true).all(item_holds)
+        };
+        let is_certain = matches(false);
+        (is_certain == matches(true)).then_some(is_certain)
+    }
+
     /// Returns the selected names. Treats all terms except host patterns as false.
     pub(crate) fn select_names(&self, names: &[&HostName]) -> Result<Vec<usize>, SelectionError> {
         self.select_with(names, |_, _| Ok(vec![false; names.len()]))

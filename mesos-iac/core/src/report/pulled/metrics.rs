@@ -8,7 +8,7 @@ use std::io::{self, Write};
 /// Name, help and value of a metric.
 type Gauge<T> = (&'static str, &'static str, fn(&T) -> Option<u64>);
 
-const OF_CLUSTER: [Gauge<PullStatus>; 4] = [
+const OF_CLUSTER: [Gauge<PullStatus>; 5] = [
     ("release", "Number of the latest release.", |status| {
         Some(status.head.version.release)
     }),
@@ -26,6 +26,11 @@ const OF_CLUSTER: [Gauge<PullStatus>; 4] = [
         "unenrolled_hosts",
         "Number of selected hosts and pools that do not pull.",
         |status| Some(status.unenrolled.len() as u64),
+    ),
+    (
+        "check_incomplete",
+        "1 if the check failed because the checkout may lack the keys of selected hosts or pools.",
+        |status| Some((status.has_unchecked_rows || !status.keyless_pools.is_empty()).into()),
     ),
 ];
 

@@ -13,7 +13,7 @@ use crate::pull::format::{Digest, Head, Id, KeyList, ObjectKind, Proposal, Publi
 use crate::pull::publisher::{EnrolledPool, Origins, ReleasePools, read_origins, read_owners, read_pools};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
-use crate::pull::reader::scope::{Scope, member_name};
+use crate::pull::reader::scope::{OpenSelection, Scope, member_name};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, Traffic, in_parallel};
 use crate::words::HostName;
@@ -33,7 +33,7 @@ pub(crate) struct PullStatus {
     pools: Vec<PoolStatus>,
     unenrolled: Vec<HostName>,
     /// Hosts and pools of the release that the definition lacks, and that have no state.
-    undefined: Vec<HostName>,
+    undefined: BTreeSet<HostName>,
     /// Selected pools whose members may have failed unseen.
     pub(crate) keyless_pools: Vec<HostName>,
     /// True if the release may have selected hosts or pools that only its unreadable manifest names.
@@ -89,7 +89,7 @@ impl PullStatus {
             hosts: Vec::new(),
             pools: Vec::new(),
             unenrolled: scope.unenrolled.clone(),
-            undefined: Vec::new(),
+            undefined: BTreeSet::new(),
             keyless_pools: Vec::new(),
             has_unchecked_rows: false,
             now: crate::pull::now(),
@@ -113,7 +113,7 @@ impl PullStatus {
             .filter(|(_, key)| assessor.row(*key).is_some())
             .count();
         let mut known_rows = known_hosts;
-        let (selected, mut is_manifest_readable) = select_pools(reader, keys, scope, &head)?;
+        let (selected, mut is_manifest_readable) = select_pools(reader, keys, scope, &head, &mut status.undefined)?;
         let pools = selected.readable;
         status.keyless_pools = selected.keyless;
         let mut member_keys = Vec::new();
@@ -158,7 +158,14 @@ impl PullStatus {
 
         let may_lack_keys = match scope.is_whole {
             true => known_rows < rows.len(),
-            false => known_hosts < scope.hosts.len() || !scope.unenrolled.is_empty(),
+            false => {
+                known_hosts < scope.hosts.len()
+                    || !scope.unenrolled.is_empty()
+                    || scope
+                        .open_selection
+                        .as_ref()
+                        .is_some_and(|open| has_undefined_rows(open, &rows))
+            }
         };
         if let Some(release) = head.release.as_ref().filter(|_| may_lack_keys) {
             let enrolled = reader.site.hosts()?;
@@ -181,7 +188,10 @@ impl PullStatus {
                 owners.remove(&pool.name);
             }
             let unenrolled: HashSet<&HostName> = scope.unenrolled.iter().collect();
-            owners.retain(|name, _| scope.is_whole || unenrolled.contains(name));
+            status
+                .undefined
+                .extend(owners.keys().filter(|name| scope.is_undecided(name)).cloned());
+            owners.retain(|name, _| scope.includes_undefined(name) || unenrolled.contains(name));
 
             // An older checkout lacks newer hosts. A silent host with a key in the checkout is retired.
             let named = owners.iter().filter_map(|(name, key)| Some((name.clone(), (*key)?)));
@@ -198,7 +208,7 @@ impl PullStatus {
             status.undefined.extend(owners.into_keys());
         }
         status.has_unchecked_rows =
-            !is_manifest_readable && may_select_unknown_rows(reader, scope, &rows, &member_keys)?;
+            !is_manifest_readable && may_select_unknown_rows(reader, keys, scope, &rows, &member_keys)?;
 
         let mut drains = HashMap::<HostName, Vec<Reason>>::new();
         for holder in &assessed {
@@ -268,12 +278,13 @@ impl PullStatus {
 }
 
 /// Returns the selected pools, and whether the manifest was readable. An older checkout may lack a pool of the release,
-/// its current key or its higher limit.
+/// its current key or its higher limit. Adds the pools that may or may not be selected to `undecided`.
 fn select_pools(
     reader: &Reader,
     keys: &ReadKeys,
     scope: &Scope,
     head: &Head,
+    undecided: &mut BTreeSet<HostName>,
 ) -> Result<(ReleasePools, bool), SiteError> {
     let enrolled = scope.pools.iter().filter_map(|(name, at_most)| {
         Some(EnrolledPool {
@@ -284,9 +295,11 @@ fn select_pools(
     });
     let mut pools: Vec<_> = enrolled.collect();
 
+    let may_be_selected =
+        |name: &HostName| scope.includes_undefined(name) || scope.is_undecided(name) || scope.unenrolled.contains(name);
     let is_lacking = |other: &EnrolledPool| match pools.iter().find(|pool| pool.name == other.name) {
         Some(pool) => pool.key != other.key || pool.at_most < other.at_most,
-        None => scope.is_whole || scope.unenrolled.contains(&other.name),
+        None => may_be_selected(&other.name),
     };
     let published = match &head.release {
         Some(release) => read_pools(reader, keys, release, is_lacking)?,
@@ -294,10 +307,17 @@ fn select_pools(
     };
     let is_manifest_readable = published.is_some();
 
-    let ReleasePools { readable, mut keyless } = published.unwrap_or_default();
-    keyless.retain(|name| {
-        scope.is_whole || scope.unenrolled.contains(name) || pools.iter().any(|pool| pool.name == *name)
-    });
+    let ReleasePools {
+        mut readable,
+        mut keyless,
+    } = published.unwrap_or_default();
+    undecided.extend(
+        readable
+            .extract_if(.., |pool| scope.is_undecided(&pool.name))
+            .map(|pool| pool.name),
+    );
+    undecided.extend(keyless.extract_if(.., |name| scope.is_undecided(name)));
+    keyless.retain(|name| may_be_selected(name) || pools.iter().any(|pool| pool.name == *name));
     for other in readable {
         pools.retain(|pool| pool.name != other.name);
         pools.push(other);
@@ -309,9 +329,18 @@ fn select_pools(
     Ok((selected, is_manifest_readable))
 }
 
+/// Returns whether the release may have a host or pool that the definition lacks. The answer needs no request.
+fn has_undefined_rows(selection: &OpenSelection, rows: &[Row]) -> bool {
+    let defined: HashSet<Id> = selection.defined.values().flatten().map(PublicKey::row_id).collect();
+    let defined_rows = rows.iter().filter(|row| defined.contains(&row.id));
+    let bundles: HashSet<Digest> = defined_rows.map(|row| row.bundle).collect();
+    rows.iter().any(|row| !bundles.contains(&row.bundle))
+}
+
 /// Returns whether the selection may include rows that the checkout cannot name. The answer needs no manifest.
 fn may_select_unknown_rows(
     reader: &Reader,
+    keys: &ReadKeys,
     scope: &Scope,
     rows: &[Row],
     member_keys: &[PublicKey],
@@ -321,10 +350,19 @@ fn may_select_unknown_rows(
     let mut known_keys: Vec<PublicKey> = scope.hosts.iter().map(|(_, key)| *key).chain(pool_keys).collect();
 
     if !scope.is_whole {
-        if scope.unenrolled.is_empty() && known_keys.iter().all(|key| bundles.contains_key(&key.row_id())) {
+        let has_all_keys =
+            scope.unenrolled.is_empty() && known_keys.iter().all(|key| bundles.contains_key(&key.row_id()));
+        if has_all_keys && scope.open_selection.is_none() {
             return Ok(false);
         }
-        known_keys.extend(reader.settings.pools.values().map(|pool| pool.key));
+        for (name, pool) in &reader.settings.pools {
+            known_keys.push(pool.key);
+            if scope.pools.iter().all(|(selected, _)| selected != name) {
+                let limit = 2 * rows.len() + 1000;
+                let found = reader.members_with_key(keys, (name, Some(pool.key)), limit, &[], drop)?;
+                known_keys.extend(found.present.into_iter().map(|(key, ())| key));
+            }
+        }
     }
     known_keys.extend(reader.site.hosts()?.values().map(|host| host.key));
     known_keys.extend(member_keys);
