@@ -40,7 +40,7 @@ impl<'t> Project<'t> {
             fs::write(tree.join("app.conf"), format!("tree = {value}\n")).unwrap();
             fs::write(tree.join(format!("page{value}")), "page\n").unwrap();
         }
-        let facts = include_str!("../../released/1ed8d685/stored/facts.json");
+        let facts = include_str!("../../stored/1ed8d685/facts.json");
         fs::write(
             directory.join("facts.json"),
             facts.replace("web-1", HOSTS[0]).replace("shop", "histories"),

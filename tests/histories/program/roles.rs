@@ -95,7 +95,7 @@ fn mirror(item: &Item) -> Result<Mirror> {
     Mirror::new(
         item.name(),
         "packages",
-        include_str!("../../released/cf2cff53/stored/mirror/packages.lock"),
+        include_str!("../../stored/cf2cff53/mirror/packages.lock"),
     )
 }
 

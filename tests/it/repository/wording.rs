@@ -4,10 +4,10 @@ use crate::support::repository;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Paths that are not checked for wording. The programs of earlier releases are exempt because they must not change.
+/// Paths that are not checked for wording. The copy of the last release's programs must not change.
 const EXEMPT_PATHS: [&str; 4] = [
-    "tests/released/programs",
-    "tests/released/cf2cff53/examples",
+    "tests/stored/programs/examples",
+    "tests/stored/programs/manual",
     "tests/it/repository/wording.rs",
     "target",
 ];

@@ -1,5 +1,5 @@
-//! Opens the state of real hosts that releases 0.1.2 and 0.1.3 have enrolled, with the clock of their last report.
-//! Their `store.sh` in `tests/released` wrote the files.
+//! Opens the state of real hosts that releases 0.1.2 to 0.1.4 have enrolled, with the clock of their last report.
+//! Their `store.sh` in `tests/stored` wrote the files.
 
 use super::first_format::assert_keeps_fields;
 use super::fixture::FakeHost;
@@ -25,7 +25,7 @@ const WITH_STAGES: &str = "4bb67a21";
 
 fn stored(release: &str, path: &str) -> PathBuf {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    repository.join(format!("tests/released/{release}/stored/{path}"))
+    repository.join(format!("tests/stored/{release}/{path}"))
 }
 
 /// A host that only reads: its bundles are on disk, and no test here saves its state.
@@ -43,7 +43,8 @@ impl StoredHost {
 
     fn all() -> impl Iterator<Item = Self> {
         let staged = ["web-1", "web-2"].map(|name| Self::of(WITH_STAGES, name));
-        HOSTS.map(Self::new).into_iter().chain(staged)
+        let halted = ["web-1", "web-2", "web-3", "web-4"].map(|name| Self::of("c284f939", name));
+        HOSTS.map(Self::new).into_iter().chain(staged).chain(halted)
     }
 
     fn of(release: &'static str, name: &'static str) -> Self {

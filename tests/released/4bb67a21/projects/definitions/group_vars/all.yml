@@ -1,2 +1,0 @@
-level_2: group_vars/all
-level_3: group_vars/all

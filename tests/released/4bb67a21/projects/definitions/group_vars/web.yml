@@ -1,2 +1,0 @@
-level_3: group_vars/web
-level_4: group_vars/web

@@ -1,2 +1,0 @@
-level_7: included
-level_8: included

@@ -1,2 +1,0 @@
-level_5: play
-level_6: play

@@ -1,1 +1,0 @@
-domain: "{{ env }}.example.org"

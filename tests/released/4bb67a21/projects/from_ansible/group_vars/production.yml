@@ -1,1 +1,0 @@
-nginx_workers: 8

@@ -1,1 +1,0 @@
-nginx_port: 8080

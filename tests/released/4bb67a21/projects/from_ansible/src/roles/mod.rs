@@ -1,4 +1,0 @@
-//! One module for each role.
-
-pub mod common;
-pub mod nginx;

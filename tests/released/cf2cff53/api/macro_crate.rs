@@ -1,5 +1,0 @@
-//! Imports the macros from their own crate, which programs can also depend on.
-
-#![expect(unused_imports, reason = "the imports are the test")]
-
-use mesos_iac_macros::{Attributes, Hosts, Resource, Role, Template, template};
