@@ -37,7 +37,10 @@ fn saved_plan_is_applied() {
     let program = restored_lab().with("137d23b/plan.json");
     let apply = program.expect(0, "apply plan.json --sandbox lab");
     assert!(apply.stdout.contains("file[/etc/mesos-master/ip]"), "{apply}");
-    assert_eq!(program.lab.read("lab/backend-0-0/etc/mesos-master/ip"), "10.1.255.254\n");
+    assert_eq!(
+        program.lab.read("lab/backend-0-0/etc/mesos-master/ip"),
+        "10.1.255.254\n"
+    );
 }
 
 /// The definition is unchanged, but today's packages have further automatic dependencies.
@@ -45,7 +48,10 @@ fn saved_plan_is_applied() {
 fn plan_with_another_order_is_refused() {
     let program = Restored::new("rpm_settings").with("137d23b/rpm-settings-plan.json");
     let refused = program.expect(1, "apply rpm-settings-plan.json --sandbox lab");
-    for reason in ["the definition of centos,debian has changed", "mesos-iac 0.1.0 made the plan"] {
+    for reason in [
+        "the definition of centos,debian has changed",
+        "mesos-iac 0.1.0 made the plan",
+    ] {
         assert!(refused.stderr.contains(reason), "{refused}");
     }
     assert!(!program.lab.exists("lab"));

@@ -39,7 +39,8 @@ fn converged_hosts_stay_unchanged() {
 
 #[test]
 fn resources_of_each_kind_are_pruned() {
-    let emptied = Restored::new("kinds files edits accounts settings units packages packages-rocky").with("cf2cff53/kinds");
+    let emptied =
+        Restored::new("kinds files edits accounts settings units packages packages-rocky").with("cf2cff53/kinds");
     let pruned = run_as_json(&emptied, &format!("apply --prune {STORED_KINDS}"));
     let totals = pruned.last().unwrap();
     assert!(totals["removed"] == 73 && totals["released"] == 40, "{totals}");
@@ -110,7 +111,12 @@ fn saved_plans_are_applied() {
 
 /// Returns the content of each file below a directory, with its relative path.
 fn read_tree(directory: &Path) -> Vec<(PathBuf, String)> {
-    let read = |file: PathBuf| (file.strip_prefix(directory).unwrap().to_owned(), fs::read_to_string(file).unwrap());
+    let read = |file: PathBuf| {
+        (
+            file.strip_prefix(directory).unwrap().to_owned(),
+            fs::read_to_string(file).unwrap(),
+        )
+    };
     list_files(directory).into_iter().map(read).collect()
 }
 

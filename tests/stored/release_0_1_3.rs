@@ -31,7 +31,10 @@ fn stored_original_outlasts_another_takeover() {
     }
     shop.expect(0, &format!("apply {ON_FIRST_HOST}"));
 
-    let original = |name| shop.lab.read(&format!("sandbox/web-1/.mesos-iac/state/originals/etc/{name}"));
+    let original = |name| {
+        shop.lab
+            .read(&format!("sandbox/web-1/.mesos-iac/state/originals/etc/{name}"))
+    };
     assert_eq!(["motd", "app.extra"].map(original), ["written by hand\n", "later\n"]);
 }
 
@@ -54,11 +57,14 @@ fn saved_definition_is_compared() {
 }
 
 fn restored_site() -> Restored {
-    Restored::shop("windows").with_site("4bb67a21").with("4bb67a21/approvers")
+    Restored::shop("windows")
+        .with_site("4bb67a21")
+        .with("4bb67a21/approvers")
 }
 
 fn read_proposal(shop: &Restored) -> Value {
-    shop.events(&[3], "approve --approver-key file:approvers/cleo", "proposal").remove(0)
+    shop.events(&[3], "approve --approver-key file:approvers/cleo", "proposal")
+        .remove(0)
 }
 
 fn approve(shop: &Restored, approvers: &[&str]) {

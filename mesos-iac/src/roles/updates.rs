@@ -1,13 +1,11 @@
-//! Builds the rolling updates of ZooKeeper, Mesos, Marathon and Chronos. User-defined roles can reuse the ZooKeeper and
-//! Mesos health checks through a [`Gate`].
+//! Builds the rolling updates of ZooKeeper, Mesos, Marathon and Chronos.
 
 use super::flags::{Flags, Program};
-use super::mesos::{Mesos, MesosAgent, MesosMaster, MesosMasterAt};
+use super::mesos::{Mesos, MesosAgent, MesosMaster};
 use super::zookeeper::ZooKeeper;
-use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
+use crate::kinds::daemon_api::DaemonApi;
 use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
-use crate::kinds::mesos_api::Masters;
-use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
+use crate::model::{Cx, MaxUnavailable, Result, RollingUpdate};
 
 /// Address that health checks connect to if a daemon listens on all interfaces.
 pub(super) const LOOPBACK: &str = "127.0.0.1";
@@ -123,40 +121,4 @@ impl<P: Program> FrameworkUpdateSettings<'_, P> {
             .after::<MesosMaster>()
             .after::<MesosAgent>())
     }
-}
-
-/// Converts a `Rollout` to a rolling update if its `gate` (health check) is for ZooKeeper or Mesos. Returns `None` for
-/// other gates. The checks use default settings, because a `Rollout` does not describe the daemon's peers or flags.
-fn rollout_to_rolling_update(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
-    let (mut checks, port) = match rollout.gate {
-        Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),
-        Gate::MesosMaster { port } => (DaemonChecks::mesos_master(1, None), port),
-        Gate::MesosAgent { port } => {
-            let masters = cx.endpoints::<MesosMasterAt>().into_iter();
-            let masters = Masters {
-                port: masters.map(|(_, master)| master.port).next().unwrap_or(5050),
-                declared: Vec::new(),
-            };
-            let is_best_effort = true;
-            (
-                DaemonChecks::mesos_agent(PassCondition::AcceptedAgent {
-                    masters,
-                    is_best_effort,
-                }),
-                port,
-            )
-        }
-        _ => return None,
-    };
-    if rollout.order != RolloutOrder::LeaderLast {
-        checks.leader = None;
-    }
-    let mut api = DaemonApi::for_host(LOOPBACK, port, None);
-    api.addresses
-        .extend(cx.addr().map(|host| DaemonAddress::Host(host.to_owned())));
-    Some(checks.into_update(&api, rollout.max_down.into()))
-}
-
-mesos_iac_core::__private::inventory::submit! {
-    GateRegistration::new(|rollout, cx| Ok(rollout_to_rolling_update(rollout, cx)))
 }

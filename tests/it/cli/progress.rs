@@ -63,7 +63,7 @@ fn list_of_roles_shows_rolling_updates() {
     );
     let json = lab.run(&["list", "roles", "--format", "json"]).expect(0).stdout;
     let app = json!({
-        "role": "app", "hosts": "app-[1-4]", "qualified_name": "clusters.app", "rolling_update": expected, "rollout": null,
+        "role": "app", "hosts": "app-[1-4]", "qualified_name": "clusters.app", "rolling_update": expected,
     });
     assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[1], app);
 }

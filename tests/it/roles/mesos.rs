@@ -448,23 +448,6 @@ fn adding_chronos_changes_no_other_resources() {
 }
 
 #[test]
-fn roles_have_rollout_constraints() {
-    let cluster = crate::examples::ansible_mesos::cluster().unwrap().compile().unwrap();
-    let mut rollouts: Vec<String> = Vec::new();
-    for host in ["master-1", "slave-1"] {
-        for role in &cluster.host(host).unwrap().provenance.roles {
-            let rollout = role
-                .rollout
-                .as_ref()
-                .map_or_else(|| "none".to_owned(), ToString::to_string);
-            rollouts.push(format!("{}: {rollout}", role.role));
-        }
-    }
-    rollouts.sort();
-    crate::support::assert_snapshot("role_rollouts", rollouts.join("\n") + "\n");
-}
-
-#[test]
 fn package_uses_declared_repository_and_version() {
     let apt = apt_repository("mirror")
         .uri("http://mirror.lab/mesos")

@@ -3,8 +3,7 @@
 use mesos_iac::prelude::*;
 use mesos_iac::servers::{BackupSettings, Backups, Saved};
 
-const TABLE: &str =
-    "case $0 in dump) cat /var/lib/table ;; restore) cat >/var/lib/table ;; trial) grep -q row ;; esac";
+const TABLE: &str = "case $0 in dump) cat /var/lib/table ;; restore) cat >/var/lib/table ;; trial) grep -q row ;; esac";
 
 #[derive(Role, Clone)]
 #[role(name = "frozen-wiki")]

@@ -31,7 +31,11 @@ struct App;
 impl Declares for App {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         let health = probe(["grep", "-qv", "broken", "/run/app/loaded"])?;
-        Ok(Some(RollingUpdate::new(MaxUnavailable::Percent(50)).health_check(health).timeout(Duration::from_secs(5))))
+        Ok(Some(
+            RollingUpdate::new(MaxUnavailable::Percent(50))
+                .health_check(health)
+                .timeout(Duration::from_secs(5)),
+        ))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -50,8 +54,14 @@ impl Declares for App {
 struct Base;
 
 pub(crate) fn cluster() -> Result<Cluster> {
-    Cluster::new("shop").role(Base).role(App)
-        .hosts(hosts("web-[1-3]").addrs(["192.0.2.1", "192.0.2.2", "192.0.2.3"]).os(Os::debian("12")))
+    Cluster::new("shop")
+        .role(Base)
+        .role(App)
+        .hosts(
+            hosts("web-[1-3]")
+                .addrs(["192.0.2.1", "192.0.2.2", "192.0.2.3"])
+                .os(Os::debian("12")),
+        )
         .pool(pool("workers").os(Os::debian("12")).at_most(10))
         .build()
 }

@@ -30,5 +30,7 @@ struct Settings {
 struct Site;
 
 pub(crate) fn cluster() -> Result<Cluster> {
-    Cluster::new("site").hosts(hosts("web-[1-2]").os(Os::debian("12")).role(Site)).build()
+    Cluster::new("site")
+        .hosts(hosts("web-[1-2]").os(Os::debian("12")).role(Site))
+        .build()
 }

@@ -29,7 +29,11 @@ impl Declares for App {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let unit = cx.add(file("/etc/systemd/system/app.service").content(UNIT));
         let release = cx.add(file("/etc/app.release").content(cx.get(Settings::RELEASE)? + "\n"));
-        let password = cx.add(file("/etc/app.password").content(Secret::from_env("PASSWORD")).after(release));
+        let password = cx.add(
+            file("/etc/app.password")
+                .content(Secret::from_env("PASSWORD"))
+                .after(release),
+        );
         let mut files = vec![unit, release, password];
 
         if cx.get(Settings::HAS_EXTRAS)? {

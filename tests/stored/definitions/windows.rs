@@ -39,11 +39,17 @@ impl Declares for App {
 }
 
 pub(crate) fn cluster() -> Result<Cluster> {
-    Cluster::new("shop").role(App)
-        .hosts(hosts("web-[1-2]").addrs(["192.0.2.1", "192.0.2.2"]).os(Os::debian("12")))
+    Cluster::new("shop")
+        .role(App)
+        .hosts(
+            hosts("web-[1-2]")
+                .addrs(["192.0.2.1", "192.0.2.2"])
+                .os(Os::debian("12")),
+        )
         .pool(pool("workers").os(Os::debian("12")).at_most(10))
         .change_window("web-2", "00:00-24:00 Europe/Berlin")
         .reboot_window("*", "Tue 09:00-10:00 Europe/Berlin")
-        .report_unmanaged().ignore(unmanaged::path("/etc/issue"), "operators edit it")
+        .report_unmanaged()
+        .ignore(unmanaged::path("/etc/issue"), "operators edit it")
         .build()
 }

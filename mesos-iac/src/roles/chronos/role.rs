@@ -1,8 +1,6 @@
 use super::ChronosLayout;
 use super::layout::MISSING_START_SCRIPT;
-use crate::model::{
-    Content, Cx, Declares, Endpoint, ExposeCx, Gate, MaxDown, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
-};
+use crate::model::{Content, Cx, Declares, Endpoint, ExposeCx, Problems, Result, RollingUpdate};
 use crate::roles::Version;
 use crate::roles::common::{
     RestartTriggers, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
@@ -190,17 +188,6 @@ impl Declares for Chronos {
             },
         };
         update.build_update(cx).map(Some)
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::LeaderLast,
-            max_down: MaxDown::Count(1),
-            gate: Gate::Http {
-                port: self.port,
-                path: "/ping".to_owned(),
-            },
-        })
     }
 }
 

@@ -1,8 +1,7 @@
 use super::options_file;
 use crate::kinds::{directory, file, service};
 use crate::model::{
-    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, RollingUpdate, Rollout,
-    RolloutOrder,
+    Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, HostCheck, MaxUnavailable, Result, RollingUpdate,
 };
 use crate::roles::common::RestartTriggers;
 use crate::roles::{Source, Version};
@@ -97,22 +96,9 @@ impl Declares for Docker {
         Ok(())
     }
 
-    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        let update = self.rollout().map(|rollout| RollingUpdate::from_rollout(&rollout, cx));
-        Ok(update
-            .transpose()?
-            .map(|update| update.effect("stops the containers of Docker")))
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        // Limit the number of hosts that change at the same time, because a restart of Docker stops its containers.
-        Some(Rollout {
-            order: RolloutOrder::Declared,
-            max_down: MaxDown::Percent(10),
-            gate: Gate::Unit {
-                name: "docker.service".to_owned(),
-            },
-        })
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::new(MaxUnavailable::Percent(10)).health_check(HostCheck::unit("docker.service"));
+        Ok(Some(update.effect("stops the containers of Docker")))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {

@@ -3,8 +3,7 @@ use super::packaging;
 use crate::bridge::{BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, Options, Routing, Timeout};
 use crate::kinds::{TimerBuilder, UnitFileBuilder, directory, file, installed_agent, service, timer, unit_file};
 use crate::model::{
-    Cx, Declare as _, Declares, Error, FormedSecret, Gate, MaxDown, Result, Rollout, RolloutOrder, SecretForm,
-    safeguard,
+    Cx, Declare as _, Declares, Error, FormedSecret, HostCheck, Result, RollingUpdate, SecretForm, safeguard,
 };
 use crate::roles::Source;
 use crate::words::{AbsPath, CommandLine, HumanDuration, Secret};
@@ -284,14 +283,9 @@ struct ConfigTemplate {
 }
 
 impl Declares for HaProxy {
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::Declared,
-            max_down: MaxDown::Count(1),
-            gate: Gate::Unit {
-                name: "haproxy.service".to_owned(),
-            },
-        })
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::one_at_a_time();
+        Ok(Some(update.health_check(HostCheck::unit("haproxy.service"))))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {

@@ -1,6 +1,6 @@
 use super::layout::FlagStorage;
 use super::{MarathonApi, MarathonLayout};
-use crate::model::{Cx, Declares, ExposeCx, Gate, MaxDown, Result, RollingUpdate, Rollout, RolloutOrder};
+use crate::model::{Cx, Declares, ExposeCx, Result, RollingUpdate};
 use crate::roles::Version;
 use crate::roles::common::{
     RestartTriggers, check_flags, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
@@ -222,16 +222,5 @@ impl Declares for Marathon {
             leader_path: Some("/v2/leader"),
         };
         update.build_update(cx).map(Some)
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::LeaderLast,
-            max_down: MaxDown::Count(1),
-            gate: Gate::Http {
-                port: self.port,
-                path: "/ping".to_owned(),
-            },
-        })
     }
 }

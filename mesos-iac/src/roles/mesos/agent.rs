@@ -12,8 +12,8 @@ use crate::kinds::mesos_api::Masters;
 use crate::kinds::mesos_drain::{DrainPhase, MesosDrain};
 use crate::kinds::{directory, file};
 use crate::model::{
-    Code, Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, Gate, HostView, MaxDown,
-    MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder,
+    Code, Cx, Declare as _, Declares, Dependencies as _, Endpoint, ExposeCx, Finding, HostView, MaxUnavailable,
+    Problem, Problems, Result, RollingUpdate,
 };
 use crate::roles::Version;
 use crate::roles::common::check_flags;
@@ -713,18 +713,6 @@ impl Declares for MesosAgent {
         let update = update.except(master).group(mesos.update_group_name());
         let update = update.after::<ZooKeeper>().after::<MesosMaster>();
         self.add_drain_steps(update, &api, cx).map(Some)
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::Declared,
-            max_down: match self.max_unavailable {
-                MaxUnavailable::Count(count) => MaxDown::Count(count),
-                MaxUnavailable::Percent(percent) => MaxDown::Percent(percent),
-                _ => MaxDown::OneWithQuorum,
-            },
-            gate: Gate::MesosAgent { port: self.port },
-        })
     }
 }
 

@@ -8,10 +8,7 @@ use super::{Acls, Credentials, Daemon, MesosAgent, MesosMasterAt};
 use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
 use crate::kinds::file;
 use crate::model::Endpoint;
-use crate::model::{
-    Cx, Declares, Dependencies as _, ExposeCx, Gate, MaxDown, MaxUnavailable, Result, RollingUpdate, Rollout,
-    RolloutOrder,
-};
+use crate::model::{Cx, Declares, Dependencies as _, ExposeCx, MaxUnavailable, Result, RollingUpdate};
 use crate::roles::common::{check_flags, moved_state_safeguard};
 use crate::roles::flags::{Flag, FlagValue, Flags, Master, master};
 use crate::roles::updates::DaemonChecks;
@@ -289,13 +286,5 @@ impl Declares for MesosMaster {
             update = update.new_hosts_last();
         }
         Ok(Some(update.group(mesos.update_group_name()).after::<ZooKeeper>()))
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        (self.retired_at.is_none()).then_some(Rollout {
-            order: RolloutOrder::LeaderLast,
-            max_down: MaxDown::OneWithQuorum,
-            gate: Gate::MesosMaster { port: self.port },
-        })
     }
 }

@@ -2,9 +2,8 @@ use super::{HeapIn, ZooKeeperLayout};
 use crate::kinds::daemon_api::DaemonApi;
 use crate::kinds::{command, directory, file, package, service};
 use crate::model::{
-    ByFamily, Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, FormedSecret, Gate, HostView,
-    MaxDown, MaxUnavailable, Problem, Problems, Result, RollingUpdate, Rollout, RolloutOrder, SecretForm, by_family,
-    safeguard,
+    ByFamily, Code, Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, FormedSecret, HostView,
+    MaxUnavailable, Problem, Problems, Result, RollingUpdate, SecretForm, by_family, safeguard,
 };
 use crate::roles::Source;
 use crate::roles::common::moved_state_safeguard;
@@ -643,13 +642,5 @@ impl Declares for ZooKeeper {
         Ok(Some(
             update.group(format!("{members} of {}", self.ensemble.escape_debug())),
         ))
-    }
-
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::LeaderLast,
-            max_down: MaxDown::OneWithQuorum,
-            gate: Gate::ZooKeeper { port: self.client_port },
-        })
     }
 }

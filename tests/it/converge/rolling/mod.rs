@@ -8,7 +8,6 @@ use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::testing::{FakeCluster, FakeRun};
-use mesos_iac::{Gate, MaxDown, Rollout, RolloutOrder};
 use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::{collection, option};
 use std::collections::{BTreeMap, BTreeSet};
@@ -415,18 +414,15 @@ fn pause_separates_the_batches() {
     assert_eq!(steps.collect::<Vec<_>>().join(" "), expected);
 }
 
-/// Role that configures its updates with [`Declares::rollout`] instead of [`Declares::rolling_update`].
+/// Role whose health check is a unit.
 #[derive(Role, Clone)]
 #[role(name = "described")]
-struct RoleWithRollout;
+struct CheckedByUnit;
 
-impl Declares for RoleWithRollout {
-    fn rollout(&self) -> Option<Rollout> {
-        Some(Rollout {
-            order: RolloutOrder::Declared,
-            max_down: MaxDown::Count(2),
-            gate: Gate::Unit { name: "gate".into() },
-        })
+impl Declares for CheckedByUnit {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        let update = RollingUpdate::new(MaxUnavailable::Count(2));
+        Ok(Some(update.health_check(HostCheck::unit("gate"))))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -436,10 +432,10 @@ impl Declares for RoleWithRollout {
 }
 
 #[test]
-fn rollout_of_a_role_sets_limit_and_health_check() {
+fn unit_serves_as_the_health_check() {
     let cluster = |version: &str| {
         let cluster = Cluster::new("described").set(VERSION, version);
-        cluster.hosts(hosts("h[1-3]").role(RoleWithRollout)).build().unwrap()
+        cluster.hosts(hosts("h[1-3]").role(CheckedByUnit)).build().unwrap()
     };
     let mut fake = installed_cluster(&cluster("1"));
     fake.prepare("h*", |system| {

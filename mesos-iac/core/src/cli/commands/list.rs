@@ -1,4 +1,4 @@
-use crate::cli::args::{Format, HostArgument, Selection};
+use crate::cli::args::{HostArgument, Selection};
 use crate::cli::error::CliError;
 use crate::cli::selection::{matching_hosts_and_pools, select_compiled_hosts};
 use crate::cli::session::{OutputSettings, Session};
@@ -114,7 +114,6 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
 struct RoleSummary<'h> {
     hosts: Vec<&'h HostName>,
     updates: BTreeSet<String>,
-    rollouts: BTreeSet<String>,
 }
 
 fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
@@ -123,7 +122,6 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
         for role in &host.provenance.roles {
             let summary = roles.entry(&role.role).or_default();
             summary.hosts.push(host.name());
-            summary.rollouts.extend(role.rollout.as_ref().map(ToString::to_string));
         }
         let updates = session.compiled.updates.get(host.name());
         for update in updates.into_iter().flat_map(|updates| &updates.roles) {
@@ -134,18 +132,12 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     let joined =
         |texts: BTreeSet<String>| Cell::optional_text((!texts.is_empty()).then(|| Vec::from_iter(texts).join("; ")));
     let rows = roles.into_iter().map(|(role, summary)| {
-        let mut cells = vec![
+        Row(vec![
             ("role", Cell::text(short_role_name(role))),
             ("hosts", Cell::text(fold_names(summary.hosts))),
             ("qualified name", Cell::text(role)),
             ("rolling update", joined(summary.updates)),
-        ];
-        // Add `rollout` only to the JSON output, where scripts written for the first release may still read it. In the
-        // table, the `rolling update` column covers the rollout settings.
-        if session.terminal.format == Format::Json {
-            cells.push(("rollout", joined(summary.rollouts)));
-        }
-        Row(cells)
+        ])
     });
     rows.collect()
 }

@@ -16,7 +16,6 @@ pub(crate) mod pool;
 mod provenance;
 mod role;
 pub(crate) mod rolling_update;
-mod rollout;
 mod selection;
 pub(crate) mod survey_rules;
 pub(crate) mod windows;
@@ -43,8 +42,7 @@ pub use peers::World;
 pub use provenance::{Declaration, DroppedEdge, LeftOut, Provenance, RoleOrigin};
 pub use role::{Declares, Endpoint, EndpointInstance, Role, short_role_name};
 pub(crate) use role::{instance_of, is_role_named, with_instance};
-pub use rolling_update::{GateRegistration, HostCheck, MaxUnavailable, RollingUpdate};
-pub use rollout::{Gate, MaxDown, Rollout, RolloutOrder};
+pub use rolling_update::{HostCheck, MaxUnavailable, RollingUpdate};
 #[doc(hidden)]
 pub use selection::HostSelection;
 #[cfg(feature = "controller")]

@@ -1,4 +1,4 @@
-use crate::model::{Edge, Rollout};
+use crate::model::Edge;
 use crate::words::{Location, ResourceId};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -88,6 +88,4 @@ pub struct RoleOrigin {
     pub at: Location,
     /// The role that included this role. `None` if the definition assigns the role directly.
     pub included_by: Option<String>,
-    /// The constraints for rolling updates.
-    pub rollout: Option<Rollout>,
 }

@@ -1,4 +1,4 @@
-use crate::model::{Cx, ExposeCx, IncludeCx, Result, RollingUpdate, Rollout};
+use crate::model::{Cx, ExposeCx, IncludeCx, Result, RollingUpdate};
 use dyn_clone::DynClone;
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -129,21 +129,14 @@ pub trait Declares {
     /// An attribute is not set, or a resource is invalid.
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()>;
 
-    /// Returns the constraints for rolling updates of the hosts with this role, or `None` if there are none.
-    /// [`Declares::rolling_update`] replaces this released method, and derives its default from it.
-    #[doc(hidden)]
-    fn rollout(&self) -> Option<Rollout> {
-        None
-    }
-
     /// Returns the rules for updating the hosts of this role in batches. With `None`, `apply` changes all hosts at
     /// once.
     ///
     /// # Errors
     /// An attribute is not set, or a health check or leader check is invalid.
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        let convert = |rollout| RollingUpdate::from_rollout(&rollout, cx);
-        self.rollout().map(convert).transpose()
+        let _ = cx;
+        Ok(None)
     }
 }
 

@@ -3,8 +3,8 @@
 use super::member_data::invalid_in_pool;
 use crate::model::run::updates::{CompiledHostCheck, UpdateSettings};
 use crate::model::{
-    Add, Cx, Entry, Error, Gate, HostView, MaxDown, Probe, Result, Role, RoleInstance, Rollout, instance_of,
-    observed_value_references, placeholders_in_json, short_type_name,
+    Add, Cx, Entry, Error, HostView, Probe, Result, Role, RoleInstance, instance_of, observed_value_references,
+    placeholders_in_json, short_type_name,
 };
 use crate::words::{HumanDuration, Location, ResourceId, join_list};
 use serde::{Deserialize, Serialize};
@@ -195,29 +195,6 @@ impl RollingUpdate {
         self
     }
 
-    /// Creates a rolling update from a [`Rollout`].
-    ///
-    /// The rollout's gate becomes the health check. [`Gate::Http`] and [`Gate::Unit`] are built in, but cannot identify
-    /// a leader. Any other gate needs a [`GateRegistration`]; without one, the update has no health check.
-    ///
-    /// # Errors
-    /// The conversion function of a [`GateRegistration`] returned an error.
-    pub fn from_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Result<Self> {
-        for registration in inventory::iter::<GateRegistration> {
-            if let Some(update) = (registration.convert)(rollout, cx)? {
-                return Ok(update);
-            }
-        }
-        let update = Self::new(rollout.max_down.into());
-        Ok(match &rollout.gate {
-            Gate::Http { port, path } => {
-                update.health_check(HostCheck::http(*port, format!("/{}", path.trim_start_matches('/'))))
-            }
-            Gate::Unit { name } => update.health_check(HostCheck::unit(name)),
-            _ => update,
-        })
-    }
-
     fn build(self, role: &'static str, host: &HostView<'_>) -> Result<UpdateDraft> {
         self.limits.iter().try_for_each(|limit| limit.validate())?;
         let (timeout, pause) = (HumanDuration(self.timeout), HumanDuration(self.pause));
@@ -360,17 +337,6 @@ impl MaxUnavailable {
     }
 }
 
-impl From<MaxDown> for MaxUnavailable {
-    /// Clamps the count or percentage to the valid range, because [`MaxDown`] does not restrict its numbers.
-    fn from(limit: MaxDown) -> Self {
-        match limit {
-            MaxDown::Count(count) => Self::Count(count.max(1)),
-            MaxDown::Percent(percent) => Self::Percent(percent.clamp(1, 100)),
-            MaxDown::OneWithQuorum => Self::OneWithQuorum,
-        }
-    }
-}
-
 /// A read-only check of a host, for [`RollingUpdate::health_check`] and [`RollingUpdate::leader_last`].
 ///
 /// Besides a `HostCheck`, both methods accept:
@@ -434,25 +400,6 @@ impl fmt::Debug for HostCheck {
         f.write_str("HostCheck")
     }
 }
-
-/// A converter from a [`Rollout`] to a rolling update, for a [`Gate`] (health check) that is not built in. Register it
-/// with `inventory::submit!`.
-#[derive(Debug)]
-pub struct GateRegistration {
-    convert: RolloutConverter,
-}
-
-type RolloutConverter = fn(&Rollout, &Cx<'_>) -> Result<Option<RollingUpdate>>;
-
-impl GateRegistration {
-    /// Creates a registration. `convert` returns `None` for the gates that it does not support.
-    #[must_use]
-    pub const fn new(convert: RolloutConverter) -> Self {
-        Self { convert }
-    }
-}
-
-inventory::collect!(GateRegistration);
 
 /// The rolling updates and drains that the roles of one host declare. A drain is a resource declared with
 /// `Cx::during_update_of`.
