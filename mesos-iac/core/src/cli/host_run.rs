@@ -109,12 +109,8 @@ pub(super) fn execute_and_observe(
 ) -> Result<Verdict, CliError> {
     let limit = target.selection.limit.as_deref();
     let mut hosts = selection::select_compiled_hosts(session, limit)?;
-    let reordered;
     if let PlanFileUsage::Obey(saved) = &request.plan {
-        reordered = plan_file::check_unchanged_and_restore_order(saved, session)?;
-        for host in &mut hosts {
-            *host = reordered.iter().find(|old| old.name() == host.name()).unwrap_or(host);
-        }
+        plan_file::check_unchanged(saved, session)?;
         plan_file::retain_planned_hosts(saved, &mut hosts, limit)?;
     }
     request.settings.only = only::select_resources_for_run(session, &mut hosts, &request)?;

@@ -5,10 +5,10 @@ use super::own_files;
 use super::session::Session;
 use crate::agent::unsupported_kinds;
 use crate::collect::CollectTree as _;
-use crate::compile::{Compiled, CompiledHost, compile_as_first_release};
+use crate::compile::{Compiled, CompiledHost};
 use crate::model::{Catalog, registry};
 use crate::plan::{Plan, SavedHost, SavedPlan};
-use crate::words::{HostName, fold_names};
+use crate::words::{HostName, fold_names, visible};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -95,13 +95,7 @@ pub(super) fn kind_versions(catalog: &Catalog) -> BTreeMap<String, u32> {
 
 /// Checks that the definition and the resource kind versions have not changed since the plan was saved. This keeps the
 /// run from making unreviewed changes. Rebuilding the program does not by itself invalidate the plan.
-///
-/// Release 0.1.0 ordered some resources differently. If the plan is from that release, recompiles the affected hosts in
-/// the old order and returns them, so that the run follows the reviewed plan. For newer plans, the result is empty.
-pub(super) fn check_unchanged_and_restore_order(
-    saved: &SavedPlan,
-    session: &Session<'_>,
-) -> Result<Vec<CompiledHost>, CliError> {
+pub(super) fn check_unchanged(saved: &SavedPlan, session: &Session<'_>) -> Result<(), CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {
         let planned = &saved.cluster;
@@ -120,26 +114,22 @@ pub(super) fn check_unchanged_and_restore_order(
         );
         return Err(CliError::usage(message).with_hint("make a new plan with `plan -o FILE` and have it reviewed"));
     }
-    let differs = |compiled: &Compiled, name: &HostName| {
-        catalog_digest(compiled, name).as_ref() != saved.hosts.get(name).map(|host| &host.catalog)
+
+    let differs = |(name, host): &(&HostName, &SavedHost)| {
+        catalog_digest(&session.compiled, name).as_ref() != Some(&host.catalog)
     };
-    let mut changed: Vec<&HostName> = saved
-        .hosts
-        .keys()
-        .filter(|name| differs(&session.compiled, name))
-        .collect();
-    let mut reordered = Vec::new();
-    if !changed.is_empty()
-        && let Some(old) = compile_as_first_release(&session.cluster)
-    {
-        let matching = changed.extract_if(.., |name| !differs(&old, name));
-        reordered.extend(matching.filter_map(|name| old.host(name.as_str()).cloned()));
-    }
+    let changed: Vec<&HostName> = saved.hosts.iter().filter(differs).map(|(name, _)| name).collect();
     if changed.is_empty() {
-        return Ok(reordered);
+        return Ok(());
     }
+
     let names = fold_names(changed);
-    let message = format!("cannot apply the plan: the definition of {names} has changed since the plan was made");
+    let mut message = format!("cannot apply the plan: the definition of {names} has changed since the plan was made");
+    // An upgrade changes catalogs without any edit.
+    if saved.version != env!("CARGO_PKG_VERSION") {
+        let (old, new) = (visible(&saved.version), env!("CARGO_PKG_VERSION"));
+        message = format!("{message}; mesos-iac {old} made the plan, and this program has {new}");
+    }
     Err(CliError::usage(message).with_hint(
         "make a new plan with `plan -o FILE`; use the same `--set` and \
          `--inputs` for `plan` and `apply`",

@@ -66,8 +66,7 @@ impl<'c> ChunkCompiler<'c> {
         is_enrolled: &dyn Fn(&HostName) -> bool,
         visit: &mut dyn FnMut(&CompiledHost, Option<&HostUpdates>),
     ) -> Result<Self, Problems> {
-        let (mut prepared, mut problems) =
-            Prepared::new(cluster, |resource| resource.behavior().effects(), MAX_PROBLEMS)?;
+        let (mut prepared, mut problems) = Prepared::new(cluster, MAX_PROBLEMS)?;
         // glibc keeps a heap for each thread, so a chunk on another thread cannot reuse the memory of the last one.
         prepared.uses_one_thread = true;
 

@@ -2,13 +2,12 @@
 
 use super::conflicts::conflict_error;
 use super::edits::may_both_apply;
-use super::graph::EffectsFn;
 use super::node::Node;
 use crate::model::{Effect, Problems};
 use crate::words::HostName;
 
 /// Lets each resource without a condition adjust the other resources of its host.
-pub(super) fn apply_adjusters(nodes: &mut [Node], effects_of: EffectsFn) {
+pub(super) fn apply_adjusters(nodes: &mut [Node]) {
     let unconditional = nodes.iter().filter(|node| node.draft.guard.is_none());
     let adjusters: Vec<_> = unconditional.filter_map(|node| node.rules()?.adjuster()).collect();
     for adjust in adjusters {
@@ -21,7 +20,7 @@ pub(super) fn apply_adjusters(nodes: &mut [Node], effects_of: EffectsFn) {
                 adjust(&mut **alternative);
             }
             if adjust(&mut *node.draft.parts.resource) {
-                node.effects = effects_of(&*node.draft.parts.resource);
+                node.effects = node.draft.parts.resource.behavior().effects();
             }
         }
     }

@@ -19,8 +19,7 @@ pub(crate) fn compile_for_deploy(
     prunes: bool,
     is_forced: bool,
 ) -> Result<Vec<Deployment>, Problems> {
-    let (prepared, mut problems) =
-        super::phases::Prepared::new(cluster, |resource| resource.behavior().effects(), usize::MAX)?;
+    let (prepared, mut problems) = super::phases::Prepared::new(cluster, usize::MAX)?;
     let world = &prepared.world;
     let mut deployments = compile_declared(world, is_forced, &mut problems);
 

@@ -6,8 +6,6 @@ mod apt_repository;
 mod apt_sources;
 mod debconf;
 pub(super) mod dpkg_divert;
-#[cfg(feature = "controller")]
-mod first_release;
 mod key_server_key;
 mod npm_package;
 mod openpgp_key;
@@ -24,8 +22,6 @@ pub use apt_pin::{AptPinBuilder, apt_pin};
 pub use apt_repository::{AptRepository, AptRepositoryBuilder, apt_repository};
 pub use debconf::{Debconf, DebconfBuilder, debconf};
 pub use dpkg_divert::{DpkgDivert, DpkgDivertBuilder, dpkg_divert};
-#[cfg(feature = "controller")]
-pub(crate) use first_release::first_release_effects;
 pub use key_server_key::{KeyServerKey, KeyServerKeyBuilder, key_server_key};
 pub use npm_package::{NpmPackage, NpmPackageBuilder, npm_package};
 pub use package::{Package, PackageBuilder, PackageName, package};
