@@ -169,17 +169,15 @@ review_step() {
     grep -q 'greeting = hello' "$place/summary"
 }
 
-# Programs of earlier releases could register commands with names that are now built in.
+# A program can register a command, but cannot replace a built-in one.
 own_commands() {
     mesos-iac new own
     cd own
-    local names=(approve completions diff enroll freeze halt history new originals pause promote publish resume rollback
-        secrets store unfreeze unmanaged)
-    for name in "${names[@]}"; do
-        echo "mesos_iac::program_command!(|| mesos_iac::cli::clap::Command::new(\"$name\"),
-            |_| Ok(mesos_iac::cli::CommandOutput::new(\"own\".into())));" >>src/main.rs
-    done
-    for name in "${names[@]}"; do [ "$(cargo run --quiet -- "$name")" = own ]; done
+    echo 'mesos_iac::program_command!(|| mesos_iac::cli::clap::Command::new("new"),
+        |_| Ok(mesos_iac::cli::CommandOutput::new("own".into())));' >>src/main.rs
+    [ "$(cargo run --quiet -- new)" = own ]
+    sed -i 's/new("new")/new("diff")/' src/main.rs
+    [[ $(cargo run --quiet -- diff 2>&1 || true) == *'duplicate command `diff`'* ]]
 }
 
 definition_of_the_readme() {

@@ -69,7 +69,7 @@ pub(crate) fn run_passes_arguments_without_a_shell(bed: &Bed) -> String {
             assert!(bed.succeeds_on(host, "test ! -e /run/owned"));
         }
         let ran = lab.run(
-            &["run", "--time-out", "5s", "--", "sh", "-c", "echo begun; sleep 4711"],
+            &["run", "--timeout", "5s", "--", "sh", "-c", "echo begun; sleep 4711"],
             4,
         );
         for host in hosts {

@@ -563,7 +563,7 @@ fn invalid_steps_are_rejected() {
 }
 
 #[test]
-fn timeout_has_the_digest_of_time_out() {
+fn timeout_changes_the_digest() {
     let limit = Duration::from_secs(7);
     let digest = |step: mesos_iac::CommandBuilder<mesos_iac::Incomplete>, guard: mesos_iac::Probe| {
         catalog(cluster_with(step.name("step").unless(guard))).digest().unwrap()
@@ -571,10 +571,7 @@ fn timeout_has_the_digest_of_time_out() {
     let guard = probe(["false"]).unwrap();
     for step in [command(["true"]), script("step", "true\n")] {
         let new = digest(step.clone().timeout(limit), guard.clone().timeout(limit));
-        assert_eq!(new, digest(step.clone().time_out(limit), guard.clone().time_out(limit)));
         assert_ne!(new, digest(step.clone(), guard.clone().timeout(limit)));
         assert_ne!(new, digest(step.timeout(limit), guard.clone()));
     }
-    let call = invoke(["true"]).unwrap();
-    assert_eq!(call.clone().timeout(limit), call.time_out(limit));
 }

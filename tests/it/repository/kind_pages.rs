@@ -151,7 +151,7 @@ fn every_kind_is_declared_on_a_test_host() {
     }
 }
 
-/// A builder method that sets a time limit must be named `timeout`. The released `time_out` of commands is hidden.
+/// A builder method that sets a time limit must be named `timeout`.
 #[test]
 fn no_listed_method_is_named_time_out() {
     let options = reference(&["--all"]);

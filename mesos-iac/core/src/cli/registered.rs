@@ -7,7 +7,6 @@ use crate::fleet::resolve_secret;
 use crate::model::{Cluster, Problems};
 use crate::words::{SecretSource, SecretText, escape_each_line};
 use clap::ArgMatches;
-use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::ExitCode;
 
@@ -68,41 +67,13 @@ impl ProgramCommand {
     }
 }
 
-/// Built-in commands that are newer than `program_command!`. A program that has registered such a name keeps its command.
-const REPLACEABLE_COMMANDS: [&str; 17] = [
-    "approve",
-    "completions",
-    "diff",
-    "enroll",
-    "freeze",
-    "halt",
-    "history",
-    "originals",
-    "pause",
-    "promote",
-    "publish",
-    "resume",
-    "rollback",
-    "secrets",
-    "store",
-    "unfreeze",
-    "unmanaged",
-];
-
 /// Adds all registered commands to `program` as subcommands, sorted by name.
 pub(super) fn add_commands(mut program: clap::Command) -> Result<clap::Command, CliError> {
     let mut commands: Vec<_> = inventory::iter::<ProgramCommand>()
         .map(|command| (command.describe)())
         .collect();
     commands.sort_by(|a, b| a.get_name().cmp(b.get_name()));
-    let mut replaceable = BTreeSet::from(REPLACEABLE_COMMANDS);
     for command in commands {
-        if let Some(name) = replaceable.take(command.get_name())
-            && program.find_subcommand(name).is_some()
-        {
-            program = program.mut_subcommand(name, |_| command);
-            continue;
-        }
         if program.find_subcommand(command.get_name()).is_some() {
             let error = CliError::usage(format!("duplicate command `{}`", command.get_name()));
             return Err(error.with_hint("use another name in `program_command!`"));

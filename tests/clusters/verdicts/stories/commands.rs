@@ -131,7 +131,7 @@ pub(super) const STORIES: &[Story] = &[
             Run("apply", 4, "`script broken`"),
             define![
                 script("slow", "sleep 60")
-                    .time_out(std::time::Duration::from_secs(1))
+                    .timeout(std::time::Duration::from_secs(1))
                     .on_every_apply()
             ],
             Run("apply", 4, "`script slow`"),

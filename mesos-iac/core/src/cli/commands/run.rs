@@ -19,28 +19,18 @@ pub(in crate::cli) struct RunArguments {
     pub(in crate::cli) selection: Selection,
     #[command(flatten)]
     pub(in crate::cli) connection: ConnectionArguments,
-    /// Kill the command on a host after this time [default: 10m]
-    #[arg(long, value_name = "TIME", conflicts_with = "time_out")]
-    timeout: Option<HumanDuration>,
-    // An alias of clap would not have its own entry in the help, from which `tests/released` reads the options.
-    /// Alias of --timeout
+    /// Kill the command on a host after this time
     #[arg(long, value_name = "TIME", default_value = "10m")]
-    time_out: HumanDuration,
+    timeout: HumanDuration,
     /// Command and arguments, executed without a shell
     #[arg(last = true, required = true, value_name = "CMD")]
     pub(in crate::cli) command: Vec<String>,
 }
 
-impl RunArguments {
-    fn time_limit(&self) -> HumanDuration {
-        self.timeout.unwrap_or(self.time_out)
-    }
-}
-
 /// Runs `run -- CMD`: executes a command on the hosts and prefixes each line of output with the host name.
 pub(in crate::cli) fn run(session: &Session<'_>, arguments: RunArguments) -> Result<ExitCode, CliError> {
     let (selected, connection) = (&arguments.selection, &arguments.connection);
-    let (time_out, command) = (arguments.time_limit(), arguments.command);
+    let (timeout, command) = (arguments.timeout, arguments.command);
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
@@ -53,14 +43,14 @@ pub(in crate::cli) fn run(session: &Session<'_>, arguments: RunArguments) -> Res
         &command,
         &fleet_options(session.terminal.environment, connection),
         prepare_access(session.terminal.environment, connection, &hosts)?,
-        time_out.0,
+        timeout.0,
     )?;
     let mut verdict = Verdict::new();
     let mut out = std::io::stdout().lock();
     for result in &results {
         match session.terminal.format {
             Format::Json => writeln!(out, "{}", to_json(result))?,
-            Format::Human => print_result(&mut out, session, result, time_out)?,
+            Format::Human => print_result(&mut out, session, result, timeout)?,
         }
         match &result.result {
             Ok(captured) if captured.status.success() && !result.timed_out => {}
@@ -75,7 +65,7 @@ fn print_result(
     out: &mut impl Write,
     session: &Session<'_>,
     result: &CommandResult,
-    time_out: HumanDuration,
+    timeout: HumanDuration,
 ) -> Result<(), CliError> {
     let (host, paint) = (&result.host, session.terminal.stdout_style());
     match &result.result {
@@ -90,7 +80,7 @@ fn print_result(
                 writeln!(out, "{host}  {}", paint.yellow("(output truncated)"))?;
             }
             if result.timed_out {
-                let words = format!("timed out after {time_out} ({})", captured.status);
+                let words = format!("timed out after {timeout} ({})", captured.status);
                 writeln!(out, "{host}  {}", paint.red(&words))?;
                 writeln!(
                     out,
@@ -128,26 +118,5 @@ fn to_json(result: &CommandResult) -> serde_json::Value {
             "timed_out": result.timed_out,
         }),
         Err(error) => json!({ "host": result.host, "error": format!("{error}"), "hint": error.hint() }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::cli::args::{Cli, Command};
-    use clap::Parser as _;
-
-    #[test]
-    fn both_names_set_the_time_limit() {
-        let limit = |options: &[&str]| match Cli::try_parse_from([&["lab", "run"], options, &["--", "true"]].concat())
-            .ok()?
-            .command
-        {
-            Command::Run(arguments) => Some(arguments.time_limit().to_string()),
-            other => panic!("{other:?}"),
-        };
-        assert_eq!(limit(&[]).unwrap(), "10m");
-        assert_eq!(limit(&["--timeout", "5s"]).unwrap(), "5s");
-        assert_eq!(limit(&["--time-out=7s"]).unwrap(), "7s");
-        assert_eq!(limit(&["--timeout=5s", "--time-out=7s"]), None);
     }
 }

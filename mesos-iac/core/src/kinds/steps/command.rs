@@ -210,16 +210,9 @@ impl<State> CommandBuilder<State> {
     }
 
     /// Sets the time limit after which the command is terminated. Defaults to ten minutes.
-    #[doc(alias = "time_out")]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.time_out = HumanDuration(timeout);
         self
-    }
-
-    /// Released name of [`Self::timeout`].
-    #[doc(hidden)]
-    pub const fn time_out(self, time_out: Duration) -> Self {
-        self.timeout(time_out)
     }
 
     /// Runs the command only if this path does not exist. The command fails if it does not create the path.

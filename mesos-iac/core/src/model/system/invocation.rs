@@ -88,17 +88,9 @@ impl Probe {
 
     /// Sets the time limit.
     #[must_use]
-    #[doc(alias = "time_out")]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.invocation.time_out = HumanDuration(timeout);
         self
-    }
-
-    /// Released name of [`Self::timeout`].
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn time_out(self, time_out: Duration) -> Self {
-        self.timeout(time_out)
     }
 
     /// Sets the user who runs the command.
@@ -133,17 +125,9 @@ impl Invocation {
 
     /// Sets the time limit.
     #[must_use]
-    #[doc(alias = "time_out")]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.time_out = HumanDuration(timeout);
         self
-    }
-
-    /// Released name of [`Self::timeout`].
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn time_out(self, time_out: Duration) -> Self {
-        self.timeout(time_out)
     }
 }
 
