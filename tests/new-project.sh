@@ -196,7 +196,7 @@ definition_of_the_readme() {
 snapshots_and_agents() {
     mesos-iac new lab
     cd lab
-    echo '#[test] fn lab_matches_snapshot() { mesos_iac::assert_cluster_snapshot!("lab", cluster()); }' >>src/main.rs
+    echo '#[test] fn lab_matches_snapshot() { mesos_iac::assert_grouped_snapshot!("lab", cluster()); }' >>src/main.rs
     INSTA_UPDATE=always without_warnings cargo test --quiet
     without_warnings cargo test --quiet
 

@@ -41,20 +41,20 @@ fn snapshot_differs_whenever_diff_does() {
     let target = Sandboxes::new();
     let project = Project::create(&target);
     let generators: Vec<_> = project.ask("generators").unwrap();
-    let (mut edits, mut missed_by_format_1) = (0, 0);
+    let mut shown_edits = 0;
 
     for seed in driver::seeds(short_or_long(3, generators.len())) {
         let valid = definitions(&History::draw(seed, &generators, false, false))
             .into_iter()
             .filter_map(|definition| {
                 project.define(&definition);
-                Some((definition, project.ask::<[String; 2]>("snapshots").ok()?))
+                Some((definition, project.ask::<String>("snapshot").ok()?))
             });
 
         for pair in valid.collect::<Vec<_>>().windows(2) {
             let ((old, before), (new, after)) = (&pair[0], &pair[1]);
-            edits += 1;
-            if before[0] != after[0] && before[1] != after[1] {
+            if before != after {
+                shown_edits += 1;
                 continue;
             }
 
@@ -62,15 +62,9 @@ fn snapshot_differs_whenever_diff_does() {
             assert_eq!(project.run("diff --save=old.json").status, Some(0));
             project.define(new);
             let diff = project.run("diff --against-file=old.json --detailed-exitcode");
-            assert!(
-                diff.status == Some(0) || before[0] != after[0],
-                "seed {seed}: {old:?}\n{new:?}\n{}",
-                diff.stdout
-            );
-            missed_by_format_1 += usize::from(diff.status == Some(2));
+            assert_eq!(diff.status, Some(0), "seed {seed}: {old:?}\n{new:?}\n{}", diff.stdout);
         }
     }
 
-    println!("{edits} edits; format 1 misses {missed_by_format_1}");
-    assert!(missed_by_format_1 > 0, "the edits cannot show a gap in a snapshot");
+    assert!(shown_edits > 0, "no edit has changed a snapshot");
 }

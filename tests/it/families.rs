@@ -3,7 +3,7 @@
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
-use mesos_iac::testing::{FakeHost, FakeSystem, assert_idempotent, snapshot_text};
+use mesos_iac::testing::{FakeHost, FakeSystem, assert_idempotent};
 
 #[derive(Role, Clone)]
 #[role(name = "apache")]
@@ -61,10 +61,9 @@ fn names_and_dependencies_match_the_os_family() {
         .and(host("rocky").os(Os::rocky("9")))
         .and(host("suse").os(Os::opensuse_leap("15.6")))
         .role(Apache);
-    let compiled = cluster(hosts.clone()).unwrap().compile().unwrap();
     assert_snapshot(
         "families__names",
-        compiled.hosts.iter().map(snapshot_text).collect::<String>(),
+        crate::support::snapshot_of(&cluster(hosts.clone()).unwrap()),
     );
     assert_idempotent!(cluster(hosts));
 }
@@ -155,18 +154,18 @@ struct Scheduled;
 
 #[test]
 fn schedules_suit_the_programs_of_the_family() {
-    let compile = |os| {
+    let scheduled = |os| {
         Cluster::new("lab")
             .hosts(host("a").os(os).role(Scheduled))
             .build()
             .unwrap()
-            .compile()
     };
-    let text = |os| snapshot_text(&compile(os).unwrap().hosts[0]);
+    let text = |os| crate::support::snapshot_of(&scheduled(os));
     assert!(text(Os::rocky("9")).contains(r"printf 'a\\b'"));
     assert!(text(Os::debian("12")).contains(r"printf 'a\\\\b'"));
     assert!(
-        compile(Os::centos("7"))
+        scheduled(Os::centos("7"))
+            .compile()
             .unwrap_err()
             .to_string()
             .contains("systemd 219")

@@ -260,6 +260,13 @@ pub(crate) fn assert_snapshot(name: &str, text: impl std::fmt::Display) {
     snapshot_settings().bind(|| insta::assert_snapshot!(name, text.to_string()));
 }
 
+/// Returns the text of the snapshot of a cluster. Unlike the assertions of the test kit, it runs no lints.
+#[track_caller]
+pub(crate) fn snapshot_of(cluster: &mesos_iac::Cluster) -> String {
+    let compiled = cluster.compile().unwrap_or_else(|problems| panic!("{problems}"));
+    mesos_iac::internal::format_snapshot(cluster, &compiled).unwrap()
+}
+
 /// Returns `insta` settings that store all snapshots in `snapshots/`, and that omit the module name from the file
 /// names.
 pub(crate) fn snapshot_settings() -> insta::Settings {

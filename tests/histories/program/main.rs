@@ -1,5 +1,4 @@
-//! The cluster program of the test of histories. It builds its definition from a file, and uses only the API of release
-//! 0.1.2 outside of `snapshots`, so that the same test can run against that release.
+//! The cluster program of the test of histories. It builds its definition from a file.
 
 mod coverage;
 mod custom_kinds;
@@ -175,16 +174,9 @@ fn declared_resources() -> Result<Value> {
     }
 }
 
-/// Returns the snapshot, and both texts of format 1 together. Release 0.1.2 lacks the first.
-fn snapshots() -> Result<Value> {
-    use mesos_iac::testing::{grouped_snapshot_text, snapshot_text, test_hosts};
-
-    let compiled = compile(&cluster()?)?;
-    let of_hosts: String = compiled.hosts.iter().map(snapshot_text).collect();
-    Ok(json!([
-        test_hosts(cluster()).snapshot(),
-        grouped_snapshot_text(&compiled) + &of_hosts
-    ]))
+fn snapshot() -> Result<Value> {
+    compile(&cluster()?)?;
+    Ok(mesos_iac::testing::test_hosts(cluster()).snapshot().into())
 }
 
 #[expect(clippy::print_stdout, reason = "the driver reads the answer")]
@@ -192,7 +184,7 @@ fn main() -> ExitCode {
     let answer = match std::env::args().nth(1).as_deref() {
         Some("generators") => Ok(generator::all().map(|it| json!([it.name, it.class])).collect()),
         Some("declared") => declared_resources(),
-        Some("snapshots") => snapshots(),
+        Some("snapshot") => snapshot(),
         Some("gaps") => Ok(json!(coverage::gaps())),
         _ => return mesos_iac::main(cluster),
     };

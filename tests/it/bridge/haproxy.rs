@@ -9,7 +9,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::haproxy::HaProxy;
 use mesos_iac::roles::marathon::MarathonApi;
-use mesos_iac::testing::{assert_cluster_snapshot, assert_idempotent};
+use mesos_iac::testing::{assert_grouped_snapshot, assert_idempotent};
 use mesos_iac::words::CommandLine;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpListener};
@@ -574,8 +574,8 @@ fn lab_cluster() -> Result<Cluster> {
 }
 
 #[test]
-fn role_matches_snapshots() {
-    snapshot_settings().bind(|| assert_cluster_snapshot!("haproxy", lab_cluster()));
+fn role_matches_its_snapshot() {
+    snapshot_settings().bind(|| assert_grouped_snapshot!("haproxy", lab_cluster()));
 }
 
 #[test]

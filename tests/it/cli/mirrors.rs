@@ -11,7 +11,7 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::roles::{Source, Version};
 use mesos_iac::system::FakeSystem;
-use mesos_iac::testing::{assert_idempotent, snapshot_text};
+use mesos_iac::testing::assert_idempotent;
 use serde_json::{Value, json};
 use std::fs;
 
@@ -160,7 +160,7 @@ fn served_mirror_needs_only_the_lock_file() {
     let cluster = cluster().unwrap();
     let compiled = cluster.compile().unwrap();
     assert_eq!(mesos_iac::lint::check(&cluster, &compiled).found, []);
-    assert_snapshot("mirror", compiled.hosts.iter().map(snapshot_text).collect::<String>());
+    assert_snapshot("mirror", crate::support::snapshot_of(&cluster));
 }
 
 #[test]

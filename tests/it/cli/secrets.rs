@@ -10,7 +10,7 @@ use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Credential, Credentials, Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::state::Store;
-use mesos_iac::testing::{FakeSystem, snapshot_text};
+use mesos_iac::testing::FakeSystem;
 use mesos_iac::{CompiledHost, Redactor, SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -30,9 +30,12 @@ struct SecretAttributes {
 #[resource(file("/etc/db.conf").content(template!(source = "user = db\npassword = {{ password }}\n", SecretAttributes)))]
 struct WithSecret;
 
+fn cluster_with_secret() -> Cluster {
+    Cluster::new("x").hosts(host("a").role(WithSecret)).build().unwrap()
+}
+
 fn compile_host_with_secret() -> CompiledHost {
-    let cluster = Cluster::new("x").hosts(host("a").role(WithSecret)).build().unwrap();
-    cluster.compile().unwrap().hosts.remove(0)
+    cluster_with_secret().compile().unwrap().hosts.remove(0)
 }
 
 fn secret_source() -> SecretSource {
@@ -46,7 +49,7 @@ fn catalog_and_snapshot_show_only_secret_source() {
         host.catalog.secrets().unwrap().into_iter().collect::<Vec<_>>(),
         [secret_source()]
     );
-    let text = snapshot_text(&host);
+    let text = crate::support::snapshot_of(&cluster_with_secret());
     assert!(text.contains("| password = «env:SECRETS_TEST»"), "{text}");
     assert!(text.contains("mode 0600"), "a file with a secret is private: {text}");
 }

@@ -1,8 +1,8 @@
 //! Tests how a definition is compiled into catalogs. Covers included roles, explicit and automatic dependencies,
 //! conflicts, cycles, resource order and determinism.
 
+use crate::support::snapshot_of;
 use mesos_iac::prelude::*;
-use mesos_iac::testing::snapshot_text;
 use mesos_iac::{Compiled, Edge, Reason, ResourceId};
 use std::sync::Arc;
 
@@ -610,19 +610,19 @@ fn canonical_json_has_sorted_keys() {
 
 #[test]
 fn option_may_follow_a_dependency() {
-    let usual = compile(|cx| {
+    let usual = cluster(|cx| {
         let installed = cx.add(package("nginx"));
         let config = cx.add(file("/etc/a").content("a").mode(0o600).after(installed));
         cx.add(service("nginx").enabled().running().restart_on(config));
         cx.add(command(["true"]).refresh_only().user("www-data").rerun_on(config));
     });
-    let late = compile(|cx| {
+    let late = cluster(|cx| {
         let installed = cx.add(package("nginx"));
         let config = cx.add(file("/etc/a").after(installed).content("a").mode(0o600));
         cx.add(service("nginx").restart_on(config).enabled().running());
         cx.add(command(["true"]).refresh_only().rerun_on(config).user("www-data"));
     });
-    assert_eq!(snapshot_text(&late.hosts[0]), snapshot_text(&usual.hosts[0]));
+    assert_eq!(snapshot_of(&late), snapshot_of(&usual));
 }
 
 #[test]

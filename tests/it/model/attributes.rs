@@ -200,6 +200,6 @@ fn unset_option_is_none() {
         assert_eq!(cx.attributes::<Limits>().unwrap().soft, None);
         cx.add(file("/out").content(template!(source = "{{ soft is defined }}", Limits, dialect = "ansible")))
     });
-    let compiled = cluster().role(reader).build().unwrap().compile().unwrap();
-    assert!(mesos_iac::testing::snapshot_text(&compiled.hosts[0]).contains("| False"));
+    let snapshot = crate::support::snapshot_of(&cluster().role(reader).build().unwrap());
+    assert!(snapshot.contains("| False"), "{snapshot}");
 }

@@ -9,7 +9,7 @@ use mesos_iac::roles::marathon::MarathonElsewhere;
 use mesos_iac::roles::mesos::{AgentAddress, Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
 use mesos_iac::servers::{Client, Firewall, Port};
-use mesos_iac::testing::{FakeCluster, compile_in_chunks, grouped_snapshot_text};
+use mesos_iac::testing::{FakeCluster, compile_in_chunks};
 use mesos_iac::workloads::marathon::{Constraint, app};
 use mesos_iac::{CompiledHost, HostInput, InputValue, Inputs, RawValue, lint};
 
@@ -180,7 +180,7 @@ fn lookups_list_only_named_hosts() {
             [compiled.host("h0"), compiled.pool("workers")].map(output),
             ["h0", "h0"]
         );
-        assert_contains(grouped_snapshot_text(&compiled), "host h0\npool workers\n");
+        assert_contains(crate::support::snapshot_of(&cluster), "host h0\npool workers\n");
     }
 }
 

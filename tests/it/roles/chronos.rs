@@ -1,4 +1,5 @@
 use super::compile_errors;
+use crate::support::snapshot_of;
 use crate::support::snapshot_settings;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
@@ -25,10 +26,6 @@ fn single_host_cluster(role: impl Role) -> Cluster {
         .hosts(host("a").addr("198.18.0.1").role(role))
         .build()
         .unwrap()
-}
-
-fn render_files(cluster: &Cluster) -> String {
-    mesos_iac::testing::snapshot_text(&cluster.compile().unwrap().hosts[0])
 }
 
 /// In the snapshot, the ZooKeeper address must appear in two forms. Chronos gets the list of servers without the
@@ -78,9 +75,9 @@ fn frameworks_use_tls_if_mesos_does() {
     };
     for index in 0..6 {
         let plain = framework(&mesos(), index);
-        assert!(!render_files(&plain).contains("SSL"), "{index}");
+        assert!(!snapshot_of(&plain).contains("SSL"), "{index}");
         let with_tls = framework(&mesos().tls(tls()), index);
-        let output = render_files(&with_tls);
+        let output = snapshot_of(&with_tls);
         for line in [
             "LIBPROCESS_SSL_CERT_FILE=/etc/mesos/tls/cert.pem\n",
             "LIBPROCESS_SSL_ENABLED=true\n",

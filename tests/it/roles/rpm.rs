@@ -11,7 +11,7 @@ use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost, ZooKeeperLayout};
 use mesos_iac::roles::{Source, Version};
-use mesos_iac::testing::{assert_idempotent, snapshot_text};
+use mesos_iac::testing::assert_idempotent;
 
 fn cluster_on_os(os: Os, role: impl Role) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").addr("10.0.0.1").os(os).set(ZooKeeperHost::ID, 1).role(role))
@@ -33,12 +33,12 @@ fn catalog(cluster: ClusterBuilder) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Asserts that the first host matches the snapshot `name`, and that the cluster is idempotent and has no lint
+/// Asserts that the cluster matches the snapshot `name`, is idempotent and has no lint
 /// findings.
 fn assert_snapshot_and_validity(name: &str, cluster: Cluster) {
     let compiled = cluster.compile().unwrap();
     assert_eq!(lint::check(&cluster, &compiled).found, []);
-    assert_snapshot(name, snapshot_text(&compiled.hosts[0]));
+    assert_snapshot(name, crate::support::snapshot_of(&cluster));
     assert_idempotent!(Ok::<_, Error>(cluster));
 }
 

@@ -5,7 +5,6 @@ use crate::model::composition::part;
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::servers::*;
-use mesos_iac::testing::grouped_snapshot_text;
 
 fn debian(name: &str, release: &str) -> Hosts {
     host(name).os(Os::debian(release))
@@ -24,7 +23,7 @@ fn site() -> Site {
 }
 
 fn snapshot(cluster: ClusterBuilder) -> String {
-    grouped_snapshot_text(&cluster.build().unwrap().compile().unwrap())
+    crate::support::snapshot_of(&cluster.build().unwrap())
 }
 
 #[track_caller]

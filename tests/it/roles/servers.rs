@@ -3,7 +3,7 @@
 use crate::model::composition::part;
 use mesos_iac::prelude::*;
 use mesos_iac::servers::*;
-use mesos_iac::testing::{assert_idempotent, grouped_snapshot_text, one_host_per_family};
+use mesos_iac::testing::{assert_idempotent, one_host_per_family};
 use mesos_iac::{Compiled, lint};
 
 const KEY: &str = include_str!("../../../examples/templates/anna.pub");
@@ -49,15 +49,15 @@ fn each_role_converges_alone_on_both_families() {
 
 /// Returns the rules of a host's firewall that open ports.
 fn open_ports(compiled: &Compiled, host: &str) -> Vec<String> {
-    let mut single = compiled.clone();
-    single.hosts.retain(|one| one.name().as_str() == host);
-    let text = grouped_snapshot_text(&single);
+    let entries = compiled.host(host).unwrap().catalog.entries.iter();
+    let table = entries.filter(|entry| entry.id.kind.as_str() == "core.nftables-table");
+    let text: String = table
+        .map(|entry| serde_json::to_string(&entry.resource).unwrap())
+        .collect();
     let rules = text
-        .lines()
+        .split("\\n")
         .filter(|line| line.contains(" dport ") && !line.contains("DHCP"));
-    rules
-        .map(|line| line.trim_start_matches([' ', '|']).to_owned())
-        .collect()
+    rules.map(|line| line.trim_start().to_owned()).collect()
 }
 
 #[test]

@@ -35,13 +35,9 @@ fn content_that_differs_between_builds_is_named() {
 }
 
 #[test]
-fn closure_that_can_be_called_once_still_compiles() {
-    let [one, two, three] = ["a", "b", "c"].map(|name| cluster_of(host(name)));
-    let (unknown, unordered_cluster, cluster_of) = (move || one, move || two, move || three);
-
-    assert_idempotent!(unknown());
-    assert_idempotent!(unordered_cluster());
-    assert_idempotent!(cluster_of());
+fn local_function_is_called_again() {
+    let local = unordered_cluster;
+    assert_fails(|| assert_idempotent!(local()), "differs between two builds");
 }
 
 #[test]
@@ -56,10 +52,6 @@ fn errors_of_lints_fail_each_assertion() {
     assert_fails(|| assert_idempotent!(cluster()), "enabled-without-install");
     assert_fails(
         || mesos_iac::assert_grouped_snapshot!("never", cluster()),
-        "enabled-without-install",
-    );
-    assert_fails(
-        || mesos_iac::assert_cluster_snapshot!("never", cluster()),
         "enabled-without-install",
     );
     assert_fails(|| test_hosts(cluster()), "enabled-without-install");

@@ -7,7 +7,7 @@ mod snapshots;
 
 use crate::model::composition::part;
 use mesos_iac::prelude::*;
-use mesos_iac::testing::{FakeSystem, check_idempotent, grouped_snapshot_text, one_host_per_family, snapshot_text};
+use mesos_iac::testing::{FakeSystem, check_idempotent, one_host_per_family};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 #[track_caller]
@@ -72,95 +72,39 @@ fn web_cluster(pattern: &str) -> Result<Cluster> {
     Cluster::new("lab").hosts(hosts(pattern).role(role)).build()
 }
 
-const STALE_DIRECTORY: &str = "TEST_KIT_SNAPSHOTS";
-
-/// Runs in a child process of `snapshot_of_a_removed_host_fails`, because `insta` reads its mode from the environment.
-fn assert_snapshots_of_one_host(directory: &str) {
-    let mut settings = insta::Settings::clone_current();
-    settings.set_snapshot_path(directory);
-    settings.bind(|| mesos_iac::assert_cluster_snapshot!("lab", web_cluster("web-1")));
-}
+/// The file that release 0.1.3 stored for a host without resources.
+const FORMAT_1: &str = "---\nsource: a.rs\n---\ncluster lab\nhost a\n";
 
 #[test]
-fn snapshot_of_a_removed_host_fails() {
-    if let Ok(directory) = std::env::var(STALE_DIRECTORY) {
-        return assert_snapshots_of_one_host(&directory);
+fn snapshot_of_format_1_fails_until_it_is_converted() {
+    const DIRECTORY: &str = "TEST_KIT_SNAPSHOTS";
+    // The assertion runs in a child process, because `insta` reads its mode from the environment.
+    if let Ok(directory) = std::env::var(DIRECTORY) {
+        let mut settings = insta::Settings::clone_current();
+        settings.set_snapshot_path(directory);
+        let cluster = Cluster::new("lab").hosts(host("a")).build();
+        return settings.bind(|| mesos_iac::assert_grouped_snapshot!("lab", cluster));
     }
+
     let directory = tempfile::tempdir().unwrap();
-    let path = |name: &str| directory.path().join(format!("it__test_kit__lab__{name}.snap"));
-    for host in web_cluster("web-[1-2]").unwrap().compile().unwrap().hosts {
-        std::fs::write(
-            path(host.name().as_str()),
-            format!("---\nsource: a.rs\n---\n{}", snapshot_text(&host)),
-        )
-        .unwrap();
-    }
-    std::fs::write(path("plan"), "---\nsource: a.rs\n---\nanother test\n").unwrap();
-    let command = |mode| {
+    std::fs::write(directory.path().join("it__test_kit__lab.snap"), FORMAT_1).unwrap();
+    let run = |mode| {
         let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-        test.args(["--exact", "test_kit::snapshot_of_a_removed_host_fails"]);
-        test.env(STALE_DIRECTORY, directory.path()).env("INSTA_UPDATE", mode);
-        test
+        test.args(["--exact", "test_kit::snapshot_of_format_1_fails_until_it_is_converted"]);
+        test.env(DIRECTORY, directory.path()).env("INSTA_UPDATE", mode);
+        test.output().unwrap()
     };
-    let run = |mode| command(mode).output().unwrap();
 
-    // `cargo insta test --unreferenced` deletes the files that this list lacks.
-    let list = directory.path().join("references");
-    assert!(
-        command("no")
-            .env("INSTA_SNAPSHOT_REFERENCES_FILE", &list)
-            .output()
-            .unwrap()
-            .status
-            .success()
-    );
-    assert_eq!(
-        std::fs::read_to_string(list).unwrap(),
-        format!("{}\n", path("web-1").display())
-    );
-
-    let failed = String::from_utf8(run("no").stdout).unwrap();
-    assert!(
-        failed.contains(&format!(
-            "no longer in the definition:\n  {}\n",
-            path("web-2").display()
-        )),
-        "{failed}"
-    );
-    assert!(run("always").status.success());
-    assert_eq!(
-        ["web-1", "web-2", "plan"].map(|name| path(name).exists()),
-        [true, false, true]
-    );
-    assert!(run("no").status.success());
-
-    let has_format_2 = || {
-        std::fs::read_to_string(path("web-1"))
-            .unwrap()
-            .contains("snapshot format 2")
-    };
-    assert!(!has_format_2() && String::from_utf8(run("no").stderr).unwrap().contains("has format 1"));
-    assert!(run("force").status.success() && has_format_2() && run("no").status.success());
+    let failed = run("no");
+    let hint = "has an older format; convert it with `INSTA_UPDATE=always cargo test --workspace`";
+    assert!(!failed.status.success() && String::from_utf8(failed.stderr).unwrap().contains(hint));
+    assert!(run("always").status.success() && run("no").status.success());
 }
 
 #[test]
 fn grouped_snapshot_has_equal_resources_once() {
-    let text = |pattern| grouped_snapshot_text(&web_cluster(pattern).unwrap().compile().unwrap());
-    crate::support::assert_snapshot("test_kit__grouped", text("web-[1-2]"));
-    let (old, new) = (text("web-[1-2]"), text("web-[1-3]"));
-    let added = new
-        .lines()
-        .filter(|line| !old.lines().any(|known| known == *line))
-        .collect::<Vec<_>>();
-    assert_eq!(
-        added,
-        [
-            "host web-3",
-            "======== web-[1-3] ========",
-            "======== web-3 ========",
-            "  | web-3\\u{d}"
-        ]
-    );
+    let text = crate::support::snapshot_of(&web_cluster("web-[1-2]").unwrap());
+    crate::support::assert_snapshot("test_kit__grouped", text);
 }
 
 #[test]
@@ -181,7 +125,7 @@ fn grouped_snapshot_rejects_an_invalid_definition() {
 #[test]
 fn grouped_snapshot_shows_a_value_that_equals_the_name() {
     let account = part("account", |cx| cx.add(user("mail").group("mail")));
-    let text = grouped_snapshot_text(&crate::model::composition::compile(host("one").role(account)));
+    let text = crate::support::snapshot_of(&crate::model::composition::cluster(host("one").role(account)));
     assert!(text.contains("user[mail]\n  group mail\n"), "{text}");
 }
 

@@ -5,7 +5,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
-use mesos_iac::testing::{grouped_snapshot_text, snapshot_text, test_hosts};
+use mesos_iac::testing::test_hosts;
 use mesos_iac::workloads::marathon::app;
 use std::collections::BTreeSet;
 
@@ -49,22 +49,13 @@ fn edit_of_a_file_with_host_names_appears_once() {
 }
 
 #[test]
-fn binary_content_has_a_digest_in_each_format() {
+fn binary_content_has_a_digest() {
     let [one, two] = [&b"\xe4 auth=on"[..], b"\xe4 auth=no"].map(|bytes| {
-        let hosts = host("a").role(part("keys", move |cx| {
+        snapshot(host("a").role(part("keys", move |cx| {
             cx.add(file("/etc/keys").content(bytes.to_vec()))
-        }));
-        let compiled = crate::model::composition::compile(hosts.clone());
-        [
-            snapshot(hosts),
-            grouped_snapshot_text(&compiled),
-            snapshot_text(&compiled.hosts[0]),
-        ]
+        })))
     });
-
-    for (one, two) in one.iter().zip(&two) {
-        assert!(one != two && one.contains("9 bytes, sha256 "), "{one}");
-    }
+    assert!(one != two && one.contains("9 bytes, sha256 "), "{one}");
 }
 
 #[test]

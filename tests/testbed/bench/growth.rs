@@ -147,7 +147,7 @@ fn main() -> ExitCode {
         Some("review") => measure_diff(tempfile::tempdir().unwrap().path()),
         // With the expression, `insta` would start `rustfmt` for each snapshot that it writes.
         Some("snapshots") => insta::with_settings!({ omit_expression => true }, {
-            mesos_iac::assert_cluster_snapshot!("growth", cluster());
+            mesos_iac::assert_grouped_snapshot!("growth", cluster());
         }),
         Some(_) => return mesos_iac::main(cluster),
     }

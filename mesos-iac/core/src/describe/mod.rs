@@ -19,5 +19,5 @@ pub use snapshot::format_cluster;
 #[cfg(feature = "testing")]
 pub(crate) use snapshot::{SnapshotHost, format_hosts};
 
-/// The first line of a snapshot. Snapshots of format 1 have no such line.
+/// The first line of a snapshot.
 pub(crate) const FORMAT_LINE: &str = "snapshot format 2";

@@ -1,14 +1,34 @@
 //! The steps that all assertions share, and the assertions of snapshots.
 
-use super::snapshot::{amended_snapshot_text, assert_each};
-use super::stale_snapshots::{AssertionPlace, remove_stale_snapshots};
-use super::{grouped_snapshot_text, snapshot_text};
-use crate::compile::{Compiled, CompiledHost};
-use crate::describe::{SnapshotHost, format_cluster, format_hosts};
-use crate::model::{Cluster, FakeFacts};
-use std::collections::HashMap;
+use crate::compile::Compiled;
+use crate::describe::{FORMAT_LINE, format_cluster};
+use crate::model::Cluster;
 use std::fmt::Display;
 use std::io::Write as _;
+use std::path::Path;
+
+/// The place of a snapshot assertion, from which `insta` derives the paths of its files.
+#[derive(Debug)]
+pub struct AssertionPlace {
+    /// The directory of the calling crate.
+    pub manifest_directory: &'static str,
+    /// The source file, relative to the workspace.
+    pub file: &'static str,
+    /// The path of the calling module.
+    pub module: &'static str,
+    /// The call of `insta` at this place, which takes the name and the text of a snapshot.
+    pub compare: fn(&str, &str),
+}
+
+impl AssertionPlace {
+    /// Returns the text of a stored snapshot, if its file has the default name.
+    fn read_snapshot(&self, name: &str) -> Option<String> {
+        let mut roots = Path::new(self.manifest_directory).ancestors();
+        let source = roots.find_map(|root| Some(root.join(self.file)).filter(|path| path.is_file()))?;
+        let directory = source.with_file_name(insta::Settings::clone_current().snapshot_path());
+        std::fs::read_to_string(directory.join(format!("{}__{name}.snap", self.module.replace("::", "__")))).ok()
+    }
+}
 
 /// Returns the value, or fails the test with the error.
 #[track_caller]
@@ -35,83 +55,27 @@ pub(super) fn compile_and_lint(cluster: &Cluster) -> Result<Compiled, String> {
     })
 }
 
-/// Compiles a definition for a snapshot. One of format 1 must pass as it did in its release, which ran no lints.
-#[track_caller]
-fn compile_for_snapshot(name: &str, cluster: &Cluster, has_format_1: bool, heading: &str) -> Compiled {
-    if !has_format_1 {
-        return or_fail(compile_and_lint(cluster), heading);
-    }
-
-    print_note(&format!(
-        "note: the snapshot `{name}` has format 1, which misses rolling updates, workloads and connections; convert it \
-         with `INSTA_UPDATE=force cargo test`"
-    ));
-    // Test hosts had no facts either, and a role may have a fallback for that.
-    let mut without_facts = cluster.clone();
-    without_facts.facts.fakes = FakeFacts::Never;
-    or_fail(without_facts.compile().or_else(|_| cluster.compile()), heading)
-}
-
 /// Implements [`assert_grouped_snapshot!`](crate::assert_grouped_snapshot).
 #[track_caller]
 pub fn assert_cluster_matches(name: &str, cluster: &Cluster, place: &AssertionPlace) {
-    let has_format_1 = place.has_format_1(name);
-    let compiled = compile_for_snapshot(name, cluster, has_format_1, "invalid definition");
-
-    let text = match has_format_1 {
-        true => grouped_snapshot_text(&compiled),
-        false => or_fail(format_cluster(cluster, &compiled), "invalid resource"),
-    };
+    let compiled = or_fail(compile_and_lint(cluster), "invalid definition");
+    let text = or_fail(format_cluster(cluster, &compiled), "invalid resource");
     compare_snapshot(name, &text, place);
 }
 
 /// Compares a text with its snapshot. The hint of `insta` needs a program that the user may lack.
 pub(super) fn compare_snapshot(name: &str, text: &str, place: &AssertionPlace) {
-    if let Err(panic) = std::panic::catch_unwind(|| (place.compare)(name, text)) {
-        print_note("hint: to accept all changed snapshots, run `INSTA_UPDATE=always cargo test --workspace`");
-        std::panic::resume_unwind(panic);
-    }
-}
+    const COMMAND: &str = "`INSTA_UPDATE=always cargo test --workspace`";
+    let Err(panic) = std::panic::catch_unwind(|| (place.compare)(name, text)) else {
+        return;
+    };
 
-/// Implements [`assert_cluster_snapshot!`](crate::assert_cluster_snapshot). `compare_format_1` compares one host.
-///
-/// # Panics
-/// Panics if a host differs from its snapshot, or if the snapshot of a removed host remains.
-#[track_caller]
-pub fn assert_hosts_match(
-    name: &str,
-    cluster: &Cluster,
-    place: &AssertionPlace,
-    compare_format_1: impl Fn(&Compiled, &CompiledHost),
-) {
-    let mut declared = cluster.hosts_and_pools().iter();
-    let has_format_1 = declared.any(|host| place.has_format_1(&format!("{name}__{}", host.name())));
-    let compiled = compile_for_snapshot(name, cluster, has_format_1, "the definition is invalid");
-    let stale = remove_stale_snapshots(name, &compiled, place);
-
-    let hosts = SnapshotHost::all(cluster, &compiled);
-    let by_name: HashMap<_, _> = hosts.iter().map(|one| (one.name, *one)).collect();
-    assert_each(&compiled.hosts_and_pools().collect::<Vec<_>>(), |host| {
-        let name = format!("{name}__{}", host.name());
-        let title = format!("host {} of {}", host.name(), cluster.name());
-        let workloads = if host.name() == hosts[0].name {
-            &compiled.deployments[..]
-        } else {
-            &[]
-        };
-        let text = match has_format_1 {
-            true => amended_snapshot_text(&compiled, host).unwrap_or_else(|| snapshot_text(host)),
-            false => or_fail(
-                format_hosts(&title, &[by_name[host.name()]], workloads),
-                "invalid resource",
-            ),
-        };
-
-        match (place.has_snapshot(&name, &text), has_format_1) {
-            (true, _) => {}
-            (false, true) => compare_format_1(&compiled, host),
-            (false, false) => (place.compare)(&name, &text),
-        }
+    // In the difference between two formats, a reviewer would miss a change of the definition.
+    print_note(&match place.read_snapshot(name) {
+        Some(stored) if !stored.contains(FORMAT_LINE) => format!(
+            "hint: the snapshot `{name}` has an older format; convert it with {COMMAND}, in a commit that changes no definition"
+        ),
+        _ => format!("hint: to accept all changed snapshots, run {COMMAND}"),
     });
-    assert!(stale.is_none(), "{}", stale.unwrap_or_default());
+    std::panic::resume_unwind(panic);
 }

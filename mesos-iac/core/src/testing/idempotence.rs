@@ -244,23 +244,3 @@ pub(super) fn apply_twice(mut fake: FakeCluster, prepare: Preparation<'_>) -> Re
 pub const fn as_preparation<F: Fn(FakeSystem) -> FakeSystem>(prepare: F) -> F {
     prepare
 }
-
-/// An item that may be a function which builds a cluster.
-pub struct Rebuild<'f, F>(pub &'f F);
-
-impl<F: Fn() -> Result<Cluster, E>, E: std::fmt::Display> Rebuild<'_, F> {
-    /// Calls the function if its type has this name.
-    pub fn build_if_named(&self, name: &str) -> Option<Cluster> {
-        (std::any::type_name::<F>() == name).then(|| or_fail(self.0(), "invalid definition in a second build"))
-    }
-}
-
-/// The fallback for any other item.
-pub trait NoRebuild {
-    /// Builds nothing.
-    fn build_if_named(&self, _: &str) -> Option<Cluster> {
-        None
-    }
-}
-
-impl<F> NoRebuild for Rebuild<'_, F> {}

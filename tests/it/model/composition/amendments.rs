@@ -5,11 +5,11 @@ use crate::repository::rules::rust_files;
 use crate::support::repository;
 use mesos_iac::ResourceId;
 use mesos_iac::prelude::*;
-use mesos_iac::testing::{FakeCluster, amended_snapshot_text};
+use mesos_iac::testing::FakeCluster;
 
 #[test]
 fn amendments_keep_restarts_and_appear_in_snapshots() {
-    let compiled = compile(
+    let amended = cluster(
         mail()
             .amend(file(MAIN), |file| file.content("ours\n"), "we use a relay")
             .amend(service("postfix"), |service| service.disabled().stopped(), "standby")
@@ -29,16 +29,17 @@ fn amendments_keep_restarts_and_appear_in_snapshots() {
             )
             .replace(package("htop").absent(), "policy"),
     );
+    let compiled = amended.compile().unwrap();
     assert_eq!(text_of(&compiled, 0), "ours\n");
     assert_eq!(
         triggers(&compiled, "postfix"),
         ["command[postmap x]", "file[/etc/postfix/main.cf]"]
     );
-    let snapshot = amended_snapshot_text(&compiled, &compiled.hosts[0]).unwrap();
+    let snapshot = crate::support::snapshot_of(&amended);
     for line in [
-        "package[htop] replaced by the host (present): policy",
-        "service[postfix] amended by the host (enabled, running): standby",
-        "command[postmap x] amended by the host (user): not as root",
+        "package[htop]\n  present false\n  replaced by the host (present): policy",
+        "running false\n  amended by the host (enabled, running): standby",
+        "user postfix\n  amended by the host (user): not as root",
         "amended by the host (content): busy",
         "amended by the host (limit): small disk",
     ] {
@@ -250,9 +251,9 @@ fn amendment_adds_triggers_and_keeps_the_others() {
     };
     let compiled = compile(reloading("/etc/tls.pem"));
     assert_eq!(triggers(&compiled, "postfix").len(), 3);
-    let snapshot = amended_snapshot_text(&compiled, &compiled.hosts[0]).unwrap();
+    let snapshot = crate::support::snapshot_of(&cluster(reloading("/etc/tls.pem")));
     assert!(
-        snapshot.contains("service[postfix] amended by the host (triggers): renewals"),
+        snapshot.contains("running true\n  amended by the host (triggers): renewals"),
         "{snapshot}"
     );
     assert_rejected(

@@ -2,7 +2,7 @@
 
 use super::{MAIN, Mail, assert_rejected, cluster, compile, mail, part, text_of};
 use mesos_iac::prelude::*;
-use mesos_iac::testing::{FakeCluster, amended_snapshot_text};
+use mesos_iac::testing::FakeCluster;
 
 #[test]
 fn edits_apply_to_declared_content() {
@@ -66,16 +66,18 @@ fn edit_of_the_narrower_scope_wins() {
         .hosts(mail().edit(biff("host"), "only here"))
         .hosts(host("two").role(Mail))
         .hosts(host("without-mail"));
-    let compiled = cluster.build().unwrap().compile().unwrap();
+    let cluster = cluster.build().unwrap();
+    let compiled = cluster.compile().unwrap();
     assert_eq!(text_of(&compiled, 0), "biff = host\nrelayhost =r\n");
     assert_eq!(text_of(&compiled, 1), "biff = cluster\nrelayhost =r\n");
     assert_eq!(compiled.hosts[2].catalog.entries.len(), 0);
-    let snapshot = amended_snapshot_text(&compiled, &compiled.hosts[0]).unwrap();
+    let snapshot = crate::support::snapshot_of(&cluster);
     assert!(
-        snapshot.contains("edited by the host (line matching ^biff): only here"),
+        snapshot.contains("on one:\n    edited by the host (line matching ^biff): only here"),
         "{snapshot}"
     );
-    assert!(!snapshot.contains("everywhere"), "{snapshot}");
+    let of_cluster = "on two:\n    edited by the cluster (line matching ^biff): everywhere";
+    assert!(snapshot.contains(of_cluster), "{snapshot}");
 }
 
 #[test]

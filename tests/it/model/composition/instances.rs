@@ -41,10 +41,15 @@ fn instances_are_separate_roles() {
         cx.add(service("all").restart_on(role::<Site>()));
         cx.add(service("one").restart_on(role::<Site>().instance("b.test")));
     })));
-    let snapshot = mesos_iac::testing::snapshot_text(&compiled.hosts[0]);
-    assert!(
-        snapshot.contains("roles composed-web, vhost[a.test], vhost[b.test], part[list]"),
-        "{snapshot}"
+    let roles = compiled.hosts[0].provenance.roles.iter();
+    assert_eq!(
+        roles.map(|origin| origin.role.as_str()).collect::<Vec<_>>(),
+        [
+            "it.composed-web",
+            "it.vhost[a.test]",
+            "it.vhost[b.test]",
+            "it.part[list]"
+        ]
     );
     assert_eq!(
         triggers(&compiled, "nginx"),

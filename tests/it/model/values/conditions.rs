@@ -2,7 +2,6 @@ use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknow
 use crate::support::assert_snapshot;
 use mesos_iac::ObservedCondition;
 use mesos_iac::prelude::*;
-use mesos_iac::testing::snapshot_text;
 
 type ConditionBuilder = fn(&Observed<i32>) -> ObservedCondition;
 
@@ -74,7 +73,7 @@ fn check_rejects_overlapping_branches() {
 #[test]
 fn snapshot_contains_all_branches() {
     let cluster = cluster_with_branches(|n| vec![n.is_less_than(4), n.is_one_of([4, 6]), n.is_at_least(8)]);
-    assert_snapshot("value_branches", snapshot_text(&cluster.compile().unwrap().hosts[0]));
+    assert_snapshot("value_branches", crate::support::snapshot_of(&cluster));
 }
 
 #[test]

@@ -42,9 +42,8 @@ fn main() -> std::process::ExitCode {
 }
 
 #[test]
-fn snapshots_show_the_amendments() {
+fn snapshot_shows_the_amendments() {
     mesos_iac::assert_grouped_snapshot!("grouped", cluster());
-    mesos_iac::assert_cluster_snapshot!("per_host", cluster());
 }
 
 #[test]
