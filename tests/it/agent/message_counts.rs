@@ -1,5 +1,5 @@
-//! Tests that a cluster program and its agents exchange the same messages as in the first release. The agents run on
-//! fake machines.
+//! Tests that a cluster program and its agents exchange only the messages that a run needs. The agents run on fake
+//! machines.
 
 use crate::support::{Lab, write_program};
 use mesos_iac::agent::{Frame, GREETING, Machinery, Request, serve};
@@ -9,7 +9,7 @@ use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -23,15 +23,16 @@ struct Recorder(Arc<TcpStream>, Arc<Mutex<Vec<u8>>>);
 impl Recorder {
     /// Parses the recorded bytes into messages. Skips the greeting. Also skips heartbeats, because the number of
     /// heartbeats depends on timing.
-    fn messages<M: DeserializeOwned + PartialEq>(&self, heartbeat: &M) -> Vec<M> {
+    fn messages<M: DeserializeOwned>(&self) -> Vec<M> {
         let bytes = self.1.lock().unwrap();
         let mut stream = bytes.strip_prefix(GREETING).unwrap_or(&bytes);
         let frames = std::iter::from_fn(|| Frame::read(&mut stream).ok().flatten());
         let messages = frames.map(|frame| match frame {
-            Frame::Json(json) => serde_json::from_slice(&json).unwrap(),
+            Frame::Json(json) => json,
             Frame::Blob(_) => panic!("unexpected blob"),
         });
-        messages.filter(|message| message != heartbeat).collect()
+        let messages = messages.filter(|json| json != br#""Heartbeat""#);
+        messages.map(|json| serde_json::from_slice(&json).unwrap()).collect()
     }
 }
 
@@ -66,7 +67,7 @@ impl Machinery for FakeConvergedMachine {
     }
 
     fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
-        let Some(Request::Run { catalog, .. }) = self.0.messages(&Request::Heartbeat).pop() else {
+        let Some(Request::Run { catalog, .. }) = self.0.messages().pop() else {
             panic!("the last request starts no run")
         };
         let (system, options) = (FakeSystem::new(), ConvergeOptions::default());
@@ -98,11 +99,7 @@ fn record_messages(stream: TcpStream) -> String {
     stream.shutdown(Shutdown::Write).ok();
     let mut lines = Vec::new();
     for (direction, recorder) in [("request", input), ("answer", output)] {
-        let types: Vec<String> = recorder
-            .messages(&json!("Heartbeat"))
-            .iter()
-            .map(message_type)
-            .collect();
+        let types: Vec<String> = recorder.messages::<Value>().iter().map(message_type).collect();
         let repetitions = types.chunk_by(|one, next| one == next);
         lines.extend(repetitions.map(|same| format!("{} {direction} {}\n", same.len(), same[0])));
     }
@@ -116,6 +113,7 @@ fn independent_hosts_exchange_no_extra_messages() {
     const MESSAGES: &str = "\
 1 request Hello
 1 request Secrets
+1 request Origin
 1 request Run
 1 answer Welcome
 1 answer Event RunStarted

@@ -2,7 +2,7 @@
 
 use mesos_iac::agent::{
     Answer, Frame, GREETING, Hello, Machinery, Mode, PROTOCOL, Refusal, Request, RunOptions, SecretValue, encode,
-    encode_requests, kinds_digest, serve,
+    encode_requests, serve,
 };
 use mesos_iac::converge::{Event, Outcome};
 use mesos_iac::model::registry;
@@ -107,16 +107,8 @@ fn run_agent_with_state(user_id: u32, state: Option<PathBuf>, input: Vec<u8>) ->
 }
 
 fn hello(kinds: &[(&str, u32)]) -> Hello {
-    Hello {
-        protocol: PROTOCOL,
-        version: "test".into(),
-        kinds_digest: kinds_digest(kinds.iter().copied()),
-        kinds: kinds
-            .iter()
-            .map(|(name, version)| ((*name).to_owned(), *version))
-            .collect(),
-        declared: DeclaredFacts::default(),
-    }
+    let kinds = kinds.iter().map(|(name, version)| ((*name).to_owned(), *version));
+    Hello::new(kinds.collect(), DeclaredFacts::default())
 }
 
 #[derive(Role, Clone)]

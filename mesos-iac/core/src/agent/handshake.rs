@@ -1,17 +1,16 @@
 use super::protocol::{Hello, Refusal};
-use crate::model::registry;
+use crate::model::{DeclaredFacts, registry};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
 /// Version of the protocol between controller and agent.
-pub const PROTOCOL: u32 = 2;
+pub const PROTOCOL: u32 = 3;
 
 /// Marker that an agent prints before its first frame. The controller skips all earlier output, such as login banners.
 pub const GREETING: &[u8] = b"\n\0mesos-iac agent\0\n";
 
 /// Returns a digest of resource kinds and their versions. Programs with the same digest support the same kinds.
-#[must_use]
-pub fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> String {
+fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> String {
     let mut sorted: Vec<(&str, u32)> = kinds.into_iter().collect();
     sorted.sort_unstable();
     let mut digest = Sha256::new();
@@ -23,15 +22,22 @@ pub fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> Stri
     crate::model::hex(&digest.finalize())
 }
 
-/// Returns the reason why this agent cannot serve a controller, or `None` if the two are compatible.
-#[must_use]
-pub fn refuse(hello: &Hello) -> Option<Refusal> {
-    if hello.protocol != PROTOCOL {
-        return Some(Refusal::Protocol {
-            agent: PROTOCOL,
-            controller: hello.protocol,
-        });
+impl Hello {
+    /// Creates the first message of this program, for a catalog with these kinds and declared facts.
+    #[must_use]
+    pub fn new(kinds: BTreeMap<String, u32>, declared: DeclaredFacts) -> Self {
+        Self {
+            protocol: PROTOCOL,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
+            kinds,
+            declared,
+        }
     }
+}
+
+/// Returns the reason why this agent cannot apply the kinds of a catalog.
+pub(super) fn refuse_kinds(hello: &Hello) -> Option<Refusal> {
     if let Err(problems) = registry::check() {
         return Some(Refusal::Kinds(problems.to_string()));
     }

@@ -8,7 +8,6 @@ pub(crate) mod exchange;
 mod frame;
 mod guard;
 mod handshake;
-pub(crate) mod history_request;
 mod protocol;
 mod recorder;
 mod secret_record;
@@ -21,16 +20,18 @@ pub use frame::{Frame, FrameError, MOST_JSON, decode_header, encode};
 pub(crate) use guard::{revert_at_boot, revert_unless_confirmed};
 #[cfg(feature = "controller")]
 pub(crate) use handshake::unsupported_kinds;
-pub use handshake::{GREETING, PROTOCOL, kinds_digest, refuse};
+pub use handshake::{GREETING, PROTOCOL};
 pub use protocol::{
     Answer, Confirm, Hello, Mode, Refusal, Request, RunOptions, SecretValue, Welcome, decode_answer, encode_requests,
 };
+#[cfg(feature = "controller")]
+pub(crate) use protocol::{Question, Reply};
 pub(crate) use recorder::Recording;
 pub use serve::{Machinery, serve};
 pub(crate) use serve::{check_hello, machine_id};
 pub(crate) use work::{RunContext, execute_run};
 
-/// Environment variable that makes the agent report its commands and times. Older agents ignore it.
+/// Environment variable that makes the agent report its commands and times.
 pub(crate) const TRACE_VARIABLE: &str = "MESOS_IAC_TRACE";
 
 #[cfg(feature = "controller")]

@@ -32,7 +32,7 @@ const MAX_PROPERTIES: usize = 32;
 /// The inputs of the record of a run.
 pub(crate) struct Recording<'a> {
     pub(crate) state: &'a Path,
-    /// Origin of the run. `None` if the controller is of an earlier release, or is not the command line.
+    /// Origin of the run. `None` if the controller is not the command line.
     pub(crate) origin: Option<&'a RunOrigin>,
     /// Names of the secrets that the host has received.
     pub(crate) secrets: BTreeSet<String>,

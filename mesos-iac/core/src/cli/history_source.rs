@@ -9,11 +9,9 @@ use super::exit_code::{Grade, Verdict};
 use super::selection::matching_hosts;
 use super::session::{OutputSettings, Session};
 use super::store_source::StoreSource;
-use crate::agent::history_request::{HistoryAnswer, HistoryRequest, encode_hello};
-use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
+use crate::agent::{Hello, Mode, Question, Reply, Request, RunOptions, encode_requests};
 use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
-use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
 use crate::lint::Findings;
 use crate::model::{CATALOG_FORMAT, Catalog, Cluster, DeclaredFacts, Host};
@@ -184,35 +182,27 @@ impl Reader<'_> {
             ..fleet_options(environment, connection)
         };
         let access = prepare_access(environment, connection, hosts)?;
-        let ((events, received), mut answered) = (channel(), BTreeSet::new());
+        let (events, received) = channel();
         std::thread::scope(|scope| {
             let run = scope.spawn(move || run_hosts_with_access(tasks, &options, access, &events));
-            received.iter().for_each(|event| self.add_event(event, &mut answered));
+            received.iter().for_each(|event| self.add_event(event));
             run.join()
                 .unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
         })?;
         Ok(())
     }
 
-    fn add_event(&mut self, event: FleetEvent, answered: &mut BTreeSet<HostName>) {
-        const HINT: &str = "omit `--agent`, or build the agent again";
+    fn add_event(&mut self, event: FleetEvent) {
         match event {
-            FleetEvent::Host {
+            FleetEvent::HostReplied {
                 host,
-                event: Event::Noted(json),
-            } => match serde_json::from_str(&json) {
-                Ok(HistoryAnswer::Item(item)) => self.add_item(&host, item),
-                Ok(HistoryAnswer::End) => drop(answered.insert(host)),
-                Err(_) => self.add_problem(&host, "the mesos-iac agent sent an invalid record", HINT),
-            },
+                reply: Reply::History(item),
+            } => self.add_item(&host, *item),
             FleetEvent::HostFinished {
                 host,
                 result: HostResult::Failed(error),
                 ..
             } => self.add_failure(&host, &error),
-            FleetEvent::HostFinished { host, .. } if !answered.contains(&host) => {
-                self.add_problem(&host, "the mesos-iac agent is too old to read the history", HINT);
-            }
             _ => {}
         }
     }
@@ -250,20 +240,14 @@ impl Reader<'_> {
     }
 
     fn encode_query(&self, host: &Host) -> Result<Vec<u8>, CliError> {
-        let hello = Hello {
-            protocol: PROTOCOL,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            kinds_digest: kinds_digest([]),
-            kinds: BTreeMap::new(),
-            declared: DeclaredFacts::default(),
-        };
+        let hello = Hello::new(BTreeMap::new(), DeclaredFacts::default());
         let run = Request::Run {
             mode: Mode::Look,
             catalog: self.empty_catalog(host),
             options: RunOptions::default(),
         };
-        encode_hello(&hello, Some(&HistoryRequest::Read(self.query.clone())))
-            .and_then(|hello| Ok([hello, encode_requests(&[run])?].concat()))
+        let question = Request::Ask(Question::History(self.query.clone()));
+        encode_requests(&[Request::Hello(hello), question, run])
             .map_err(|error| CliError::usage(format!("{}: cannot encode the request: {error}", host.name())))
     }
 }

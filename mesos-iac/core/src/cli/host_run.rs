@@ -15,10 +15,7 @@ use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
-use crate::agent::history_request::{HistoryRequest, encode_hello};
-use crate::agent::{
-    FrameError, Hello, Mode, PROTOCOL, Request, RunOptions, SecretValue, deflate_frames, encode_requests, kinds_digest,
-};
+use crate::agent::{FrameError, Hello, Mode, Request, RunOptions, SecretValue, deflate_frames, encode_requests};
 use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason};
@@ -54,9 +51,8 @@ struct AgentRequests {
 }
 
 impl AgentRequests {
-    fn encode(&self, may_deflate: bool) -> Result<Vec<u8>, FrameError> {
-        let run = encode_requests(&self.run)?;
-        let run = if may_deflate { deflate_frames(&run)? } else { run };
+    fn encode(&self) -> Result<Vec<u8>, FrameError> {
+        let run = deflate_frames(&encode_requests(&self.run)?)?;
         Ok([self.opening.clone(), run].concat())
     }
 }
@@ -372,11 +368,9 @@ impl HostRun<'_> {
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };
-        // An agent of an earlier release cannot read compressed requests.
-        let may_deflate = options.agents.iter().all(|agent| agent.has_same_sources);
         let (mut tasks, mut queued_bytes) = (Vec::new(), 0);
         for host in participants {
-            tasks.push(self.build_ssh_task(host, hosts, may_deflate, &mut queued_bytes)?);
+            tasks.push(self.build_ssh_task(host, hosts, &mut queued_bytes)?);
         }
         // A host stays connected while it waits for other hosts, so there can be more connections than `--parallel`.
         crate::os::allow_connections(participants.iter().filter(|host| host.has_coordination_data()).count());
@@ -395,13 +389,12 @@ impl HostRun<'_> {
         &self,
         participant: &Participant<'_>,
         hosts: &HostsAndSecrets<'_>,
-        may_deflate: bool,
         queued_bytes: &mut usize,
     ) -> Result<QueuedTask, CliError> {
         let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
         let encode = |requests: &AgentRequests| {
             requests
-                .encode(may_deflate)
+                .encode()
                 .map_err(|error| encoding_error(participant.name(), &error))
         };
         let run = self.agent_requests(participant, hosts, self.request.mode)?;
@@ -431,9 +424,9 @@ impl HostRun<'_> {
         (task.requests, task.confirmation) = (Vec::new(), None);
         let complete = move |task: &mut HostTask| {
             // Both have been encoded before, so they cannot fail.
-            task.requests = run.encode(may_deflate).unwrap_or_default();
+            task.requests = run.encode().unwrap_or_default();
             task.confirmation = confirm.map(|(requests, within)| Confirmation {
-                requests: requests.encode(may_deflate).unwrap_or_default(),
+                requests: requests.encode().unwrap_or_default(),
                 within,
             });
         };
@@ -457,15 +450,9 @@ impl HostRun<'_> {
             let base64 = BASE64.encode(hosts.secrets.get(&source)?.expose());
             Some(SecretValue { source, base64 })
         });
-        let hello = Hello {
-            protocol: PROTOCOL,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
-            kinds,
-            declared: catalog.declared.clone(),
-        };
-        let hello = encode_hello(&hello, hosts.origin.clone().map(HistoryRequest::Record).as_ref());
-        let secrets = [Request::Secrets(secrets.collect())];
+        let hello = Hello::new(kinds, catalog.declared.clone());
+        let mut opening = vec![Request::Hello(hello), Request::Secrets(secrets.collect())];
+        opening.extend(hosts.origin.clone().map(Request::Origin));
         let extras = match mode == Mode::Confirm || !host.has_coordination_data() {
             true => Ok(Vec::new()),
             false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
@@ -475,7 +462,7 @@ impl HostRun<'_> {
             catalog: catalog.clone(),
             options: self.options_for_host(host),
         };
-        let opening = extras.and_then(|extras| Ok([hello?, encode_requests(&secrets)?, extras].concat()));
+        let opening = extras.and_then(|extras| Ok([encode_requests(&opening)?, extras].concat()));
         Ok(AgentRequests {
             opening: opening.map_err(|error| encoding_error(&catalog.host, &error))?,
             run: [run],

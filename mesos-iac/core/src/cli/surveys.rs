@@ -10,10 +10,8 @@ use super::history_source::ReadProblem;
 use super::plan_file::kind_versions;
 use super::selection::find_host;
 use super::session::Session;
-use crate::agent::history_request::{HistoryRequest, encode_hello};
-use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
+use crate::agent::{Hello, Mode, Question, Reply, Request, RunOptions, encode_requests};
 use crate::collect::CollectTree as _;
-use crate::converge::Event;
 use crate::fleet::{AgentPrograms, FleetEvent, FleetOptions, HostResult, HostTask, run_hosts_with_access};
 use crate::model::{Catalog, DeclaredFacts, Facts};
 use crate::survey::item::{Contents, Survey, SurveyRequest};
@@ -117,16 +115,12 @@ struct Asker<'a> {
 impl Asker<'_> {
     fn ask(&self, catalogs: &[&Catalog], request: &SurveyRequest, surveys: &mut Surveys) -> Result<(), CliError> {
         let (environment, connection) = (self.session.terminal.environment, &self.arguments.connection);
-        let (mut hosts, mut tasks, request) = (
-            Vec::new(),
-            Vec::new(),
-            HistoryRequest::Survey(Box::new(request.clone())),
-        );
+        let (mut hosts, mut tasks) = (Vec::new(), Vec::new());
         for catalog in catalogs {
             let (host, _) = find_host(self.session, catalog.host.as_str())?;
             hosts.push(host);
             tasks.push(HostTask {
-                requests: encode_survey(catalog, &request)?,
+                requests: encode_survey(catalog, request)?,
                 ..host_task(host, connection)
             });
         }
@@ -144,22 +138,15 @@ impl Asker<'_> {
     }
 }
 
-fn encode_survey(catalog: &Catalog, request: &HistoryRequest) -> Result<Vec<u8>, CliError> {
-    let kinds = kind_versions(catalog);
-    let hello = Hello {
-        protocol: PROTOCOL,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
-        kinds,
-        declared: DeclaredFacts::default(),
-    };
+fn encode_survey(catalog: &Catalog, request: &SurveyRequest) -> Result<Vec<u8>, CliError> {
+    let hello = Hello::new(kind_versions(catalog), DeclaredFacts::default());
     let run = Request::Run {
         mode: Mode::Look,
         catalog: catalog.clone(),
         options: RunOptions::default(),
     };
-    encode_hello(&hello, Some(request))
-        .and_then(|hello| Ok([hello, encode_requests(&[run])?].concat()))
+    let question = Request::Ask(Question::Survey(Box::new(request.clone())));
+    encode_requests(&[Request::Hello(hello), question, run])
         .map_err(|error| CliError::usage(format!("{}: cannot encode the request: {error}", catalog.host)))
 }
 
@@ -176,20 +163,18 @@ impl Surveys {
     fn add(&mut self, event: FleetEvent) {
         match event {
             FleetEvent::HostWelcomed { host, facts } => drop(self.facts.insert(host, facts)),
-            FleetEvent::Host {
+            FleetEvent::HostReplied {
                 host,
-                event: Event::Noted(json),
-            } => match serde_json::from_str::<Result<Survey, String>>(&json) {
-                Ok(Ok(survey)) => drop(self.answers.insert(host, survey)),
-                Ok(Err(error)) => {
+                reply: Reply::Survey(result),
+            } => match result {
+                Ok(survey) => drop(self.answers.insert(host, *survey)),
+                Err(error) => {
                     let hint = match error.ends_with("timed out") {
                         true => "repair or unmount that path, or raise `--time-limit`",
                         false => "omit this host",
                     };
                     self.add_problem(host, &error, hint);
                 }
-                // A definition that uses facts also gets those.
-                Err(_) => {}
             },
             FleetEvent::HostFinished {
                 host,
@@ -198,15 +183,6 @@ impl Surveys {
             } => {
                 self.answers.remove(&host);
                 self.problems.insert(ReadProblem::of(&host, &error));
-            }
-            FleetEvent::HostFinished { host, .. }
-                if !self.answers.contains_key(&host) && self.problems.iter().all(|problem| problem.host != host) =>
-            {
-                self.add_problem(
-                    host,
-                    "the mesos-iac agent sent no readable survey",
-                    "omit `--agent`, or build the agent again",
-                );
             }
             _ => {}
         }

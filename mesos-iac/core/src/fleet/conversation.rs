@@ -4,7 +4,7 @@ use super::bootstrap::{AGENT_MISSING_MARKER, HAS_XZ_MARKER};
 use super::error::HostError;
 use super::event::HostResult;
 use super::packing::Packing;
-use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header, exchange};
+use crate::agent::{Answer, Frame, FrameError, GREETING, Reply, decode_answer, decode_header, exchange};
 use crate::converge::Event;
 use crate::model::run::exchange::HostMessage;
 use crate::model::{Arch, Facts};
@@ -53,6 +53,7 @@ impl UploadRequest {
 pub(super) trait Listener {
     fn on_welcome(&mut self, facts: Facts);
     fn on_event(&mut self, event: Event);
+    fn on_reply(&mut self, reply: Reply);
     fn on_heartbeat(&mut self);
     fn on_host_message(&mut self, message: HostMessage);
     /// Starts the upload of a file. Returns `false` if the run has no file with this digest.
@@ -128,6 +129,7 @@ impl AgentReader {
             {
                 Answer::Welcome(welcome) => listener.on_welcome(welcome.facts),
                 Answer::Refused(refusal) => return Err(HostError::Refused(refusal)),
+                Answer::Reply(reply) => listener.on_reply(reply),
                 Answer::Heartbeat => listener.on_heartbeat(),
                 // The agent exits after it sends `Planned` or `RunFinished`, so stop reading at either event.
                 Answer::Event(Event::Planned(plan)) => return Ok(HostResult::Planned(plan)),

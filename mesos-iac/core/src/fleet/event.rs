@@ -1,4 +1,5 @@
 use super::error::HostError;
+use crate::agent::Reply;
 use crate::converge::{Event, Summary};
 use crate::model::Facts;
 use crate::plan::Plan;
@@ -6,6 +7,7 @@ use crate::words::HostName;
 
 /// An event that occurs during a run on many hosts.
 #[derive(Debug)]
+#[expect(private_interfaces, reason = "only tests use the events outside of this crate")]
 pub enum FleetEvent {
     /// The controller has started to connect to a host.
     HostStarted {
@@ -32,6 +34,13 @@ pub enum FleetEvent {
         host: HostName,
         /// Event that occurred on the host.
         event: Event,
+    },
+    /// A host has sent a result of a run that only looks.
+    HostReplied {
+        /// Name of the host.
+        host: HostName,
+        /// Facts, an item of the history, or a survey.
+        reply: Reply,
     },
     /// A heartbeat from the agent on a host, sent every few seconds during a run.
     HostAlive {
@@ -62,6 +71,7 @@ impl FleetEvent {
             | Self::AgentUploaded { host, .. }
             | Self::HostWelcomed { host, .. }
             | Self::Host { host, .. }
+            | Self::HostReplied { host, .. }
             | Self::HostAlive { host }
             | Self::HostConfirmed { host }
             | Self::HostFinished { host, .. } => host,

@@ -12,6 +12,7 @@ use super::relay::CoordinatorRelay;
 use super::stop::Stop;
 use super::sudo::sudo_hint;
 use super::upload::install_agent;
+use crate::agent::Reply;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
 use crate::agent::{Request, encode_requests};
 use crate::converge::{Event, Wait, WaitReason};
@@ -308,6 +309,11 @@ impl Listener for HostRun<'_> {
         }
         let host = self.task.host.clone();
         emit(self.events, FleetEvent::Host { host, event });
+    }
+
+    fn on_reply(&mut self, reply: Reply) {
+        let host = self.task.host.clone();
+        emit(self.events, FleetEvent::HostReplied { host, reply });
     }
 
     fn on_file_request(&mut self, digest: &str) -> bool {
@@ -624,7 +630,7 @@ async fn send_requests(
                 None => return,
             },
         };
-        has_stopped |= request == Request::Stop;
+        has_stopped |= matches!(request, Request::Stop);
         let Ok(bytes) = encode_requests(&[request]) else { return };
         send(&mut stdin, &bytes).await;
         if is_last {

@@ -63,6 +63,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
                 json!({ "type": "host_welcomed", "host": host, "facts": facts })
             }
             FleetEvent::HostAlive { host } => json!({ "type": "host_alive", "host": host }),
+            FleetEvent::HostReplied { .. } => return Ok(()),
             FleetEvent::HostConfirmed { host } => json!({ "type": "host_confirmed", "host": host }),
             FleetEvent::Host {
                 host,

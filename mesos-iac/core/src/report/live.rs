@@ -135,7 +135,10 @@ impl ActiveHosts {
                 self.active.remove(host);
                 self.finished += 1;
             }
-            FleetEvent::AgentUploaded { .. } | FleetEvent::HostAlive { .. } | FleetEvent::HostConfirmed { .. } => {}
+            FleetEvent::AgentUploaded { .. }
+            | FleetEvent::HostReplied { .. }
+            | FleetEvent::HostAlive { .. }
+            | FleetEvent::HostConfirmed { .. } => {}
         }
     }
 

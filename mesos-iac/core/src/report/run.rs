@@ -542,9 +542,10 @@ impl<W: Write> Reporter for RunReporter<W> {
             FleetEvent::AgentUploaded { host, bytes } if self.verbose => {
                 self.print_host_line(host, &paint.dim("agent   "), &format!("uploaded ({bytes} bytes)"))
             }
-            FleetEvent::HostStarted { .. } | FleetEvent::AgentUploaded { .. } | FleetEvent::HostWelcomed { .. } => {
-                Ok(())
-            }
+            FleetEvent::HostStarted { .. }
+            | FleetEvent::AgentUploaded { .. }
+            | FleetEvent::HostWelcomed { .. }
+            | FleetEvent::HostReplied { .. } => Ok(()),
             FleetEvent::HostConfirmed { host } => self.queue_line(
                 host,
                 &paint.green("confirm "),

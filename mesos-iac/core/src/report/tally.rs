@@ -61,6 +61,7 @@ impl Tally {
             FleetEvent::HostStarted { .. }
             | FleetEvent::AgentUploaded { .. }
             | FleetEvent::HostWelcomed { .. }
+            | FleetEvent::HostReplied { .. }
             | FleetEvent::HostAlive { .. }
             | FleetEvent::HostConfirmed { .. } => {}
         }

@@ -1,4 +1,4 @@
-use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
+use crate::agent::{Hello, Mode, Reply, Request, RunOptions, encode_requests};
 use crate::cli::agents::select_agents;
 use crate::cli::args::{CONNECTION, ConnectionArguments, HostArgument, Selection};
 use crate::cli::connection::{fleet_options, host_task, prepare_access};
@@ -10,7 +10,6 @@ use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
 use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
-use crate::converge::Event;
 use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
 use crate::lint::Findings;
 use crate::model::{
@@ -84,12 +83,10 @@ pub(in crate::cli) fn show_facts(
         for event in &received {
             match event {
                 FleetEvent::HostWelcomed { host, facts: received } => drop(facts.insert(host, received)),
-                FleetEvent::Host {
+                FleetEvent::HostReplied {
                     host,
-                    event: Event::Noted(json),
-                } => {
-                    saved.extend(serde_json::from_str(&json).map(|values| (host.to_string(), values)));
-                }
+                    reply: Reply::Facts(values),
+                } => drop(saved.insert(host.to_string(), *values)),
                 FleetEvent::HostFinished {
                     host,
                     result: HostResult::Failed(error),
@@ -149,13 +146,7 @@ fn encode_facts_requests(cluster: &str, host: &HostName, wants_all: bool) -> Res
         );
     }
     let requests = [
-        Request::Hello(Hello {
-            protocol: PROTOCOL,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
-            kinds,
-            declared: DeclaredFacts::default(),
-        }),
+        Request::Hello(Hello::new(kinds, DeclaredFacts::default())),
         Request::Run {
             mode: Mode::Look,
             catalog,

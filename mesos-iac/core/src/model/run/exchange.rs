@@ -70,8 +70,7 @@ pub(crate) struct RunExtras {
     /// True with `--revert-failed`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reverts_failed_turns: bool,
-    /// True if the host plans without its secrets. An agent of an earlier release rejects this field, and so cannot
-    /// reveal them.
+    /// True if the host plans without its secrets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_secrets: bool,
     /// True if a plan also checks the health of the roles that it would not change.

@@ -5,7 +5,7 @@ use super::manifest::{StoredBundle, Tables};
 use super::proposals::{Envelope, random_digest};
 use super::{Frontend, Publisher, Refusal, timed};
 use crate::agent::blobs::{extract_large_texts, may_have_large_text};
-use crate::agent::{Hello, PROTOCOL, SecretValue, kinds_digest};
+use crate::agent::{Hello, SecretValue};
 use crate::collect::CollectTree as _;
 use crate::coordinator::Participant;
 use crate::fleet::AgentProgram;
@@ -263,13 +263,7 @@ impl<F: Frontend> Publisher<'_, F> {
             salt: draft.approvers.map(|_| random_digest()).transpose()?,
         };
         let body = BundleBody {
-            hello: Hello {
-                protocol: PROTOCOL,
-                version: env!("CARGO_PKG_VERSION").to_owned(),
-                kinds_digest: kinds_digest(kinds.iter().map(|(name, version)| (name.as_str(), *version))),
-                kinds,
-                declared: catalog.declared.clone(),
-            },
+            hello: Hello::new(kinds, catalog.declared.clone()),
             secrets: secrets.collect(),
             extras: host.extras.clone(),
             values: draft
