@@ -97,16 +97,10 @@ pub(crate) struct Release {
     pub(crate) agent: PathBuf,
 }
 
-/// Returns release 0.1.2.
-pub(crate) fn first_release_that_pulls() -> &'static Release {
+/// Returns the last release, or the commit in the variable `UPGRADE_FROM`.
+pub(crate) fn earlier_release() -> &'static Release {
     static RELEASE: OnceLock<Release> = OnceLock::new();
-    RELEASE.get_or_init(|| build_release("1ed8d685"))
-}
-
-/// Returns release 0.1.3.
-pub(crate) fn first_release_with_stages() -> &'static Release {
-    static RELEASE: OnceLock<Release> = OnceLock::new();
-    RELEASE.get_or_init(|| build_release("4bb67a21"))
+    RELEASE.get_or_init(|| build_release(std::env::var("UPGRADE_FROM").as_deref().unwrap_or("c284f939")))
 }
 
 /// Builds a release from the history of the repository. Later test runs reuse the build.

@@ -8,6 +8,7 @@ use crate::restored::{PUBLISH, Restored, assert_contains, assert_releases, read_
 use mesos_iac::testing::simulated_hosts::SimulatedFleet;
 use serde_json::{Value, json};
 
+const SETTINGS: &str = ".machines/shop.pull/site.json";
 const ON_FIRST_HOST: &str = "--sandbox sandbox --limit web-1";
 
 fn restored_sandbox() -> Restored {
@@ -86,6 +87,39 @@ fn status_shows_stage_approvals_and_freeze() {
     assert_eq!(hosts.len(), 2);
     for host in hosts {
         assert!(host["age"].is_number() && host["problem"].is_null(), "{host}");
+    }
+}
+
+/// The site has no setting for decisions, and its manifest has no releases of hosts.
+#[test]
+fn older_site_keeps_its_stage() {
+    let shop = restored_site();
+    shop.expect(0, "unfreeze");
+    let refused = shop.expect(1, &format!("{PUBLISH} --set shop.release=4"));
+    assert!(refused.stderr.contains("`--undo stage`"), "{refused}");
+
+    shop.expect(0, "store init");
+    assert_eq!(read_json(&shop.lab.path(SETTINGS))["keeps_decisions"], true);
+}
+
+/// The manifest has no keys of pools until a release converts it.
+#[test]
+fn status_fails_for_a_pool_that_it_cannot_check() {
+    let shop = restored_site();
+    let hosts = ["web-1", "web-2"].map(str::to_owned);
+    SimulatedFleet::enroll(&shop.lab.path(".machines"), "shop", None, &hosts).unwrap();
+    shop.expect(0, "status --from store");
+
+    let mut settings = read_json(&shop.lab.path(SETTINGS));
+    settings["pools"]["workers"]["key"] = settings["pools"]["workers"]["earlier_keys"][0].clone();
+    for pools in [settings["pools"].clone(), json!({})] {
+        settings["pools"] = pools;
+        shop.write(SETTINGS, &settings.to_string());
+        for selection in ["", "w*"] {
+            let failed = shop.expect(4, &format!("status --from store {selection}"));
+            assert!(failed.stderr.contains("cannot check the hosts and pools"), "{failed}");
+        }
+        shop.expect(0, "status --from store web-1");
     }
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn groups() -> Vec<Group> {
     let from_old_release = |name, store| {
         let hosts = hosts(2, &upgrades::MEMBERS);
         let group = group_with(upgrades::use_old_release, name, store, &hosts, upgrades::TESTS);
-        group.prepare(|| _ = crate::builds::first_release_that_pulls()).timed()
+        group.prepare(|| _ = crate::builds::earlier_release()).timed()
     };
     vec![
         group("basics", Store::Directory, &hosts(2, &[]), operators::QUICK_TESTS).quick(),
@@ -76,13 +76,13 @@ pub(crate) fn groups() -> Vec<Group> {
         from_old_release("upgrades_s3", Store::S3),
         from_old_release("upgrades_directory", Store::Directory),
         group_with(
-            upgrades::use_release_with_stages,
+            upgrades::use_old_release,
             "upgrades_staged",
             Store::Directory,
-            &hosts(2, &[]),
+            &hosts(4, &[]),
             upgrades::STAGED_TESTS,
         )
-        .prepare(|| _ = crate::builds::first_release_with_stages())
+        .prepare(|| _ = crate::builds::earlier_release())
         .timed(),
         group("fleet_s3", Store::S3, &many, fleet::TESTS).timed(),
         group("fleet_directory", Store::Directory, &many, fleet::TESTS).timed(),

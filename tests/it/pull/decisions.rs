@@ -299,22 +299,3 @@ fn further_orphan_cancels_no_pruning() {
         &["prunes user[leaver]", "add `--prune`"],
     );
 }
-
-#[test]
-fn earlier_site_warns_until_it_keeps_decisions() {
-    let site = Simulation::enrolled();
-    let path = ".machines/simulated.pull/site.json";
-    let old_settings = site.lab.read(path).replace(",\n  \"keeps_decisions\": true", "");
-    std::fs::write(site.lab.path(path), &old_settings).unwrap();
-    site.publish_value("1").expect(0);
-    site.publish_value("2 --to web-0").expect(0);
-    assert_has(
-        &site.publish_value("3").expect(0).stderr,
-        &["still waits for `promote`", "--keep-decisions"],
-    );
-
-    site.run("store init --keep-decisions").expect(0);
-    site.publish_value("4 --to web-0").expect(0);
-    std::fs::write(site.lab.path(path), &old_settings).unwrap();
-    assert_has(&site.publish_value("5").expect(1).stderr, &["--to", "--undo stage"]);
-}

@@ -66,9 +66,9 @@ pub(crate) struct Settings {
     pub(crate) sources: Sources,
     pub(super) key_lists: KeyChain,
     pub(crate) pools: BTreeMap<HostName, PoolRecord>,
-    /// True if undoing any decision needs `--undo`. mesos-iac 0.1.3 refuses a site with this field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) keeps_decisions: Option<bool>,
+    /// Written as true, and never read. With it, mesos-iac 0.1.4 keeps decisions too, and 0.1.3 refuses the site.
+    #[serde(default)]
+    pub(super) keeps_decisions: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -252,7 +252,11 @@ impl Site {
     /// Writes the settings. The caller holds the lock.
     pub(super) fn save_settings(&self, settings: &Settings) -> Result<(), SiteError> {
         let path = self.directory.join(SETTINGS_FILE);
-        let json = serde_json::to_string_pretty(settings).map_err(|error| invalid_file(&path, error))?;
+        let settings = Settings {
+            keeps_decisions: true,
+            ..settings.clone()
+        };
+        let json = serde_json::to_string_pretty(&settings).map_err(|error| invalid_file(&path, error))?;
         self.write(&path, &(json + "\n"), 0o666)
     }
 

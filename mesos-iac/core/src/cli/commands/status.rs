@@ -9,7 +9,6 @@ use crate::cli::store_access::StoreArguments;
 use crate::cli::store_source::StoreSource;
 use crate::model::Cluster;
 use crate::report::{FleetResults, Language, PullStatus, View};
-use crate::words::fold_names;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -135,19 +134,11 @@ fn check_coverage(status: &PullStatus, source: &StoreSource) -> Result<(), CliEr
     let directory = source.reader.site.directory.display();
     if status.has_unchecked_rows {
         return Err(CliError::failed(
-            "cannot check the hosts and pools that this checkout may lack: the manifest of the release is missing, damaged or sealed to a replaced read key",
+            "cannot check the hosts and pools that this checkout may lack: the manifest of the release is missing, damaged, sealed to a replaced read key, or not converted yet",
         )
         .with_hint(format!(
             "get the current definition and {directory} from Git; a `publish` from there replaces the manifest"
         )));
     }
-
-    if status.keyless_pools.is_empty() {
-        return Ok(());
-    }
-    let names = fold_names(&status.keyless_pools);
-    Err(CliError::failed(format!(
-        "cannot check these pools, because this checkout lacks their current keys: {names}"
-    ))
-    .with_hint(format!("get the current {directory} from Git")))
+    Ok(())
 }

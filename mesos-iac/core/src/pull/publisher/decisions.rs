@@ -151,13 +151,7 @@ impl Setback<'_> {
     }
 
     /// Describes the access that returns, and the access of unknown age.
-    fn describe_access(
-        self,
-        manifest: &Manifest,
-        last: &Manifest,
-        old: &Record,
-        new: &Record,
-    ) -> Vec<(Decision, String)> {
+    fn describe_access(self, manifest: &Manifest, last: &Manifest, old: &Record, new: &Record) -> Vec<String> {
         let mut changed = compare(Some(&old.fingerprint), &new.fingerprint);
         let returning = match self {
             Self::Rollback | Self::OlderCommit => changed.clone(),
@@ -169,20 +163,14 @@ impl Setback<'_> {
         let lacks_base = matches!(self, Self::UnknownCommit(_))
             || previous.is_some_and(|it| last.find_uncommitted_author(it).is_some());
         changed.retain(|id, _| lacks_base && !returning.contains_key(id));
-        // A site that keeps no decisions only warns of an unknown commit.
-        let doubt = if manifest.outline.keeps_decisions {
-            Decision::Access
-        } else {
-            Decision::Commit
-        };
 
         let mut texts = Vec::new();
-        for (mut parts, decision, verb) in [(returning, Decision::Access, "returns"), (changed, doubt, "may return")] {
+        for (mut parts, verb) in [(returning, "returns"), (changed, "may return")] {
             parts.retain(|id, sign| *sign != '-' && manifest.tables.is_access(*id));
             if !parts.is_empty() {
                 let source = last.describe(old.standing.changed);
                 let names = manifest.tables.list(parts.into_keys());
-                texts.push((decision, format!("access {verb} from before {source}: {names}")));
+                texts.push(format!("access {verb} from before {source}: {names}"));
             }
         }
         texts
@@ -250,13 +238,6 @@ impl<F: Frontend> Publisher<'_, F> {
         launch: &mut Launch,
         unknown: &BTreeMap<u64, String>,
     ) -> Result<(), Refusal> {
-        let is_strict = self
-            .reader
-            .settings
-            .keeps_decisions
-            .unwrap_or(past.last.outline.keeps_decisions);
-        launch.manifest.outline.keeps_decisions = is_strict;
-
         self.find_halt_and_stage(past, launch);
         launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
@@ -265,12 +246,6 @@ impl<F: Frontend> Publisher<'_, F> {
             launch.find_relapses(&past.last);
             launch.forget_answered_rollbacks(&past.last);
         }
-
-        // The manual of 0.1.3 promises the others, and that `promote` continues a halted rollout.
-        let is_always_kept = |decision| match decision {
-            Decision::Halt => !launch.needs_approvals_first || past.was_complete(),
-            _ => decision == Decision::Access,
-        };
 
         for (text, hosts) in &launch.undone.doubts {
             let message = visible(&format!("{}: {text}", abridge_names(hosts)));
@@ -286,8 +261,6 @@ impl<F: Frontend> Publisher<'_, F> {
             });
             let message = if self.request.undoes.contains(&decision) {
                 text
-            } else if !is_strict && !is_always_kept(decision) {
-                format!("{text}; `store init --keep-decisions` makes this an error")
             } else if self.request.is_plan {
                 format!("{text}; that needs `--undo {}`", decision.describe().0)
             } else {
@@ -391,8 +364,8 @@ impl Launch {
             if let Some(text) = setback.describe_lost_commit(manifest, last, old, new) {
                 self.undone.add(Decision::Commit, text, Some(name));
             }
-            for (decision, text) in setback.describe_access(manifest, last, old, new) {
-                self.undone.add(decision, text, Some(name));
+            for text in setback.describe_access(manifest, last, old, new) {
+                self.undone.add(Decision::Access, text, Some(name));
             }
         }
     }

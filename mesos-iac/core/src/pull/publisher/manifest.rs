@@ -112,7 +112,6 @@ pub(super) struct Root {
     /// `None` up to mesos-iac 0.1.3, whose records have no [`Standing`].
     #[serde(default)]
     origins: Option<Digest>,
-    /// Empty up to mesos-iac 0.1.3.
     #[serde(default)]
     pools: Vec<EnrolledPool>,
 }
@@ -180,9 +179,6 @@ pub(super) struct Outline {
     /// Hosts that a newer commit has added. The release has nothing for them, so they are outside of every stage.
     #[serde(default)]
     pub(super) undefined: BTreeSet<HostName>,
-    /// The setting of the site, for checkouts that are older than it.
-    #[serde(default)]
-    pub(super) keeps_decisions: bool,
 }
 
 impl Outline {
@@ -264,21 +260,12 @@ pub(super) struct Fingerprint {
     pub(super) controlled: BTreeMap<String, Mark>,
 }
 
-/// The bundle before an unfinished rollout, as mesos-iac 0.1.3 stores it. [`Standing`] replaces it.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct FormerBundle {
-    bundle: StoredBundle,
-    fingerprint: Mark,
-    replaced: u64,
-}
-
 /// The bundle of a host or pool.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) id: Id,
     pub(super) bundle: StoredBundle,
     pub(super) proven: Option<StoredBundle>,
-    pub(super) former: Option<Box<FormerBundle>>,
     #[serde(default)]
     pub(super) standing: Standing,
     pub(super) fingerprint: Fingerprint,
@@ -295,9 +282,6 @@ pub(super) struct Record {
     /// Indices of its windows in the release.
     #[serde(default)]
     pub(super) windows: Vec<usize>,
-    /// False for a bundle of mesos-iac 0.1.2 that a stage has left in place.
-    #[serde(default)]
-    pub(super) can_return: bool,
     /// True if the host is held, and no complete rollout has had this bundle.
     #[serde(default)]
     pub(super) is_unfinished: bool,
@@ -312,7 +296,6 @@ impl Record {
             id,
             bundle,
             proven: None,
-            former: None,
             standing: Standing::default(),
             fingerprint,
             change: 0,
@@ -320,7 +303,6 @@ impl Record {
             prunes: BTreeSet::new(),
             dropped: BTreeSet::new(),
             windows: Vec::new(),
-            can_return: true,
             is_unfinished: false,
             needs_apply: false,
         }
@@ -395,71 +377,25 @@ pub(crate) fn read_origins(reader: &Reader, keys: &ReadKeys, release: &Release) 
     Ok(if_intact(origins)?.unwrap_or_default())
 }
 
-/// The pools of a release, except those with a removed key.
-#[derive(Default)]
-pub(crate) struct ReleasePools {
-    pub(crate) readable: Vec<EnrolledPool>,
-    /// Pools whose key neither the release nor the checkout has, so that their reports cannot be verified.
-    pub(crate) keyless: Vec<HostName>,
-}
-
-/// Returns the wanted pools of a release, and all keyless ones. `None` means an unreadable manifest.
+/// Returns the wanted pools of a release, except those with a removed key. `None` means a manifest that is unreadable, or
+/// not converted yet.
 pub(crate) fn read_pools(
     reader: &Reader,
     keys: &ReadKeys,
     release: &Release,
     is_wanted: impl Fn(&EnrolledPool) -> bool,
-) -> Result<Option<ReleasePools>, SiteError> {
-    let Some(root) = if_intact(open::<Root>(reader, keys, release.manifest))? else {
+) -> Result<Option<Vec<EnrolledPool>>, SiteError> {
+    let root = if_intact(open::<Root>(reader, keys, release.manifest))?;
+    let Some(Root { mut pools, .. }) = root.filter(|root| root.origins.is_some()) else {
         return Ok(None);
     };
-    let matched = match root.origins {
-        Some(_) => Some((root.pools, Vec::new())),
-        None => if_intact(match_pool_keys(reader, keys, &root))?,
-    };
-    let Some((mut readable, mut keyless)) = matched else {
-        return Ok(None);
-    };
-    readable.retain(is_wanted);
+    pools.retain(is_wanted);
 
-    if !readable.is_empty() || !keyless.is_empty() {
+    if !pools.is_empty() {
         let removals = reader.merge_removals(BTreeSet::new(), false)?;
-        let is_kept = |row: Id| removals.iter().all(|removal| removal.row != row);
-        readable.retain(|pool| is_kept(pool.key.row_id()));
-        keyless.retain(|(_, row)| is_kept(*row));
+        pools.retain(|pool| removals.iter().all(|removal| removal.row != pool.key.row_id()));
     }
-    let keyless = keyless.into_iter().map(|(name, _)| name).collect();
-    Ok(Some(ReleasePools { readable, keyless }))
-}
-
-type MatchedPools = (Vec<EnrolledPool>, Vec<(HostName, Id)>);
-
-/// Returns the pools of a release of mesos-iac 0.1.3 that have their key in the checkout, and the rows of the others.
-fn match_pool_keys(reader: &Reader, keys: &ReadKeys, root: &Root) -> Result<MatchedPools, StoreError> {
-    let outline: Outline = open_or_default(reader, keys, root.outline)?;
-    let limits: BTreeMap<_, _> = outline
-        .topology
-        .iter()
-        .flat_map(|topology| &topology.pools)
-        .map(|(name, limit)| (name, *limit))
-        .collect();
-    if limits.is_empty() {
-        return Ok(MatchedPools::default());
-    }
-    let rows = in_parallel(&root.records, |part| {
-        let records = open::<Vec<(HostName, Record)>>(reader, keys, *part)?.into_iter();
-        let pools = records.filter_map(|(name, record)| Some((*limits.get(&name)? as usize, name, record.id)));
-        Ok::<_, StoreError>(pools.collect::<Vec<_>>())
-    })?;
-
-    let (mut readable, mut keyless) = MatchedPools::default();
-    for (at_most, name, row) in rows.into_iter().flatten() {
-        match reader.pool_key(&name).filter(|key| key.row_id() == row) {
-            Some(key) => readable.push(EnrolledPool { name, key, at_most }),
-            None => keyless.push((name, row)),
-        }
-    }
-    Ok((readable, keyless))
+    Ok(Some(pools))
 }
 
 /// Returns the hosts of a release with their keys, and its pools, except removed ones. `None` means an unreadable manifest.

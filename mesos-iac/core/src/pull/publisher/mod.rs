@@ -38,9 +38,7 @@ pub(crate) use {
     decisions::Decision,
     driver::amend_head,
     inquiries::PlannedHost,
-    manifest::{
-        EnrolledPool, Origins, ReleasePools, Rules, read_origins, read_owners, read_pools, read_resource_names,
-    },
+    manifest::{EnrolledPool, Origins, Rules, read_origins, read_owners, read_pools, read_resource_names},
 };
 
 use super::format::{FormatError, PrivateKey};

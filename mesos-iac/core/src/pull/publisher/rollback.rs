@@ -440,11 +440,6 @@ fn check_return(
     let Some(earlier) = earlier.filter(|earlier| earlier.id == current.id) else {
         return Err(NEW_KEY.to_owned());
     };
-    if !earlier.can_return && earlier.bundle.digest != current.bundle.digest {
-        return Err(format!(
-            "the bundle stays, because the earlier one has the agent of mesos-iac 0.1.2; {CHECKOUT_HINT}"
-        ));
-    }
     let mut roles = earlier.fingerprint.controlled.iter();
     if let Some((role, _)) = roles.find(|(role, content)| current.fingerprint.controlled.get(*role) != Some(content)) {
         return Err(format!(

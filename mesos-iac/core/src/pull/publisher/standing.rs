@@ -92,6 +92,8 @@ pub(super) struct EarlierBundle {
     pub(super) inserted: Box<[(usize, (Mark, Mark))]>,
     pub(super) secrets: Box<[(Mark, Mark)]>,
     controlled: BTreeMap<String, Mark>,
+    /// Always true, and never read. Without it, an old checkout with mesos-iac 0.1.4 would take the manifest for
+    /// damaged, and publish without a check of decisions.
     can_return: bool,
 }
 
@@ -120,7 +122,7 @@ impl EarlierBundle {
             inserted: inserted.into(),
             secrets: old.secrets.as_slice().into(),
             controlled: old.fingerprint.controlled.clone(),
-            can_return: old.can_return,
+            can_return: true,
         }
     }
 
@@ -153,7 +155,6 @@ impl EarlierBundle {
     pub(super) fn restore(&self, current: &Record) -> Record {
         let mut record = Record::new(current.id, self.bundle, self.fingerprint(current));
         record.secrets = self.secrets.to_vec();
-        record.can_return = self.can_return;
         record.standing.release = self.release;
         record
     }

@@ -64,9 +64,6 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
     if !is_ready {
         probe_conditional_writes(&store)?;
     }
-    let keeps_decisions = existing
-        .as_ref()
-        .map_or(Some(true), |settings| settings.keeps_decisions);
     let (key_lists, pools) = match existing {
         Some(settings) => (settings.key_lists, settings.pools),
         None => (create_keys(site, request)?, BTreeMap::new()),
@@ -78,7 +75,7 @@ pub(crate) fn init(site: &Site, request: &InitRequest) -> Result<Reader, SiteErr
         sources: request.sources.clone(),
         key_lists,
         pools,
-        keeps_decisions,
+        keeps_decisions: true,
     };
     let mut reader = Reader::open(site.clone(), settings, store)?;
     check_given_keys(&reader, request)?;

@@ -30,7 +30,7 @@ const OF_CLUSTER: [Gauge<PullStatus>; 5] = [
     (
         "check_incomplete",
         "1 if the check failed because the checkout may lack the keys of selected hosts or pools.",
-        |status| Some((status.has_unchecked_rows || !status.keyless_pools.is_empty()).into()),
+        |status| Some(status.has_unchecked_rows.into()),
     ),
 ];
 

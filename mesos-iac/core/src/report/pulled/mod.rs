@@ -10,7 +10,7 @@ use super::tally::Tally;
 use crate::collect::CollectTree as _;
 use crate::fleet::verdict::{HostState, Reason};
 use crate::pull::format::{Digest, Head, Id, KeyList, ObjectKind, Proposal, PublicKey, Row};
-use crate::pull::publisher::{EnrolledPool, Origins, ReleasePools, read_origins, read_owners, read_pools};
+use crate::pull::publisher::{EnrolledPool, Origins, read_origins, read_owners, read_pools};
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::{ReadKeys, Received, Reporter};
 use crate::pull::reader::scope::{OpenSelection, Scope, member_name};
@@ -34,8 +34,6 @@ pub(crate) struct PullStatus {
     unenrolled: Vec<HostName>,
     /// Hosts and pools of the release that the definition lacks, and that have no state.
     undefined: BTreeSet<HostName>,
-    /// Selected pools whose members may have failed unseen.
-    pub(crate) keyless_pools: Vec<HostName>,
     /// True if the release may have selected hosts or pools that only its unreadable manifest names.
     pub(crate) has_unchecked_rows: bool,
     now: u64,
@@ -90,7 +88,6 @@ impl PullStatus {
             pools: Vec::new(),
             unenrolled: scope.unenrolled.clone(),
             undefined: BTreeSet::new(),
-            keyless_pools: Vec::new(),
             has_unchecked_rows: false,
             now: crate::pull::now(),
             traffic: Traffic::default(),
@@ -113,9 +110,7 @@ impl PullStatus {
             .filter(|(_, key)| assessor.row(*key).is_some())
             .count();
         let mut known_rows = known_hosts;
-        let (selected, mut is_manifest_readable) = select_pools(reader, keys, scope, &head, &mut status.undefined)?;
-        let pools = selected.readable;
-        status.keyless_pools = selected.keyless;
+        let (pools, mut is_manifest_readable) = select_pools(reader, keys, scope, &head, &mut status.undefined)?;
         let mut member_keys = Vec::new();
         for EnrolledPool {
             name: pool,
@@ -285,7 +280,7 @@ fn select_pools(
     scope: &Scope,
     head: &Head,
     undecided: &mut BTreeSet<HostName>,
-) -> Result<(ReleasePools, bool), SiteError> {
+) -> Result<(Vec<EnrolledPool>, bool), SiteError> {
     let enrolled = scope.pools.iter().filter_map(|(name, at_most)| {
         Some(EnrolledPool {
             name: name.clone(),
@@ -303,30 +298,19 @@ fn select_pools(
     };
     let published = match &head.release {
         Some(release) => read_pools(reader, keys, release, is_lacking)?,
-        None => Some(ReleasePools::default()),
+        None => Some(Vec::new()),
     };
     let is_manifest_readable = published.is_some();
 
-    let ReleasePools {
-        mut readable,
-        mut keyless,
-    } = published.unwrap_or_default();
-    undecided.extend(
-        readable
-            .extract_if(.., |pool| scope.is_undecided(&pool.name))
-            .map(|pool| pool.name),
-    );
-    undecided.extend(keyless.extract_if(.., |name| scope.is_undecided(name)));
-    keyless.retain(|name| may_be_selected(name) || pools.iter().any(|pool| pool.name == *name));
-    for other in readable {
-        pools.retain(|pool| pool.name != other.name);
-        pools.push(other);
+    for other in published.into_iter().flatten() {
+        if scope.is_undecided(&other.name) {
+            undecided.insert(other.name);
+        } else {
+            pools.retain(|pool| pool.name != other.name);
+            pools.push(other);
+        }
     }
-    let selected = ReleasePools {
-        readable: pools,
-        keyless,
-    };
-    Ok((selected, is_manifest_readable))
+    Ok((pools, is_manifest_readable))
 }
 
 /// Returns whether the release may have a host or pool that the definition lacks. The answer needs no request.

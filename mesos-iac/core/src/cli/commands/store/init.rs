@@ -30,9 +30,6 @@ pub(in crate::cli) struct InitArguments {
     /// Certificate authority of the server, in PEM format [default: those of the system]
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// Refuse to undo a stage, a commit or a new secret without `--undo` [default: true for a new site]
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    keep_decisions: Option<bool>,
     #[command(flatten)]
     store: StoreArguments,
     #[command(flatten)]
@@ -63,9 +60,6 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
     };
     let was_ready = site.settings().is_ok();
     let reader = upkeep::init(site, &request)?;
-    if arguments.keep_decisions.is_some() {
-        site.update_settings(|settings| settings.keeps_decisions = arguments.keep_decisions)?;
-    }
 
     let (address, hosts) = (site.store_address(&request.addresses), &request.addresses.hosts);
     let (directory, private) = (
@@ -89,8 +83,6 @@ pub(super) fn init(site: &Site, arguments: &InitArguments) -> Result<Outcome, Cl
         lines.push(format!(
             "next: run `enroll` again to give hosts and join scripts the new address, and commit {directory}"
         ));
-    } else if arguments.keep_decisions.is_some() {
-        lines.push(format!("next: commit {directory}"));
     }
     let json = json!({
         "address": address.to_string(),
