@@ -51,7 +51,7 @@ run_as_user() {
 # shellcheck disable=SC2016
 run_in_container() {
     local packages mirror
-    tests/images/install.sh
+    tests/hosts/images/install.sh
     packages=$(sed -n 's/.*`apt-get install \([^`]*\)`.*/\1/p' README.md)
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
     root=$(mktemp -d /var/tmp/first-hour.XXXXXX)

@@ -1,6 +1,6 @@
 //! A cluster that uses an Ansible inventory, and the subcommand `dump-inventory INVENTORY [PLAYBOOK_DIRECTORY]`.
 
-#[path = "../inventories/listing.rs"]
+#[path = "../imported/inventories/listing.rs"]
 mod listing;
 
 use mesos_iac::import::{Data, ansible};

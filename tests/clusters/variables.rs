@@ -1,4 +1,4 @@
-//! A definition that takes its variables from a copy of `tests/variables/shop` in the current directory.
+//! A definition that takes its variables from a copy of `tests/imported/variables/shop` in the current directory.
 
 use mesos_iac::import::ansible::{self, VaultPasswords};
 use mesos_iac::prelude::*;
@@ -17,12 +17,12 @@ impl Declares for App {
                 .with("item", &site)
                 .evaluate("/etc/{{ item.key }}.conf")?;
             cx.add(file(path).content(template!(
-                "tests/variables/shop/roles/app/templates/site.conf.j2",
+                "tests/imported/variables/shop/roles/app/templates/site.conf.j2",
                 ..,
                 item = site
             )));
         }
-        let database = template!("tests/variables/shop/roles/app/templates/database.j2", ..);
+        let database = template!("tests/imported/variables/shop/roles/app/templates/database.j2", ..);
         cx.add(file("/etc/database").content(database).mode(0o600));
         let workers = cx.get(WORKERS)?;
         cx.add(file("/etc/workers").content(format!("{workers}\n")));

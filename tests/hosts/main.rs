@@ -1,5 +1,5 @@
 //! Tests on test hosts, which are containers with systemd and sshd. They need root, Debian 12 and the packages of
-//! `tests/images/install.sh`. `tests/testbed/README.md` explains how to run them and how to add one.
+//! `tests/hosts/images/install.sh`. `tests/hosts/testbed/README.md` explains how to run them and how to add one.
 //!
 //! Each folder is an area. An area consists of groups of tests, and each group has its own hosts.
 #![expect(
@@ -37,7 +37,7 @@ mod servers;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
 mod support;
-#[path = "../testbed/testbed.rs"]
+#[path = "testbed/testbed.rs"]
 mod testbed;
 mod verdicts;
 

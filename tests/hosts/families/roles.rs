@@ -11,7 +11,7 @@ pub(crate) const STACKI_TESTS: &[Test] = &[("stacki_master_converges", stacki_ma
 pub(crate) const PHOTON_TESTS: &[Test] = &[("photon_agent_converges", photon_agent_converges)];
 
 fn build_fixture_rpms(host: &Host<'_>, arguments: &str) {
-    let directory = repository().join("tests/images");
+    let directory = repository().join("tests/hosts/images");
     let archive = Command::new("tar")
         .args(["-c", "fixtures"])
         .current_dir(directory)

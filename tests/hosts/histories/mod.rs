@@ -1,6 +1,6 @@
-//! The test of histories on test hosts; see `tests/histories/README.md`.
+//! The test of histories on test hosts; see `tests/clusters/histories/README.md`.
 
-#[path = "../../histories/driver/mod.rs"]
+#[path = "../../clusters/histories/driver/mod.rs"]
 mod driver;
 
 use crate::bed::Bed;

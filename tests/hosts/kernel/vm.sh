@@ -29,7 +29,7 @@ running() { [ -s "$dir/pid" ] && grep -qaF "$dir/root.img" "/proc/$(cat "$dir/pi
 
 build() {
     running && { echo "the machine is running" >&2; exit 1; }
-    "$(dirname "$0")/../../images/install.sh" qemu-system-x86 e2fsprogs iproute2
+    "$(dirname "$0")/../images/install.sh" qemu-system-x86 e2fsprogs iproute2
     local mirror root=$dir/tree
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $suite" 'Identifier: Packages' | head -n 1)
     [ -n "$mirror" ] || { echo "no apt source for Debian $suite; run apt-get update" >&2; exit 1; }

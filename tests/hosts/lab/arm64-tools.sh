@@ -8,7 +8,7 @@ readonly TRIPLE=aarch64-unknown-linux-gnu DIRECTORY=$1
 readonly CONDA_RUST=1.94.0
 exec {result}>&1 >&2
 
-"$(dirname "$0")/../../images/install.sh" gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+"$(dirname "$0")/../images/install.sh" gcc-aarch64-linux-gnu libc6-dev-arm64-cross
 mkdir -p "$DIRECTORY"
 # Only unpack qemu, because installing it would register emulators for the whole machine.
 [[ -x $DIRECTORY/usr/bin/qemu-aarch64-static ]] || (

@@ -1,4 +1,4 @@
-//! Tests the package repository of the test hosts, and the simulated daemons in `tests/images/fixtures`.
+//! Tests the package repository of the test hosts, and the simulated daemons in `tests/hosts/images/fixtures`.
 
 use crate::bed::{Bed, eventually};
 use mesos_iac::lab::Lab;

@@ -22,7 +22,7 @@ from_pypi() {
 
 if [ ! -e installed ]; then
     if [ ! -x /usr/bin/python3 ] || ! python3 -m pip --version >/dev/null 2>&1; then
-        ../../tests/images/install.sh python3-pip
+        ../../tests/hosts/images/install.sh python3-pip
     fi
     # uv installs the 130 dependencies of Heat many times faster than pip.
     python3 -m pip install --quiet --root-user-action ignore --upgrade --no-compile --target uv uv

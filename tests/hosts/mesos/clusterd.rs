@@ -27,7 +27,7 @@ const INSTALL_OBSTACLES: &str = r"add() {
     add mesos && add obstacle Conflicts:aventer-mesos && apt-mark hold obstacle";
 
 pub(super) fn install_tools() {
-    let status = Command::new(repository().join("tests/images/install.sh"))
+    let status = Command::new(repository().join("tests/hosts/images/install.sh"))
         .args(["dpkg-dev", "gnupg"])
         .status();
     assert!(status.unwrap().success());

@@ -62,7 +62,7 @@ pub(super) fn packages() -> &'static Packages {
         std::fs::create_dir_all(&directory).unwrap();
         let output = Command::new(repository().join("tests/hosts/mesos/repack.sh"))
             .arg(supplied.unwrap_or_default())
-            .arg(repository().join("tests/images/fixtures/mesos"))
+            .arg(repository().join("tests/hosts/images/fixtures/mesos"))
             .arg(builds::clusters())
             .env("CLUSTER", "zookeeper")
             .current_dir(&directory)

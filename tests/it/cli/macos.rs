@@ -1,4 +1,4 @@
-//! Tests what a controller on macOS does differently. `tests/macos/run.sh` selects its code and provides its volume.
+//! Tests what a controller on macOS does differently. `tests/tools/macos/run.sh` selects its code and provides its volume.
 
 use super::sandbox::apply_role;
 use crate::support::Lab;

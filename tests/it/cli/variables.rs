@@ -7,7 +7,7 @@ use std::process::Command;
 /// Creates a lab with a copy of the project.
 fn lab() -> Lab {
     let lab = Lab::of_cluster("variables");
-    let project = repository().join("tests/variables/shop/.");
+    let project = repository().join("tests/imported/variables/shop/.");
     assert!(
         Command::new("cp")
             .arg("-R")
@@ -62,7 +62,7 @@ fn apply_writes_derived_secrets_and_shows_none() {
 fn encrypted_values_keep_line_breaks_and_types() {
     let lab = lab();
     fs::copy(
-        repository().join("tests/variables/keys.yml"),
+        repository().join("tests/imported/variables/keys.yml"),
         lab.path("group_vars/all/keys.yml"),
     )
     .unwrap();

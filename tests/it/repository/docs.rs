@@ -217,11 +217,11 @@ fn quoted_output_is_current() {
 }
 
 /// Rustdoc does not compile `rust,ignore` examples, so each one must be a copy of code that is compiled in
-/// `tests/third-party`. The options of kinds are exempt, because their examples come from doc comments.
+/// `tests/outside/third-party`. The options of kinds are exempt, because their examples come from doc comments.
 #[test]
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();
-    read_sources(&repository().join("tests/third-party"), &mut sources);
+    read_sources(&repository().join("tests/outside/third-party"), &mut sources);
     let mut count = 0;
     for (path, text) in read_readme_and_manual() {
         let text = text.split(super::kind_pages::MARKER).next().unwrap();

@@ -140,7 +140,8 @@ fn every_kind_is_declared_on_a_test_host() {
     let files = HOST_DEFINITION_DIRECTORIES
         .iter()
         .flat_map(|directory| rust_files(&repository().join(directory)))
-        .filter(|file| !skipped.iter().any(|name| file.to_string_lossy().ends_with(name)));
+        .filter(|file| !skipped.iter().any(|name| file.to_string_lossy().ends_with(name)))
+        .filter(|file| !file.starts_with(repository().join("tests/clusters/histories")));
     let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
     let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
     for Kind { name, .. } in kinds_by_family().into_values().flatten() {

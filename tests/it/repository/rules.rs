@@ -307,7 +307,8 @@ fn words_module_imports_only_std_and_serde() {
 #[test]
 fn every_test_file_is_compiled() {
     let tests = repository().join("tests/it");
-    for file in rust_files(&tests) {
+    let roots = ["main.rs", "duplicates/main.rs"].map(|root| tests.join(root));
+    for file in rust_files(&tests).into_iter().filter(|file| !roots.contains(file)) {
         let (mut directory, mut module) = (file.parent().unwrap(), file.file_stem().unwrap());
         if module == "mod" {
             (directory, module) = (directory.parent().unwrap(), directory.file_name().unwrap());
@@ -315,7 +316,7 @@ fn every_test_file_is_compiled() {
         let parent = directory.join(if directory == tests { "main.rs" } else { "mod.rs" });
         let module = module.to_str().unwrap();
         assert!(
-            file == tests.join("main.rs") || fs::read_to_string(&parent).unwrap().contains(&format!("mod {module};")),
+            fs::read_to_string(&parent).unwrap().contains(&format!("mod {module};")),
             "the module {module} is not declared in {}",
             parent.display()
         );

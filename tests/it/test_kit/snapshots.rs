@@ -1,4 +1,4 @@
-//! Tests the complete snapshot. `tests/histories/snapshots.rs` compares it with `diff`.
+//! Tests the complete snapshot. `tests/clusters/histories/snapshots.rs` compares it with `diff`.
 
 use crate::model::composition::part;
 use mesos_iac::prelude::*;

@@ -4,7 +4,7 @@
 # usage: install.sh DIRECTORY
 set -euo pipefail
 
-"$(dirname "$0")/../../images/install.sh" chromium cmark-gfm fonts-dejavu-core pngquant
+"$(dirname "$0")/../../hosts/images/install.sh" chromium cmark-gfm fonts-dejavu-core pngquant
 mkdir -p "$1"
 cd "$1"
 if [ ! -x promtool ]; then

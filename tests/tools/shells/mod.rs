@@ -21,7 +21,7 @@ fn bash_completes_commands_hosts_and_files() {
 #[ignore = "installs zsh and fish"]
 fn zsh_and_fish_complete_like_bash() {
     let shells = ["zsh", "fish"];
-    let installed = Command::new(repository().join("tests/images/install.sh"))
+    let installed = Command::new(repository().join("tests/hosts/images/install.sh"))
         .args(shells)
         .status();
     assert!(installed.unwrap().success());

@@ -1,7 +1,7 @@
 //! Tests of importing hosts and attributes from Ansible inventories and Stacki tables.
 
 mod dynamic;
-#[path = "../../../inventories/listing.rs"]
+#[path = "../../../imported/inventories/listing.rs"]
 mod listing;
 mod mapping;
 mod reading;

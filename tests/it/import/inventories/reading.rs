@@ -1,5 +1,5 @@
 //! Tests the parsing of Ansible inventories. The expected results come from a real Ansible. To record them, run
-//! `tests/inventories/compare.py --record`.
+//! `tests/imported/inventories/compare.py --record`.
 
 use super::describe_errors;
 use super::listing::inventory_to_json;
@@ -12,12 +12,12 @@ use std::path::PathBuf;
 const SAMPLES: [&str; 4] = ["syntax.ini", "nested.yml", "script.json", "directory"];
 
 pub(super) fn sample_path(name: &str) -> PathBuf {
-    repository().join("tests/inventories/samples").join(name)
+    repository().join("tests/imported/inventories/samples").join(name)
 }
 
 pub(super) fn recorded_ansible_result(name: &str) -> serde_json::Value {
     let path = repository()
-        .join("tests/inventories/answers")
+        .join("tests/imported/inventories/answers")
         .join(name)
         .with_extension("json");
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()

@@ -8,7 +8,7 @@ fn x(variables: &str) -> String {
     Project::with_variables(variables).run(x_as_json)
 }
 
-/// `tests/templates/compare.py` checks the same constructs against Ansible, in `tests/variables/cases`.
+/// `tests/imported/templates/compare.py` checks the same constructs against Ansible, in `tests/imported/variables/cases`.
 #[test]
 fn expression_keeps_the_type_of_its_only_value() {
     for (variables, expected) in [

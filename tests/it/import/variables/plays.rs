@@ -1,4 +1,4 @@
-//! Variables that belong to one use of a role, and those of inputs and connections. `tests/variables/plays` compares the
+//! Variables that belong to one use of a role, and those of inputs and connections. `tests/imported/variables/plays` compares the
 //! precedence with Ansible.
 
 use super::{Probe, Project, Run, assert_contains, x_printed};

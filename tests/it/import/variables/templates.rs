@@ -118,7 +118,10 @@ fn lookups_share_their_limits() {
 #[test]
 fn lookups_of_a_struct_are_embedded() {
     #[derive(Template)]
-    #[template("tests/variables/shop/roles/app/templates/site.conf.j2", dialect = "ansible")]
+    #[template(
+        "tests/imported/variables/shop/roles/app/templates/site.conf.j2",
+        dialect = "ansible"
+    )]
     struct Site {
         item: serde_json::Value,
         app_root: &'static str,

@@ -1,9 +1,9 @@
-//! Compares the dialect with the answers that `tests/templates/compare.py --record` got from Ansible.
+//! Compares the dialect with the answers that `tests/imported/templates/compare.py --record` got from Ansible.
 
 use mesos_iac_jinja::{Context, Program, filter_names, jinja_test_names, parse_ordered_json, render};
 use std::collections::{BTreeMap, BTreeSet};
 
-const CASES: &str = include_str!("../../../templates/cases.txt");
+const CASES: &str = include_str!("../../../imported/templates/cases.txt");
 
 fn cases() -> impl Iterator<Item = &'static str> {
     CASES.lines().filter(|line| !line.is_empty() && !line.starts_with("# "))
@@ -11,11 +11,11 @@ fn cases() -> impl Iterator<Item = &'static str> {
 
 /// Returns the output of each case, or `None` if Ansible fails.
 fn answers() -> BTreeMap<String, Option<String>> {
-    serde_json::from_str(include_str!("../../../templates/answers.json")).unwrap()
+    serde_json::from_str(include_str!("../../../imported/templates/answers.json")).unwrap()
 }
 
 fn render_case(case: &str) -> Result<String, String> {
-    let variables = parse_ordered_json(include_str!("../../../templates/variables.json"), true).unwrap();
+    let variables = parse_ordered_json(include_str!("../../../imported/templates/variables.json"), true).unwrap();
     let program = Program::new(&[("case", &case.replace('¶', "\n"))]).map_err(|(_, error)| error.reason)?;
     let mut context = Context::default();
     context.variables = variables.as_object().unwrap().clone().into_iter().collect();

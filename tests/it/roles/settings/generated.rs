@@ -50,7 +50,7 @@ fn values_of_type(name: &str) -> &'static [&'static str] {
 pub(crate) fn generate() -> Vec<Setting> {
     let mut settings = Vec::new();
     for daemon in ["master", "agent"] {
-        let table = format!("tests/images/fixtures/mesos/root/usr/share/mesos/fixture/flags-{daemon}");
+        let table = format!("tests/hosts/images/fixtures/mesos/root/usr/share/mesos/fixture/flags-{daemon}");
         let table = std::fs::read_to_string(crate::support::repository().join(table)).unwrap();
         let rows = table.lines().map(|line| line.split(' ').collect::<Vec<_>>());
         let mut texts = Vec::new();
