@@ -510,8 +510,8 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
         let AttributeSpec { field, ty, .. } = spec;
         let checked_type = generate_checked_type(ty);
         let (host, this) = (create_ident_at("host", ty.span()), create_ident_at("Self", ty.span()));
-        let key = spec.declared_key(&this);
-        let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #key));
+        let (key, form) = (spec.declared_key(&this), create_ident_at("form", ty.span()));
+        let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #key, #form));
         let former = spec.former_fields().map(|field| field.unraw().to_string());
         quote! {
             #field => #value,
@@ -545,6 +545,7 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
                 fn field(
                     host: &::mesos_iac::HostView<'_>,
                     field: &::core::primitive::str,
+                    form: ::mesos_iac::__private::JsonForm,
                 ) -> ::mesos_iac::Result<::mesos_iac::__private::serde_json::Value> {
                     match field {
                         #(#arms)*
@@ -650,6 +651,7 @@ fn generate_stub(input: &DeriveInput) -> TokenStream {
             fn field(
                 _: &::mesos_iac::HostView<'_>,
                 _: &::core::primitive::str,
+                _: ::mesos_iac::__private::JsonForm,
             ) -> ::mesos_iac::Result<::mesos_iac::__private::serde_json::Value> {
                 ::core::unreachable!()
             }

@@ -150,14 +150,15 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
     // The generated code wraps `read` in a closure, so that `#[track_caller]` reports the location of the `template!`
     // call. A plain pointer to `Attributes::field` would report the location of `#[derive(Attributes)]`.
     let (host, field) = (create_ident_at("host", span), create_ident_at("field", span));
+    let form = create_ident_at("form", span);
     let reads = attributes.iter().enumerate().map(|(index, one)| {
-        let read = quote_spanned!(span=> <#one as ::mesos_iac::Attributes>::field(#host, #field));
+        let read = quote_spanned!(span=> <#one as ::mesos_iac::Attributes>::field(#host, #field, #form));
         match index + 1 == attributes.len() && !has_optional_fields {
             true => read,
             false => quote!(if STRUCTS[#index].contains(&#field) { return #read; }),
         }
     });
-    let absent = has_optional_fields.then(|| quote!(::mesos_iac::__private::absent_field(#host, #field)));
+    let absent = has_optional_fields.then(|| quote!(::mesos_iac::__private::absent_field(#host, #field, #form)));
     let used = quote!(&[#(#names),*]);
     let given: Vec<String> = args.values.iter().map(|(name, _)| name.to_string()).collect();
     let available = if attributes.len() == 1 && !has_optional_fields && given.is_empty() {
@@ -177,7 +178,7 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
             ::mesos_iac::AttributeTemplate {
                 source: SOURCE,
                 fields: #used,
-                field: |#host, #field| { #(#reads)* #absent },
+                field: |#host, #field, #form| { #(#reads)* #absent },
             }
         }
     };
@@ -203,7 +204,7 @@ fn generate_stub() -> TokenStream {
         ::mesos_iac::AttributeTemplate {
             source: ::mesos_iac::TemplateSource { name: "", text: "", includes: &[] },
             fields: &[],
-            field: |_, _| ::core::unreachable!(),
+            field: |_, _, _| ::core::unreachable!(),
         }
     }
 }

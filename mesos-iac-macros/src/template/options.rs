@@ -135,8 +135,8 @@ impl TemplateOptions {
         self.filters.iter().any(|filter| filter.name == name)
     }
 
-    /// Generates the entries of `TemplateSource::includes` that hold the options. That struct is released, so it cannot
-    /// get fields for them.
+    /// Generates the entries of `TemplateSource::includes` that hold the options. A template that renders on its
+    /// host is stored in that form, and catalogs have its digest.
     pub(crate) fn generate_entries(&self, dialect: Dialect, span: Span) -> Vec<TokenStream> {
         let owner = quote_spanned! {span=>
             ::core::concat!(::core::module_path!(), ":", ::core::line!(), ":", ::core::column!())

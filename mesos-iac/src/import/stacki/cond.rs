@@ -4,6 +4,7 @@
 use super::python::Interpreter;
 use super::syntax::{self, ParsedExpr};
 use super::xml::{TextPiece, split_entities};
+use crate::__private::JsonForm;
 use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_json};
 use mesos_iac_core::__private::CollectTree as _;
 use serde_json::Value as Json;
@@ -178,8 +179,10 @@ pub fn cond(text: &str, release: Release) -> CondBuilder {
 impl CondBuilder {
     /// Makes an attribute available to the condition, under the name of `key`.
     pub fn with<T: AttributeValue>(mut self, key: Key<T>) -> Self {
-        self.readers
-            .insert(key.name(), Box::new(move |host| attribute_json(host, key)));
+        self.readers.insert(
+            key.name(),
+            Box::new(move |host| attribute_json(host, key, JsonForm::Plain)),
+        );
         self
     }
 

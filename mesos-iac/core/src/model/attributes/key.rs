@@ -1,3 +1,4 @@
+use crate::model::template::JsonForm;
 use crate::model::{AttributeValue, HostView, Result};
 use std::fmt;
 use std::marker::PhantomData;
@@ -152,7 +153,7 @@ pub trait Attributes: Sized {
     ///
     /// # Errors
     /// The attribute is not set and has no default, or the field is unknown.
-    fn field(host: &HostView<'_>, field: &str) -> Result<serde_json::Value>;
+    fn field(host: &HostView<'_>, field: &str, form: JsonForm) -> Result<serde_json::Value>;
 }
 
 /// Reads an attribute as JSON, for a template.
@@ -160,8 +161,12 @@ pub trait Attributes: Sized {
 /// # Errors
 /// The attribute is not set and has no default, or can't be serialized.
 #[track_caller]
-pub fn attribute_json<T: AttributeValue>(host: &HostView<'_>, key: Key<T>) -> Result<serde_json::Value> {
+pub fn attribute_json<T: AttributeValue>(
+    host: &HostView<'_>,
+    key: Key<T>,
+    form: JsonForm,
+) -> Result<serde_json::Value> {
     let value = host.value_of(key)?;
-    crate::model::template::attribute_to_json(&value)
+    form.convert(&value)
         .map_err(|error| crate::model::Error::message(format!("cannot serialise attribute `{}`: {error}", key.name())))
 }

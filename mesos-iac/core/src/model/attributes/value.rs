@@ -1,3 +1,4 @@
+use crate::model::template::JsonForm;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::{Any, type_name};
@@ -166,7 +167,7 @@ pub struct Value {
 trait AnyValue: Send + Sync {
     fn as_any(&self) -> &dyn Any;
     fn type_name(&self) -> &'static str;
-    fn to_json(&self) -> Result<serde_json::Value, serde_json::Error>;
+    fn to_json(&self, form: JsonForm) -> Result<serde_json::Value, serde_json::Error>;
     fn equals(&self, other: &dyn AnyValue) -> bool;
 }
 
@@ -179,8 +180,8 @@ impl<T: AttributeValue> AnyValue for T {
         type_name::<T>()
     }
 
-    fn to_json(&self) -> Result<serde_json::Value, serde_json::Error> {
-        crate::model::template::attribute_to_json(self)
+    fn to_json(&self, form: JsonForm) -> Result<serde_json::Value, serde_json::Error> {
+        form.convert(self)
     }
 
     fn equals(&self, other: &dyn AnyValue) -> bool {
@@ -284,7 +285,11 @@ impl Value {
     /// # Errors
     /// The value can't be serialized to JSON.
     pub fn to_json(&self) -> Result<serde_json::Value, serde_json::Error> {
-        self.inner.to_json()
+        self.to_json_as(JsonForm::Plain)
+    }
+
+    pub(in crate::model) fn to_json_as(&self, form: JsonForm) -> Result<serde_json::Value, serde_json::Error> {
+        self.inner.to_json(form)
     }
 }
 

@@ -1,6 +1,7 @@
 use super::member_data::MemberData;
 use crate::model::attributes::role_defaults::RoleDefault;
 use crate::model::attributes::{computed, usage};
+use crate::model::template::JsonForm;
 use crate::model::variables::Conversion;
 use crate::model::{
     Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
@@ -233,7 +234,7 @@ impl<'w> HostView<'w> {
     }
 
     /// Returns the value of an attribute whose type is unknown, or `None` if it has no value.
-    pub(in crate::model) fn attribute_by_name(&self, name: &str) -> Result<Option<serde_json::Value>> {
+    pub(in crate::model) fn attribute_by_name(&self, name: &str, form: JsonForm) -> Result<Option<serde_json::Value>> {
         let name = crate::model::registry::current_name(name);
         let Some(spec) = self.cluster.attributes().get(name) else {
             return Ok(None);
@@ -261,7 +262,7 @@ impl<'w> HostView<'w> {
             match (
                 &mut result,
                 value
-                    .to_json()
+                    .to_json_as(form)
                     .map_err(|error| crate::model::Error::message(error.to_string()))?,
             ) {
                 (Some(serde_json::Value::Object(map)), serde_json::Value::Object(entries)) => map.extend(entries),

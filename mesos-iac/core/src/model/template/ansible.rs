@@ -14,7 +14,6 @@ use crate::model::{AttributeError, Content, Error, HostView, Result};
 use mesos_iac_jinja::{Node, Program, Scope as _, Stop, is_built_in_variable, is_host_variable};
 use serde::Serialize;
 use serde_json::Value as Json;
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
@@ -22,10 +21,6 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 type Programs = HashMap<(SourceKey, &'static str), Arc<Program>>;
 
 static PROGRAMS: LazyLock<Mutex<Programs>> = LazyLock::new(Mutex::default);
-
-thread_local! {
-    static IS_READING_FOR_DIALECT: Cell<bool> = const { Cell::new(false) };
-}
 
 /// Converts a field of a template's struct to JSON. An `Option` without a value is undefined.
 ///
@@ -42,26 +37,27 @@ pub(crate) fn serialize_variable<T: Serialize + ?Sized>(name: &str, value: &T) -
     serializing_variable(|| ansible_value(name, value))
 }
 
-/// Runs `read`, in which [`attribute_to_json`] gives the form for this dialect. The signatures between the two are
-/// released, so they cannot get a parameter.
-pub(in crate::model) fn with_dialect_json<T>(read: impl FnOnce() -> T) -> T {
-    let outer = IS_READING_FOR_DIALECT.replace(true);
-    let result = read();
-    IS_READING_FOR_DIALECT.set(outer);
-    result
+/// The form in which a template gets the value of an attribute.
+#[derive(Debug, Clone, Copy)]
+pub enum JsonForm {
+    /// The form of `serde_json`.
+    Plain,
+    /// Each `None` is undefined, and a free value keeps its order.
+    Ansible,
 }
 
-/// Serializes the value of an attribute. For this dialect, each `None` is undefined, and a free value keeps its order.
-pub(in crate::model) fn attribute_to_json<T: Serialize>(value: &T) -> serde_json::Result<Json> {
-    match IS_READING_FOR_DIALECT.get() {
-        true => mesos_iac_jinja::to_sorted_json(value).map(|json| json.unwrap_or_else(absent)),
-        false => serde_json::to_value(value),
+impl JsonForm {
+    pub(in crate::model) fn convert<T: Serialize>(self, value: &T) -> serde_json::Result<Json> {
+        match self {
+            Self::Plain => serde_json::to_value(value),
+            Self::Ansible => mesos_iac_jinja::to_sorted_json(value).map(|json| json.unwrap_or_else(absent)),
+        }
     }
 }
 
 /// Reads the value of an attribute. An attribute that is not set is undefined.
-pub(super) fn attribute_variable(read: impl FnOnce() -> Result<Json>) -> Result<Json> {
-    match with_dialect_json(read) {
+pub(super) fn attribute_variable(read: impl FnOnce(JsonForm) -> Result<Json>) -> Result<Json> {
+    match read(JsonForm::Ansible) {
         Err(Error::Attribute(error)) if matches!(*error, AttributeError::Unset { .. }) => Ok(absent()),
         result => result,
     }

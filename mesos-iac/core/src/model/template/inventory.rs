@@ -1,6 +1,6 @@
 //! Ansible's view of the cluster: `inventory_hostname`, `groups`, `hostvars` and the like.
 
-use super::ansible::attribute_variable;
+use super::ansible::{JsonForm, attribute_variable};
 use super::ansible_facts;
 use super::source::{absent, is_absent};
 use crate::collect::CollectTree as _;
@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// The function that reads a field of the attribute structs of a `template!`.
-pub(in crate::model) type FieldReader = fn(&HostView<'_>, &str) -> Result<Json>;
+pub(in crate::model) type FieldReader = fn(&HostView<'_>, &str, JsonForm) -> Result<Json>;
 
 /// A result of [`HostVariables::get`].
 pub(in crate::model) enum Answer {
@@ -217,9 +217,9 @@ impl<'w> HostVariables<'w> {
                 self.get(path)
             };
         };
-        let mut json = attribute_variable(|| (self.field)(&self.host, name))?;
+        let mut json = attribute_variable(|form| (self.field)(&self.host, name, form))?;
         if is_absent(&json) {
-            json = attribute_variable(|| Ok(self.host.attribute_by_name(name)?.unwrap_or_else(absent)))?;
+            json = attribute_variable(|form| Ok(self.host.attribute_by_name(name, form)?.unwrap_or_else(absent)))?;
         }
         if is_absent(&json) {
             self.get(path)

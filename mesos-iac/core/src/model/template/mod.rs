@@ -35,9 +35,10 @@ mod secret_guard;
 mod source;
 mod stand_ins;
 
+pub use ansible::JsonForm;
 pub use ansible::ansible_value;
 pub(crate) use ansible::serialize_variable;
-pub(super) use ansible::{attribute_to_json, describe_failure, embedded_program, with_dialect_json};
+pub(super) use ansible::{describe_failure, embedded_program};
 pub(crate) use cache::stopping_endless_templates;
 pub(super) use custom_filters::of_template as custom_filters_of;
 pub use custom_filters::{FilterFunction, FilterRegistration};

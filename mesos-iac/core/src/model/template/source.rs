@@ -1,4 +1,4 @@
-use super::ansible;
+use super::ansible::{self, JsonForm};
 use super::cache::render_cached;
 use super::deferred::serializing_variable;
 use crate::model::define::member_data::MemberData;
@@ -50,7 +50,7 @@ pub(crate) fn is_absent(json: &serde_json::Value) -> bool {
 ///
 /// # Errors
 /// None. The signature is that of [`AttributeTemplate::field`].
-pub fn absent_field(_: &HostView<'_>, _: &str) -> Result<serde_json::Value> {
+pub fn absent_field(_: &HostView<'_>, _: &str, _: JsonForm) -> Result<serde_json::Value> {
     Ok(absent())
 }
 
@@ -131,7 +131,7 @@ pub struct AttributeTemplate {
     /// The names of the attributes that the template uses.
     pub fields: &'static [&'static str],
     /// The function that reads a host's attribute by name and returns it as JSON.
-    pub field: fn(&HostView<'_>, &str) -> Result<serde_json::Value>,
+    pub field: fn(&HostView<'_>, &str, JsonForm) -> Result<serde_json::Value>,
 }
 
 /// The variables that are available in every [`AttributeTemplate`], in addition to the attributes.
@@ -153,7 +153,7 @@ impl AttributeTemplate {
         values: &[(&'static str, serde_json::Value)],
     ) -> Result<Content> {
         if self.source.is_ansible() {
-            let read = |name: &&'static str| match ansible::attribute_variable(|| (self.field)(host, name))? {
+            let read = |name: &&'static str| match ansible::attribute_variable(|form| (self.field)(host, name, form))? {
                 json if is_absent(&json) && host.has_null_variable(name) => Ok((*name, serde_json::Value::Null)),
                 json => Ok((*name, json)),
             };
@@ -166,7 +166,7 @@ impl AttributeTemplate {
         let read: Vec<_> = self
             .fields
             .iter()
-            .map(|field| (*field, (self.field)(host, field)))
+            .map(|field| (*field, (self.field)(host, field, JsonForm::Plain)))
             .collect();
         let (mut context, mut unset) = (Vec::new(), Vec::new());
         for (field, result) in read {

@@ -1,5 +1,5 @@
-//! Connects the code of a role to its uses in the plays of a host. The signatures between the two are released, so the
-//! running role is a state of the thread.
+//! Connects the code of a role to its uses in the plays of a host. The running role is a state of the thread, because
+//! it also applies to the views of other hosts, which templates and endpoints create.
 
 use super::definitions::Viewpoint;
 use crate::model::{HostView, RoleInstance};

@@ -3,8 +3,7 @@
 use super::definitions::{Definition, HostDefinitions, Rank, Viewpoint};
 use super::evaluation::{Memos, Reads, Results, Validity, ViewKey, collecting_reads, record, restrict_to};
 use crate::model::template::{
-    Answer, FieldReader, HostVariables, TemplateSource, absent_field, describe_failure, is_absent, to_node,
-    with_dialect_json,
+    Answer, FieldReader, HostVariables, JsonForm, TemplateSource, absent_field, describe_failure, is_absent, to_node,
 };
 use crate::model::{Cluster, HostView, Result};
 use mesos_iac_jinja::{Context, Expression, FileLookup, Node, Scope, SharedFilter, Stop, is_host_variable};
@@ -212,7 +211,7 @@ impl VariableScope {
                 validity: Validity::Class,
                 is_untrusted: true,
             });
-            answer(with_dialect_json(|| host.attribute_by_name(attribute))).map(Found::Value)
+            answer(host.attribute_by_name(attribute, JsonForm::Ansible)).map(Found::Value)
         };
         if spec.is_some() {
             if memos.results.varying_attributes.contains(attribute) {
