@@ -9,6 +9,7 @@ mod guides;
 mod history;
 mod input_types;
 mod inspect;
+mod json_fields;
 mod limited;
 mod macos;
 mod many_hosts;

@@ -1,7 +1,7 @@
 //! Tests the order of the options in the help, and the names of options that are easy to confuse.
 
-use crate::support::Lab;
-use std::collections::BTreeMap;
+use crate::support::{Lab, assert_snapshot};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Headings of the options that several commands share.
 const SHARED_HEADINGS: [&str; 8] = [
@@ -22,6 +22,20 @@ struct Entry {
     name: String,
     /// First line of the entry, with single spaces.
     text: String,
+    /// Environment variable that sets the option.
+    variable: Option<String>,
+}
+
+/// Returns the environment variable of the entry that starts with `line`.
+fn find_variable(help: &str, line: &str) -> Option<String> {
+    let further = help.split_once(line)?.1.lines().skip(1);
+    let entry = [line]
+        .into_iter()
+        .chain(further.take_while(|line| line.starts_with("       ")));
+    let mut words = entry
+        .flat_map(str::split_whitespace)
+        .skip_while(|word| *word != "[env:");
+    Some(words.nth(1)?.trim_end_matches(']').to_owned())
 }
 
 /// Adds the options of a command and of all its subcommands.
@@ -42,10 +56,39 @@ fn collect_options(lab: &Lab, words: &[&str], commands: &mut BTreeMap<String, Ve
                 heading: heading.to_owned(),
                 name: (*parts.iter().find(|part| part.starts_with("--")).unwrap()).to_owned(),
                 text: parts.iter().take(7).copied().collect::<Vec<_>>().join(" "),
+                variable: find_variable(&help, line),
             });
         }
     }
     commands.insert(words.join(" "), options);
+}
+
+#[test]
+fn names_of_options_match_the_snapshot() {
+    let mut commands = BTreeMap::new();
+    collect_options(&Lab::new("stacki_mesos"), &[], &mut commands);
+    commands.remove("");
+
+    let mut groups = BTreeMap::<String, BTreeSet<String>>::new();
+    for (command, options) in commands {
+        for option in options {
+            let own = groups.entry(format!("{command}:")).or_default();
+            let variable = option.variable.map(|name| format!("=${name}")).unwrap_or_default();
+            if SHARED_HEADINGS.contains(&option.heading.as_str()) {
+                own.insert(format!("({})", option.heading.trim_end_matches(':')));
+                groups
+                    .entry(option.heading)
+                    .or_default()
+                    .insert(option.name + &variable);
+            } else {
+                own.insert(option.name + &variable);
+            }
+        }
+    }
+    let lines = groups
+        .into_iter()
+        .map(|(group, names)| format!("{group} {}", Vec::from_iter(names).join(" ")));
+    assert_snapshot("options", lines.collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
