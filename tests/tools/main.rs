@@ -12,6 +12,7 @@ mod book;
 mod haproxy;
 mod kills;
 mod reports;
+mod script_lints;
 mod secrets;
 mod shells;
 mod sshd;
