@@ -152,7 +152,10 @@ fn promote(site: &Site<'_>, status: i32) {
 fn staged_release_is_promoted_and_agents_are_upgraded(site: &mut Site<'_>) {
     let (staging, production) = site.nodes.split_at(1);
     let stage = format!("--to={}", staging[0]);
-    site.run(&format!("{} --for={}", site.prepare_approvals(), production[0]), 0);
+    site.run(
+        &format!("{} --for={}", site.prepare_approvals(), production.join(",")),
+        0,
+    );
     site.raise(site.nodes);
     site.publish(&stage, 0);
     approve(site);
