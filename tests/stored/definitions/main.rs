@@ -23,7 +23,7 @@ fn emptied(names: &str) -> Result<Cluster> {
 }
 
 fn main() -> std::process::ExitCode {
-    let name = std::env::var("DEFINITION").unwrap_or_default();
+    let name = std::env::var("DEFINITION").unwrap_or_else(|_| "stacki_mesos".to_owned());
     mesos_iac::main(|| match name.as_str() {
         "kinds" => kinds::cluster(),
         "launched" => machines::launched(),
