@@ -1,9 +1,9 @@
 //! Reads earlier releases from the copies of heads. With them, it converts a manifest of mesos-iac 0.1.2 or 0.1.3, whose
 //! hosts have no releases of their own. The next release stores the result.
 
-use super::manifest::{Manifest, ReleaseOrigin, Root};
+use super::manifest::{Manifest, ReleaseOrigin, Root, read_origins};
 use super::standing::Phase;
-use super::{Frontend, Publisher};
+use super::{Event, Frontend, Publisher};
 use crate::pull::format::{Course, EarlierRelease, ObjectKind, Release, names};
 use crate::pull::store::{Store as _, StoreError, if_intact};
 use crate::state::history::RunOrigin;
@@ -53,10 +53,10 @@ impl Manifest {
             } else {
                 let same = old.filter(|old| old.bundle.digest == record.bundle.digest);
                 record.standing = same.map(|old| old.standing.clone()).unwrap_or_default();
-                record.standing.phase = if record.is_unfinished {
-                    Phase::Withheld
-                } else {
-                    Phase::Complete
+                record.standing.phase = match record.standing.phase {
+                    _ if !record.is_unfinished => Phase::Complete,
+                    Phase::Suspended => Phase::Suspended,
+                    _ => Phase::Withheld,
                 };
             }
         }
@@ -64,6 +64,26 @@ impl Manifest {
         if let Some(before) = before {
             self.origins.clone_from(&before.origins);
             self.tables.extend(before.tables.clone());
+            let has_suspended = self.records.values().any(|it| it.standing.phase == Phase::Suspended);
+            self.outline.suspended_rules = before.outline.suspended_rules.clone().filter(|_| has_suspended);
+        }
+    }
+
+    /// Turns the prunings of the release `number` into requests, which outlast the releases of mesos-iac 0.1.3.
+    fn postpone_prunings(&mut self, number: u64) {
+        for (name, record) in &mut self.records {
+            let staged = self.staged.get(name).into_iter().flat_map(|staged| &staged.prunes);
+            let requests = staged.chain(&record.prunes).map(|id| (*id, number));
+            record.standing.postponed.extend(requests);
+        }
+    }
+
+    /// Withdraws the interrupted rollouts, as the release after a person's halt does.
+    fn withhold_suspended(&mut self) {
+        for record in self.records.values_mut() {
+            if record.standing.phase == Phase::Suspended {
+                record.standing.phase = Phase::Withheld;
+            }
         }
     }
 }
@@ -83,7 +103,7 @@ fn as_complete(later: &Release, earlier: EarlierRelease) -> Release {
 
 impl<F: Frontend> Publisher<'_, F> {
     /// Returns the manifest before the release `current`, with all that the earlier ones tell about its hosts.
-    pub(super) fn replay_log(&self, current: u64, release: &Release) -> Result<Option<Manifest>, StoreError> {
+    pub(super) fn replay_log(&mut self, current: u64, release: &Release) -> Result<Option<Manifest>, StoreError> {
         let mut releases = Vec::new();
         for (&number, copies) in self.list_log()?.range(..current).rev().take(MAX_REPLAYED) {
             let Some(release) = copies
@@ -94,18 +114,37 @@ impl<F: Frontend> Publisher<'_, F> {
             else {
                 break;
             };
-            releases.push((number, release));
+            let is_of_this_program = !read_origins(self.reader, &self.read_keys, &release)?.is_empty();
+            releases.push((number, release, is_of_this_program));
+
+            if is_of_this_program {
+                let message = format!(
+                    "an earlier mesos-iac has written release {current}, and may have ended a halt or a rollout, or undone a commit; see `history --from store`, and upgrade all checkouts"
+                );
+                self.frontend.notify(Event::Warning { message });
+                break;
+            }
         }
 
         // The log may have lost the release to which mesos-iac 0.1.3 would go back.
-        let oldest = releases.last().map_or(current, |(number, _)| *number);
-        if let Some(previous) = release.course.previous.filter(|it| it.number < oldest) {
-            releases.push((previous.number, as_complete(release, previous)));
+        let oldest = releases.last().map_or(current, |(number, ..)| *number);
+        let is_known = releases.iter().any(|(.., is_of_this_program)| *is_of_this_program);
+        if let Some(previous) = release.course.previous.filter(|it| it.number < oldest && !is_known) {
+            releases.push((previous.number, as_complete(release, previous), false));
         }
 
         let mut before = None;
-        for (number, release) in releases.iter().rev() {
-            before = self.load_earlier(*number, release, before.as_ref())?.or(before);
+        for (number, release, is_of_this_program) in releases.iter().rev() {
+            let Some(mut manifest) = self.load_earlier(*number, release, before.as_ref())? else {
+                continue;
+            };
+            if *is_of_this_program {
+                manifest.postpone_prunings(*number);
+            }
+            if release.halt_by_person(false).is_some() {
+                manifest.withhold_suspended();
+            }
+            before = Some(manifest);
         }
         Ok(before)
     }
