@@ -8,6 +8,7 @@
 )]
 
 mod backups;
+mod both_releases;
 mod formats;
 mod release_0_1_0;
 mod release_0_1_1;

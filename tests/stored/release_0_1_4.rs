@@ -33,7 +33,7 @@ fn restored_site(revision: &str) -> Restored {
     shop
 }
 
-fn enroll(shop: &Restored) -> SimulatedFleet {
+pub(crate) fn enroll(shop: &Restored) -> SimulatedFleet {
     let hosts = ["web-1", "web-2", "web-3", "web-4"].map(str::to_owned);
     SimulatedFleet::enroll(&shop.lab.path(".machines"), "shop", None, &hosts).unwrap()
 }
