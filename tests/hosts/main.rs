@@ -18,6 +18,8 @@ mod comparison;
 mod deb;
 mod examples;
 mod families;
+#[path = "../it/fields.rs"]
+mod fields;
 mod group;
 mod histories;
 mod host;

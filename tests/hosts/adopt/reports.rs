@@ -1,6 +1,7 @@
 //! The report of `unmanaged`: what resources and rules cover, its formats, and its limits. Also tests `fetch`.
 
 use super::survey::{assert_items, survey};
+use crate::fields::Fields;
 use crate::host::{Host, Test};
 use crate::program::Program;
 use mesos_iac::lab::Lab;
@@ -174,6 +175,23 @@ pub(super) const TESTS: &[Test] = &[
                 .items
                 .contains(&"crontab:root".to_owned())
         );
+    }),
+    ("fields_of_reports_match_the_snapshot", |host| {
+        reset(host);
+        host.apply("parts");
+        host.sh("sleep 1; echo 'PASS_MIN_LEN 4' >>/etc/login.defs; echo 1 >/srv/shop/by-hand; useradd contractor");
+        let mut fields = Fields::default();
+        let metrics = host.bed.path("unmanaged.prom");
+        for line in [
+            &["unmanaged", "--all", "--metrics", metrics.to_str().unwrap()][..],
+            &["originals"],
+            &["fetch", "/etc/passwd", "--output=copies"],
+        ] {
+            let ran = host.program("parts").run(&[line, &["--format=json"]].concat(), 0);
+            fields.record_output(line[0], &ran.stdout);
+        }
+        fields.record_metrics(&fs::read_to_string(metrics).unwrap());
+        fields.assert_snapshot("reports");
     }),
     ("fetch_keeps_files_with_the_same_name", |host| {
         host.sh("mkdir -p /etc/a /etc/b; echo a >/etc/a/config; echo b >/etc/b/config; chown daemon /etc/b/config; chmod 640 /etc/b/config");

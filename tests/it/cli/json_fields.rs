@@ -1,64 +1,17 @@
 //! Compares the names of JSON fields and metrics with snapshots, because scripts and dashboards read them.
 
+use crate::fields::Fields;
 use crate::restored::{PUBLISH, Restored};
-use crate::support::assert_snapshot;
 use mesos_iac::testing::simulated_hosts::{SimulatedFleet, SimulatedNews};
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use rustix::fs::{FlockOperation, flock};
 use std::net::TcpListener;
-
-/// The names of the fields in each object, by its command, its event and its path.
-#[derive(Default)]
-struct Fields(BTreeMap<String, BTreeSet<String>>);
 
 impl Fields {
     /// Runs a command, asserts its exit code, and records the fields of its output.
     #[track_caller]
     fn record(&mut self, program: &Restored, status: i32, line: &str) {
         let stdout = program.expect(status, &format!("--format json {line}")).stdout;
-        assert!(!stdout.is_empty(), "`{line}` printed nothing");
-        let command = line.split(' ').next().unwrap();
-        for value in serde_json::Deserializer::from_str(&stdout).into_iter::<Value>() {
-            let value = value.unwrap();
-            // Events that only a slow run has would make the snapshot unstable.
-            match value["type"].as_str().or(value["event"].as_str()) {
-                Some("waiting" | "host_alive") => {}
-                Some(event) => self.add(event, &value),
-                None => self.add(command, &value),
-            }
-        }
-    }
-
-    fn add(&mut self, path: &str, value: &Value) {
-        for item in value.as_array().into_iter().flatten() {
-            self.add(path, item);
-        }
-        for (name, field) in value.as_object().into_iter().flatten() {
-            self.0.entry(path.to_owned()).or_default().insert(name.clone());
-            // The tests of stored formats have the fields of plans and resources.
-            if !["plan", "resource", "cpu"].contains(&name.as_str()) {
-                self.add(&format!("{path}.{name}"), field);
-            }
-        }
-    }
-
-    fn record_metrics(&mut self, text: &str) {
-        for line in text.lines().filter(|line| !line.starts_with('#')) {
-            let (name, rest) = line.split_once(['{', ' ']).unwrap();
-            let labels = rest
-                .split("\",")
-                .filter_map(|pair| Some(pair.split_once("=\"")?.0.to_owned()));
-            self.0.entry(format!("metric {name}")).or_default().extend(labels);
-        }
-    }
-
-    #[track_caller]
-    fn assert_snapshot(self, name: &str) {
-        let lines = self
-            .0
-            .into_iter()
-            .map(|(path, names)| format!("{path}: {}", Vec::from_iter(names).join(" ")));
-        assert_snapshot(&format!("json_fields__{name}"), lines.collect::<Vec<_>>().join("\n"));
+        self.record_output(line.split(' ').next().unwrap(), &stdout);
     }
 }
 
@@ -68,7 +21,9 @@ fn fields_of_definitions_match_the_snapshot() {
     fields.record(&site, 1, "check --set site.has_extras=maybe");
     for line in [
         "check --set site.is_careless=true",
+        "lints",
         "lints world-writable",
+        "render",
         "explain web-1",
         "explain web-1 site.release --set site.release=2",
         "explain web-1 /etc/shop/open",
@@ -83,6 +38,13 @@ fn fields_of_definitions_match_the_snapshot() {
     }
     apps.expect(0, "diff --save old.json");
     fields.record(&apps, 0, "diff --against-file old.json --set demo.release=2");
+
+    let workloads = Restored::of_example("marathon_apps", "");
+    fields.record(&workloads, 0, "list workloads");
+    fields.record(&workloads, 0, "render");
+    let shop = Restored::shop("pulled");
+    fields.record(&shop, 0, "list hosts");
+    fields.record(&shop, 0, "secrets list");
     fields.assert_snapshot("definitions");
 }
 
@@ -93,19 +55,39 @@ fn fields_of_runs_match_the_snapshot() {
     run(&site, 0, "apply");
     site.write("hosts/web-2/etc/shop/release", "drifted\n");
     run(&site, 2, "status --detailed-exitcode");
+    run(&site, 0, "plan --only file[/etc/shop/release]");
+    run(&site, 0, "orphans --set site.has_extras=false");
     run(&site, 0, "forget file[/etc/shop/forgotten] --set site.has_extras=false");
     run(&site, 0, "apply --prune --set site.has_extras=false");
     std::fs::remove_file(site.lab.path("hosts/web-1/etc/shop/second")).unwrap();
     site.write("hosts/web-1/etc/shop/second/obstacle", "");
     run(&site, 4, "apply --set site.release=2");
+    run(&site, 4, "pending --set site.release=2");
     run(&site, 0, "history --all");
+    let lock = std::fs::File::open(site.lab.path("hosts/web-2/.mesos-iac/state/lock")).unwrap();
+    flock(&lock, FlockOperation::LockExclusive).unwrap();
+    run(&site, 6, "apply --limit web-2");
 
     let apps = Restored::new("rolling_apps");
     run(&apps, 0, "apply");
-    run(&apps, 0, "plan --set demo.release=2");
+    run(&apps, 0, "plan --set demo.release=2 -o plan.json");
     run(&apps, 3, "apply --set demo.release=2 --pause-after 1");
     let workloads = Restored::of_example("marathon_apps", "");
     run(&workloads, 0, "deploy --plan");
+    fields.record(&apps, 0, "show plan.json");
+
+    let shop = Restored::shop("pulled").with("1ed8d685/sandbox");
+    for line in ["history --all", "secrets held", "status --metrics drift.prom"] {
+        fields.record(&shop, 0, &format!("{line} --sandbox sandbox --limit web-1"));
+    }
+    fields.record_metrics(&shop.lab.read("drift.prom"));
+    let guarded = Restored::shop("windows").with("4bb67a21/sandbox");
+    fields.record(&guarded, 4, "status --sandbox sandbox");
+    guarded.write("old/web-1/etc/motd", "written by hand\n");
+    fields.record(&guarded, 0, "plan --sandbox old -o plan.json");
+    fields.record(&guarded, 0, "show plan.json");
+    guarded.expect(0, "diff --save old.json");
+    fields.record(&guarded, 0, "diff --against-file old.json --set shop.has_extra=false");
 
     // The host is a server of this test that closes each connection at once.
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -116,6 +98,7 @@ fn fields_of_runs_match_the_snapshot() {
         &format!("[host.web-1]\naddress = '127.0.0.1'\nport = {port}\n"),
     );
     let options = "--limit web-1 --inputs at.toml --ssh-config none";
+    fields.record(&site, 5, &format!("facts {options}"));
     fields.record(&site, 5, &format!("run {options} -- true"));
     fields.record(&site, 5, &format!("fetch /etc/motd --output copies {options}"));
     fields.assert_snapshot("runs");
@@ -132,6 +115,7 @@ fn fields_of_tools_match_the_snapshot() {
 
     let site = Restored::new("site").with("cf2cff53/mirror");
     fields.record(&site, 0, "mirror lock mirror/packages --lock new.lock");
+    fields.record(&site, 0, "mirror verify mirror/packages");
     fields.record(&site, 0, "mirror build mirror/packages -o built");
     site.write("node.xml", "<kickstart><package>vim</package><other/></kickstart>");
     fields.record(&site, 3, "import stacki node.xml");
@@ -151,6 +135,7 @@ fn fields_of_tools_match_the_snapshot() {
 #[test]
 fn fields_and_metrics_of_pulling_match_the_snapshot() {
     let (shop, mut fields) = (Restored::shop("pulled"), Fields::default());
+    fields.record(&shop, 0, "store policy s3://bucket/shop");
     fields.record(&shop, 0, "store init");
     let hosts = ["web-1", "web-2", "web-3"].map(str::to_owned);
     let mut fleet = SimulatedFleet::enroll(&shop.lab.path(".machines"), "shop", None, &hosts).unwrap();
@@ -189,4 +174,22 @@ fn fields_and_metrics_of_pulling_match_the_snapshot() {
         fields.record(&shop, 0, line);
     }
     fields.assert_snapshot("pull");
+}
+
+#[test]
+fn fields_of_approvals_match_the_snapshot() {
+    let shop = Restored::shop("windows")
+        .with_site("4bb67a21")
+        .with("4bb67a21/approvers");
+    let (mut fields, approve) = (Fields::default(), "approve --approver-key file:approvers/cleo");
+    let hosts = ["web-1", "web-2"].map(str::to_owned);
+    SimulatedFleet::enroll(&shop.lab.path(".machines"), "shop", None, &hosts).unwrap();
+    fields.record(&shop, 0, "status --from store");
+    fields.record(&shop, 3, approve);
+
+    let proposal = shop.events(&[3], approve, "proposal").remove(0);
+    fields.record(&shop, 0, &format!("{approve} {}", proposal["code"].as_str().unwrap()));
+    fields.record(&shop, 0, "history --from store --since 36500d");
+    fields.record(&shop, 0, "store approvals --off");
+    fields.assert_snapshot("approvals");
 }
