@@ -95,7 +95,7 @@ fn examples_are_copies_of_the_tested_definition() {
 
 #[test]
 fn every_page_with_quotes_has_a_test() {
-    let local_tests = read("tests/it/cli/guides.rs") + &read("tests/it/pull/guides.rs");
+    let local_tests = read("tests/it/cli/guides.rs") + &read("tests/it/cli/pull_guides.rs");
     let tests = [(false, local_tests), (true, read("tests/hosts/pull/guide.rs"))];
     for part in ["guide", "reference", "start"] {
         for entry in fs::read_dir(repository().join("docs").join(part)).unwrap() {

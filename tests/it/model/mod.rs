@@ -5,6 +5,7 @@ pub(crate) mod composition;
 mod custom_kinds;
 mod definition;
 mod endpoints;
+mod pools;
 pub(crate) mod reuse;
 mod selection;
 mod templates;

@@ -307,13 +307,14 @@ fn words_module_imports_only_std_and_serde() {
 #[test]
 fn every_test_file_is_compiled() {
     let tests = repository().join("tests/it");
-    let roots = ["main.rs", "duplicates/main.rs"].map(|root| tests.join(root));
+    let roots = ["main.rs", "duplicates/main.rs", "pull/main.rs"].map(|root| tests.join(root));
     for file in rust_files(&tests).into_iter().filter(|file| !roots.contains(file)) {
         let (mut directory, mut module) = (file.parent().unwrap(), file.file_stem().unwrap());
         if module == "mod" {
             (directory, module) = (directory.parent().unwrap(), directory.file_name().unwrap());
         }
-        let parent = directory.join(if directory == tests { "main.rs" } else { "mod.rs" });
+        let parent = roots.iter().find(|root| root.parent() == Some(directory)).cloned();
+        let parent = parent.unwrap_or_else(|| directory.join("mod.rs"));
         let module = module.to_str().unwrap();
         assert!(
             fs::read_to_string(&parent).unwrap().contains(&format!("mod {module};")),

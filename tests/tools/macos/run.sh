@@ -43,10 +43,11 @@ portable_cargo() {
 }
 
 portable() {
-    portable_cargo build --examples --test it --test tools
+    portable_cargo build --examples --test it --test releases --test tools
     # The default of macOS.
     ulimit -S -n 256
-    portable_cargo test --test it -- cli:: pull:: test_kit::
+    portable_cargo test --test it -- cli:: model::pools:: test_kit::
+    portable_cargo test --test releases
     portable_cargo test --test it -- --ignored cli::macos::portable
     portable_cargo test --test tools -- --include-ignored sshd:: secrets:: stores::
 }

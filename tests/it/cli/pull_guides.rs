@@ -1,7 +1,7 @@
 //! Checks the output that the guides quote from a store with simulated hosts. `tests/hosts/pull/guide.rs` checks the
 //! output that only real hosts give.
 
-use crate::cli::transcript::{Shell, Transcript};
+use super::transcript::{Shell, Transcript};
 use crate::support::example_program_path;
 use mesos_iac::testing::simulated_hosts::SimulatedFleet;
 
